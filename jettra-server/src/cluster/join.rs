@@ -161,14 +161,17 @@ impl Cluster {
         }
     }
 
+    /// The URL at which a member answers: one that has moved proves where it is some seconds before it is registered there.
+    pub(super) fn place_of(&self, doc: &MemberDoc) -> String {
+        self.peers.moved_to(doc.raft_id).unwrap_or_else(|| doc.url.clone())
+    }
+
     /// Whether another member has found this node at its own URL, or there is none.
     pub(super) async fn is_reached_by_others(&self, consensus: &Consensus) -> bool {
         let is_other = |doc: &MemberDoc| doc.raft_id != consensus.id() && doc.voter == Some(true);
         let others: Vec<_> = consensus.state().members().into_iter().filter(is_other).collect();
         for other in &others {
-            // It may have moved too.
-            let url = self.peers.moved_to(other.raft_id).unwrap_or_else(|| other.url.clone());
-            if matches!(self.tell_move(consensus, &url).await, Ok(true)) {
+            if matches!(self.tell_move(consensus, &self.place_of(other)).await, Ok(true)) {
                 return true;
             }
         }

@@ -350,7 +350,7 @@ impl Cluster {
             self.ask_to_stop();
             return Ok(json!({"status": "stop_sent"}));
         }
-        // A member that has moved is heard before it is known where: its new URL waits for its turn.
+        // A member that has moved is heard a moment before it has proved where it is.
         drop(queue);
         let until = Instant::now() + MOVING.min(limit);
         loop {
@@ -395,7 +395,7 @@ impl Cluster {
 
     fn call_to(&self, consensus: &Consensus, doc: &MemberDoc, body: Value) -> (Arc<Peer>, Envelope<Value>) {
         let (from, to) = (consensus.id(), doc.raft_id);
-        let peer = self.peers.get(&Target { url: doc.url.clone(), raft_id: to });
+        let peer = self.peers.get(&Target { url: self.place_of(doc), raft_id: to });
         (peer, Envelope { cluster: consensus.cluster().to_owned(), from, to, body })
     }
 
