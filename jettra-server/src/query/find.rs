@@ -88,7 +88,10 @@ pub fn find<'a>(source: Rc<dyn Source>, find: &Find<'_>, budget: &'a Budget<'a>)
     let run = Run::new(source, find, budget)?;
     let figures = Rc::clone(&run.figures);
     let items = run.items(&plan)?;
-    let items = items.skip(find.offset).take(find.limit.unwrap_or(usize::MAX));
+    // An error is no document that could be passed over.
+    let offset = find.offset;
+    let items = items.enumerate().filter_map(move |(n, found)| (n >= offset || found.is_err()).then_some(found));
+    let items = items.take(find.limit.unwrap_or(usize::MAX));
     Ok(Results { items: Box::new(items), plan, figures })
 }
 
@@ -298,6 +301,7 @@ impl<'a> Run<'a> {
         held.take(bytes, || "putting documents in order".to_owned())?;
         ids.sort_unstable();
         ids.dedup();
+        self.source.announce(ids.len().min(self.most));
         if let Access::Index(access) = access {
             self.filter = Rc::new(access.rest.clone());
         }

@@ -56,6 +56,9 @@ pub trait Source {
         self.count()
     }
 
+    /// So many documents are about to be asked for, in the order of their ids: they may be read together.
+    fn announce(&self, _documents: usize) {}
+
     /// A document.
     fn document(&self, id: &str) -> Result<Option<Bytes>>;
 

@@ -258,6 +258,15 @@ fn a_negative_number_is_found_where_an_index_descends() {
     }
 }
 
+#[test]
+fn what_fails_before_the_offset_is_told() {
+    let memory = Rc::new(Memory::new(&vec!["{}".to_owned(); 30], &[]));
+    let (filter, sort) = (Filter::all(), Sort::default());
+    let late = Budget::new(|| Err(crate::error::Error::timeout("too late")));
+    let query = Find { offset: 25, limit: Some(1), ..Find::of(&filter, &sort) };
+    assert!(find(memory, &query, &late).unwrap().next().unwrap().is_err());
+}
+
 fn explained(memory: &Rc<Memory>, filter: &str, sort: &str, hint: Option<&str>) -> Result<serde_json::Value> {
     let (filter, sort) = (Filter::parse(filter.as_bytes())?, Sort::parse(sort)?);
     let budget = Budget::new(|| Ok(()));

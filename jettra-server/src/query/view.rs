@@ -49,6 +49,10 @@ impl Source for Pinned {
         self.view.count()
     }
 
+    fn announce(&self, documents: usize) {
+        self.view.announce(documents);
+    }
+
     fn document(&self, id: &str) -> Result<Option<Bytes>> {
         self.view.document(id).map_err(failed)
     }

@@ -6,6 +6,8 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
+use super::inline_key::Key;
+
 /// What is done to a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Write {
@@ -34,27 +36,27 @@ impl Write {
 /// Puts and deletes that are applied together or not at all. The last write to a key counts.
 #[derive(Debug, Default, Clone)]
 pub struct Batch {
-    writes: BTreeMap<Vec<u8>, Write>,
+    writes: BTreeMap<Key, Write>,
     bytes: usize,
 }
 
 impl Batch {
     /// Sets `key` to `value`.
     pub fn put(&mut self, key: Vec<u8>, value: Bytes) {
-        self.add(key, Write::Put(value));
+        self.add(key[..].into(), Write::Put(value));
     }
 
     /// Sets `key`, which has never been set before, to `value`.
     pub fn create(&mut self, key: Vec<u8>, value: Bytes) {
-        self.add(key, Write::Create(value));
+        self.add(key[..].into(), Write::Create(value));
     }
 
     /// Removes `key`; nothing happens where it is absent.
     pub fn delete(&mut self, key: Vec<u8>) {
-        self.add(key, Write::Delete);
+        self.add(key[..].into(), Write::Delete);
     }
 
-    fn add(&mut self, key: Vec<u8>, write: Write) {
+    fn add(&mut self, key: Key, write: Write) {
         self.bytes += write.size();
         match self.writes.entry(key) {
             Entry::Vacant(place) => {
@@ -95,17 +97,17 @@ impl Batch {
 
     /// What it does to `key`, if anything.
     pub fn get(&self, key: &[u8]) -> Option<&Write> {
-        self.writes.get(key)
+        self.writes.get(&key.into())
     }
 
     /// All that it does, in key order.
-    pub fn iter(&self) -> impl Iterator<Item = (&Vec<u8>, &Write)> {
-        self.writes.iter()
+    pub fn iter(&self) -> impl Iterator<Item = (&[u8], &Write)> {
+        self.writes.iter().map(|(key, write)| (&**key, write))
     }
 
     /// Its writes to the keys between the bounds, in key order.
-    pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = (&Vec<u8>, &Write)> {
-        self.writes.range::<[u8], _>((from, to))
+    pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = (&[u8], &Write)> {
+        self.writes.range((from.map(Key::from), to.map(Key::from))).map(|(key, write)| (&**key, write))
     }
 
     /// Adds the writes of `later`, which count over its own.

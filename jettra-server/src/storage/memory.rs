@@ -32,7 +32,7 @@ impl Engine for MemoryEngine {
         for (key, write) in batch.iter() {
             match write.value() {
                 Some(value) => map.insert(Bytes::copy_from_slice(key), value.clone()),
-                None => map.remove(key.as_slice()),
+                None => map.remove(key),
             };
         }
         Ok(())

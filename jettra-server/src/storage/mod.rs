@@ -3,7 +3,7 @@
 //! # Layout
 //!
 //! - [`keys`]: how keys are built; the first byte is the key space
-//! - [`Batch`]: writes by key
+//! - [`Batch`]: writes by key; `inline_key`: how it holds them
 //! - [`Engine`]: the narrow face of a store on disk, so that it can be replaced
 //! - `fjall`, `sled`: the engines; nothing of their crates is named outside these folders; `memory`: one for tests
 //! - [`Store`]: a write buffer before an engine: what the state works on; [`Scan`]: iterators over it, in bounded chunks
@@ -23,6 +23,7 @@
 mod batch;
 mod fjall;
 mod format;
+mod inline_key;
 pub mod keys;
 #[cfg(test)]
 mod memory;
@@ -102,6 +103,12 @@ pub struct ChunkLimit {
 }
 
 impl ChunkLimit {
+    /// Whether `chunk` has all that this allows, so that there may be more behind it.
+    fn is_reached_by(self, chunk: &[Pair]) -> bool {
+        chunk.len() >= self.pairs
+            || chunk.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() >= self.bytes
+    }
+
     /// A single pair.
     pub const ONE: ChunkLimit = ChunkLimit { pairs: 1, bytes: 0 };
 }

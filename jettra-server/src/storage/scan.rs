@@ -5,7 +5,7 @@ use std::ops::{Bound, Deref};
 
 use super::{ChunkLimit, Order, Pair, Result, Store};
 
-/// Pairs in the first chunk; each further one is four times as large, up to [`LAST_CHUNK`].
+/// Pairs in the first chunk; each further one is eight times as large, up to [`LAST_CHUNK`].
 const FIRST_CHUNK: usize = 16;
 const LAST_CHUNK: usize = 1_024;
 const CHUNK_BYTES: usize = 1 << 20;
@@ -31,9 +31,9 @@ impl<S: Deref<Target = Store>> Scan<S> {
 
     fn fetch(&mut self) -> Result<()> {
         let limit = ChunkLimit { pairs: self.chunk_pairs, bytes: CHUNK_BYTES };
-        self.chunk_pairs = (self.chunk_pairs * 4).min(LAST_CHUNK);
+        self.chunk_pairs = (self.chunk_pairs * 8).min(LAST_CHUNK);
         let chunk = self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)?;
-        match chunk.last() {
+        match chunk.last().filter(|_| limit.is_reached_by(&chunk)) {
             None => self.ended = true,
             Some((key, _)) => match self.order {
                 Order::Ascending => self.from = Bound::Excluded(key.to_vec()),

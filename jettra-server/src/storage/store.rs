@@ -22,8 +22,9 @@ use super::scan::{Scan, as_slice};
 use super::{ChunkLimit, Engine, Order, Pair, Result, StorageError, is_empty_range, keys};
 use crate::lasting::Unless;
 
-/// What a key in memory takes beside its bytes, about.
-const ENTRY_BYTES: usize = 96;
+/// What a key in memory takes beside its bytes, about: its place in the map, whose nodes are little more than half full
+/// where keys come in order.
+const ENTRY_BYTES: usize = 144;
 /// Writes of the buffer that one step over it looks at, at most, where fewer pairs are wanted.
 const LONGEST_STEP: usize = 4096;
 
@@ -186,15 +187,14 @@ impl Store {
         let (fresh, frozen) = {
             let buffer = self.buffer.read();
             let fresh = ordered(buffer.fresh.range(from, to), order).take(step);
-            let fresh: Vec<_> = fresh.map(|(key, write)| (key.clone(), write.clone())).collect();
+            let fresh: Vec<_> = fresh.map(|(key, write)| (key.to_vec(), write.clone())).collect();
             (fresh, buffer.frozen.clone())
         };
         let stored = self.keep(self.engine.chunk(from, to, order, *left))?;
         // Behind these, a source may have more than it gave.
-        let size: usize = stored.iter().map(|(key, value)| key.len() + value.len()).sum();
         let ends = [
             fresh.last().filter(|_| fresh.len() >= step).map(|(key, _)| key.clone()),
-            stored.last().filter(|_| stored.len() >= left.pairs || size >= left.bytes).map(|(key, _)| key.to_vec()),
+            stored.last().filter(|_| left.is_reached_by(&stored)).map(|(key, _)| key.to_vec()),
         ];
         let of_buffer = ends[0].clone();
         let ends = ends.into_iter().flatten();
@@ -206,12 +206,17 @@ impl Store {
             (Some(end), Order::Descending) => key >= &end[..],
         };
 
-        let mut fresh = fresh.iter().map(|(key, write)| (key, write)).peekable();
+        let mut fresh = fresh.iter().map(|(key, write)| (&key[..], write)).peekable();
         let frozen = frozen.as_deref().into_iter().flat_map(|frozen| ordered(frozen.range(from, to), order));
         let mut frozen = frozen.peekable();
+        // Most of a long scan: the buffer has nothing to say here, and what the engine gave is all.
+        if chunk.is_empty() && [fresh.peek(), frozen.peek()].into_iter().flatten().all(|(key, _)| !is_within(key)) {
+            *chunk = stored;
+            return Ok((None, false));
+        }
         let mut stored = stored.into_iter().peekable();
         while left.pairs > 0 && (left.bytes > 0 || chunk.is_empty()) {
-            let buffered = [fresh.peek(), frozen.peek()].into_iter().flatten().map(|(key, _)| &key[..]);
+            let buffered = [fresh.peek(), frozen.peek()].into_iter().flatten().map(|(key, _)| *key);
             let buffered = if order == Order::Ascending { buffered.min() } else { buffered.max() };
             let is_next = |stored: &Pair| match (buffered, order) {
                 (None, _) => true,

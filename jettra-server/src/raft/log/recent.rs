@@ -6,7 +6,7 @@ use super::codec::StoredPayload;
 use super::entry::Entry;
 
 /// Bytes of entries kept, about.
-const CAPACITY: usize = 16 << 20;
+const CAPACITY: usize = 8 << 20;
 
 /// A run of consecutive entries that ends with the log's last one, or nothing.
 #[derive(Default)]

@@ -61,6 +61,14 @@ impl Envelope {
         }
     }
 
+    /// The same, for who needs nothing else of it.
+    pub fn into_body(self) -> Option<Bytes> {
+        match self.content {
+            Content::Live(body) => Some(body),
+            Content::Tombstone { .. } => None,
+        }
+    }
+
     /// Whether it is a tombstone that has expired by `now_ms` of cluster time.
     pub fn is_expired(&self, now_ms: u64) -> bool {
         matches!(self.content, Content::Tombstone { expires_ms } if expires_ms <= now_ms)
@@ -95,8 +103,8 @@ impl Envelope {
             return Err(Halt::damage(format!("a document's envelope has the format {}", bytes.first().unwrap_or(&0))));
         }
         let long = |at: usize| -> Result<u64, Halt> {
-            let field = bytes.get(at..at + 8).ok_or_else(broken)?;
-            Ok(field.iter().fold(0, |value, byte| (value << 8) | u64::from(*byte)))
+            let field = bytes.get(at..).and_then(<[u8]>::first_chunk).ok_or_else(broken)?;
+            Ok(u64::from_be_bytes(*field))
         };
         let (rev, time_ms, created) = (long(2)?, long(10)?, long(18)?);
         // The count's four bytes are the upper half of the eight that start there.

@@ -84,6 +84,11 @@ impl CollectionView {
         self.collection.map(|collection| self.pin.view().stats.get(collection)).unwrap_or_default().mark()
     }
 
+    /// So many documents are about to be asked for, in the order of their ids.
+    pub fn announce(&self, documents: usize) {
+        self.near.borrow_mut().announce(documents);
+    }
+
     /// A document as it was.
     pub fn document(&self, id: &str) -> Result<Option<Bytes>, Halt> {
         Ok(self.document_with_rev(id)?.map(|(_, body)| body))
@@ -100,7 +105,7 @@ impl CollectionView {
             let state = state_at(&self.store, collection, id, None, self.pin.rev())?;
             state.map(|bytes| Envelope::decode(&bytes)).transpose()?
         };
-        Ok(state.and_then(|state| Some((state.rev, state.body()?.clone()))))
+        Ok(state.and_then(|state| Some((state.rev, state.into_body()?))))
     }
 
     /// The documents whose ids lie between the bounds.

@@ -135,8 +135,7 @@ impl Pin {
 }
 
 fn doc(id: DocumentId, envelope: Envelope) -> Option<Doc> {
-    let body = envelope.body()?.clone();
-    Some(Doc { id, rev: envelope.rev, time_ms: envelope.time_ms, body })
+    Some(Doc { id, rev: envelope.rev, time_ms: envelope.time_ms, body: envelope.into_body()? })
 }
 
 /// The state of a document at revision `rev`: its newest one if that is not later, else the first superseded one that

@@ -27,19 +27,40 @@ pub(super) struct Near {
     wait: u32,
     patience: u32,
     last: Vec<u8>,
+    /// Documents that are known to be asked for still.
+    announced: usize,
 }
 
 impl Default for Near {
     fn default() -> Self {
-        Near { read: Vec::new(), used: 0, pairs: FIRST, wait: PATIENCE, patience: PATIENCE, last: Vec::new() }
+        Near {
+            read: Vec::new(),
+            used: 0,
+            pairs: FIRST,
+            wait: PATIENCE,
+            patience: PATIENCE,
+            last: Vec::new(),
+            announced: 0,
+        }
     }
 }
 
 impl Near {
+    /// So many documents are about to be asked for: it is tried at once whether they are neighbours, unless that was in vain before.
+    pub fn announce(&mut self, documents: usize) {
+        self.announced = documents;
+        if documents >= FIRST && self.patience == PATIENCE {
+            self.wait = 0;
+        }
+    }
+
     /// What `store` holds of a document, now or when its neighbours were read.
     pub fn get(&mut self, store: &Store, collection: CollectionId, id: &str) -> Result<Option<Bytes>> {
         let key = keys::current(collection, id);
-        match self.read.binary_search_by(|(at, _)| at[..].cmp(&key)) {
+        self.announced = self.announced.saturating_sub(1);
+        let is_next = self.read.get(self.used + 1).is_some_and(|(at, _)| at[..] == key);
+        let place = if is_next { Ok(self.used + 1) } else { self.read.binary_search_by(|(at, _)| at[..].cmp(&key)) };
+        match place {
             Ok(place) => {
                 self.used += 1;
                 return Ok(Some(self.read[place].1.clone()));
@@ -73,7 +94,7 @@ impl Near {
             return;
         }
         if self.used * 4 >= self.read.len() {
-            self.pairs = (self.pairs * 2).min(MOST);
+            self.pairs = (self.pairs * 2).max(self.announced + 1).min(MOST);
             self.patience = PATIENCE;
         } else {
             self.pairs = FIRST;

@@ -244,7 +244,7 @@ impl<'a> Stage<'a> {
             let written = |batch: &Batch| {
                 let mut range = batch.range(bounds().0, bounds().1);
                 let first = if order == Order::Ascending { range.next() } else { range.next_back() };
-                first.map(|(key, _)| key.clone())
+                first.map(|(key, _)| key.to_vec())
             };
             let candidates = [stored.first().map(|(key, _)| key.to_vec()), written(&self.run), written(&self.entry)];
             let candidates = candidates.into_iter().flatten();
@@ -269,13 +269,14 @@ impl<'a> Stage<'a> {
             let stored = self.store.chunk(as_slice(&from), Bound::Excluded(to), Order::Ascending, limit)?;
             let last = stored.last().map(|(key, _)| key.to_vec());
             let end = last.as_deref().map_or(Bound::Excluded(to), Bound::Included);
-            let mut pairs: BTreeMap<Vec<u8>, Option<Bytes>> =
-                stored.into_iter().map(|(key, value)| (key.to_vec(), Some(value))).collect();
-            for batch in [&self.run, &self.entry] {
-                pairs.extend(
-                    batch.range(as_slice(&from), end).map(|(key, write)| (key.clone(), write.value().cloned())),
-                );
+            let stored = stored.into_iter().map(|(key, value)| (key.to_vec(), value));
+            let written = [&self.run, &self.entry].into_iter().flat_map(|batch| batch.range(as_slice(&from), end));
+            let written: Vec<_> = written.map(|(key, write)| (key.to_vec(), write.value().cloned())).collect();
+            if written.is_empty() {
+                return Ok(stored.collect());
             }
+            let mut pairs: BTreeMap<_, _> = stored.map(|(key, value)| (key, Some(value))).collect();
+            pairs.extend(written);
             let pairs: Vec<_> = pairs.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
             match last {
                 // All of it was deleted in this run: there may be more behind it.

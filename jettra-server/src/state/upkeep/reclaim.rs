@@ -104,9 +104,9 @@ impl Sweep<'_> {
     fn changes(&mut self, floor: u64, swept: &mut Vec<u8>) -> Result<(), Halt> {
         let from = if swept.is_empty() { vec![keys::CHANGES] } else { swept.clone() };
         let floor = keys::change(floor, 0);
-        if self.range(Bound::Included(&from), Bound::Excluded(&floor))? {
-            *swept = floor.max(from);
-        }
+        let is_over = self.range(Bound::Included(&from), Bound::Excluded(&floor))?;
+        // The next sweep need not pass all that this one has deleted.
+        *swept = from.max(if is_over { floor } else { std::mem::take(&mut self.reached) });
         Ok(())
     }
 

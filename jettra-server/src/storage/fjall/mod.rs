@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use lsm_tree::config::CompressionPolicy;
+use lsm_tree::config::{BlockSizePolicy, CompressionPolicy};
 use lsm_tree::{
     AbstractTree as _, AnyTree, Cache, CompressionType, DescriptorTable, Guard as _, SeqNo, SequenceNumberCounter,
     Slice,
@@ -46,6 +46,8 @@ const OPEN_TABLES: usize = 48;
 /// What was written lately is merged again soon, and packing it takes more than the rest of a merge: only what has come to the
 /// second level is packed, which is most of it.
 const PACKED: [CompressionType; 3] = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
+/// Bytes that are read, checked and cached together. Scans and merges pay by the block, a lone read by its bytes.
+const BLOCK: u32 = 8 << 10;
 /// Files that one write opens at once.
 const FILES_A_WRITE: usize = 8;
 
@@ -97,6 +99,7 @@ fn open_tree(path: &Path, dir: &Path, cache_bytes: usize, pace: &Pace) -> Result
     let (next, visible) = (SequenceNumberCounter::default(), SequenceNumberCounter::default());
     let config = lsm_tree::Config::new(dir, next.clone(), visible.clone())
         .use_cache(Arc::new(Cache::with_capacity_bytes(cache_bytes as u64)))
+        .data_block_size_policy(BlockSizePolicy::all(BLOCK))
         .data_block_compression_policy(CompressionPolicy::new(PACKED))
         .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_TABLES))))
         .with_compaction_filter_factory(Some(Arc::new(pace.clone())));
@@ -144,8 +147,8 @@ impl Engine for FjallEngine {
             for (key, write) in batch.iter() {
                 part.add(key.len() + write.value().map_or(0, Bytes::len))?;
                 match write.value() {
-                    Some(value) => ingestion.write(&key[..], Slice::from(value.clone()))?,
-                    None => ingestion.write_tombstone(&key[..])?,
+                    Some(value) => ingestion.write(key, Slice::from(value.clone()))?,
+                    None => ingestion.write_tombstone(key)?,
                 }
             }
             ingestion.finish()

@@ -222,7 +222,7 @@ impl SledEngine {
     }
 
     /// Applies some writes atomically, for readers at once and on disk with the next flush.
-    fn apply<'a>(&self, tree: &Tree, piece: impl Iterator<Item = (&'a Vec<u8>, &'a Write)>) -> io::Result<()> {
+    fn apply<'a>(&self, tree: &Tree, piece: impl Iterator<Item = (&'a [u8], &'a Write)>) -> io::Result<()> {
         let replaces_large = self.has_large.load(Ordering::Relaxed);
         let mut deleted = Vec::new();
         let mut writes = ::sled::Batch::default();
@@ -230,7 +230,7 @@ impl SledEngine {
             if key.first() == Some(&large::SPACE) {
                 return Err(io::Error::other("a key starts with the byte 255, which is the engine's own"));
             }
-            let key = InlineArray::from(key.as_slice());
+            let key = InlineArray::from(key);
             if replaces_large
                 && let Some(Stored::Large(head)) = tree.get(&key)?.and_then(|stored| large::decode(&stored))
             {
