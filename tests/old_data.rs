@@ -137,6 +137,9 @@ async fn an_old_data_directory_comes_over_whole_and_what_does_not_is_named() {
     let dir = tempfile::tempdir().unwrap();
     let old = dir.path().join("old");
     write(&old);
+    // The old product did not look at what was there before a rule.
+    let rules = json!({ "users": [{ "name": { "type": "notnull" } }, { "x": { "type": "min_value", "value": 2 } }] });
+    std::fs::write(old.join("shop/_rules/r.jdb"), basic(rules)).unwrap();
     let old = old.to_str().unwrap();
     let mut node = Node::standalone(json!({ "distributed": false })).await;
     let url = node.url();
@@ -154,6 +157,7 @@ async fn an_old_data_directory_comes_over_whole_and_what_does_not_is_named() {
     let (code, told) = import(&[]).await;
     assert!(code == Some(1) && told.contains("came over: 4 documents"), "{told}");
     assert!(told.contains("2 older states, 1 indexes, 2 users") && told.contains("cut short"), "{told}");
+    assert!(told.contains("users/u2 breaks a rule") && told.contains("must be >= 2"), "{told}");
     assert!(told.contains("user kim") && told.contains("8 to 1024 bytes"), "{told}");
     node.get("/api/dbs").await.error("unauthorized");
     node.authorize("Basic YWRtaW46b2xkIHNlY3JldA==");

@@ -13,6 +13,7 @@
 //!   and that say when they are damaged
 //! - [`planted`]: bugs on purpose, for tests of the tests, in builds that never ship
 //! - `lasting`: work that others rely on, and what becomes of them where it dies
+//! - `courtesy`: how long work gives way to clients who write
 //! - `remedy`: why a node cannot go on, and what a person is told to do about it
 //! - `private`: what a node keeps is closed to other users of the machine
 //! - `document`: a document as bytes: names, JSON, patches, and which fields are shown
@@ -46,6 +47,7 @@ mod cli;
 mod clock;
 mod cluster;
 mod config;
+mod courtesy;
 mod data_dir;
 mod demo;
 mod descriptors;

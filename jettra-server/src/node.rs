@@ -9,7 +9,9 @@ use std::time::Duration;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use tokio::sync::Semaphore;
 
-use crate::api::{App, Kept, Listener, RELAYED, Room, Shares, Watches, clear_restores, server, tidy_transactions};
+use crate::api::{
+    App, Kept, Lanes, Listener, RELAYED, Room, Shares, Watches, clear_restores, server, tidy_transactions,
+};
 use crate::auth::{Auth, host_of};
 use crate::cluster::identity::{self, Identity, Membership};
 use crate::cluster::{Call, Cluster, Options, Stop};
@@ -70,6 +72,7 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
         hosts,
         config: config.clone(),
         scans: Arc::new(Semaphore::new(limits::SCANS)),
+        lanes: Lanes::default(),
         shares: Shares::new(&config),
         kept: Kept::default(),
         transactions: Transactions::default(),

@@ -34,13 +34,15 @@ pub enum Bug {
     SkipWhatWasRead,
     /// A transaction is carried out although its queries would find others now.
     SkipRanges,
+    /// What a transaction has read is looked at before its commit is proposed, and not when that is applied.
+    ValidateBeforeApply,
     /// A file that replaces another is not yet in its directory when it counts as being there.
     UnsyncedEntry,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Bug; 15] = [
+    pub const ALL: [Bug; 16] = [
         Bug::AcknowledgeBeforeFlush,
         Bug::ReadWithoutIndex,
         Bug::ShareAnEarlierRound,
@@ -55,6 +57,7 @@ impl Bug {
         Bug::ForwardAnew,
         Bug::SkipWhatWasRead,
         Bug::SkipRanges,
+        Bug::ValidateBeforeApply,
         Bug::UnsyncedEntry,
     ];
 
@@ -75,6 +78,7 @@ impl Bug {
             Bug::ForwardAnew => "forward-anew",
             Bug::SkipWhatWasRead => "skip-what-was-read",
             Bug::SkipRanges => "skip-ranges",
+            Bug::ValidateBeforeApply => "validate-before-apply",
             Bug::UnsyncedEntry => "unsynced-entry",
         }
     }

@@ -209,8 +209,7 @@ impl Amendment {
             && let Some(update) = &update
         {
             let body = update.upserted(self.condition.filter(), now_ms)?;
-            let fresh = fresh_id()?;
-            let document = Document::parse(&body.into(), most_bytes)?.with_own_id(|| fresh)?;
+            let document = Document::parse(&body.into(), most_bytes)?.with_own_id(fresh_id)?;
             let id = document.id.as_str();
             if source.document(id)?.is_some() {
                 let message =

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::header::{CONTENT_TYPE, ETAG, RETRY_AFTER};
-use axum::http::{HeaderValue, Response, StatusCode};
+use axum::http::header::{CONTENT_TYPE, RETRY_AFTER};
+use axum::http::{HeaderMap, HeaderValue, Response, StatusCode};
 use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 use serde::Serialize;
@@ -13,6 +13,9 @@ use super::connection::Connection;
 use super::room::{self, Held, Room};
 use crate::error::{Error, Result};
 use crate::peers::NOT_LET_IN;
+
+/// Headers that an answer has, with those of the gate and of HTTP itself.
+const USUAL_HEADERS: usize = 12;
 
 /// What a handler answers: with status 200, unless it is a page that the client has already.
 pub struct Answer {
@@ -155,23 +158,24 @@ impl Answer {
         });
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
+        headers.reserve(USUAL_HEADERS);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.content_type));
         if let Some(rev) = self.etag {
-            insert(headers, ETAG.as_str(), &format!("\"{rev}\""));
+            insert(headers, "etag", format!("\"{rev}\""));
         }
         if let Some(index) = self.index {
-            insert(headers, "x-jettra-index", &index.to_string());
+            insert(headers, "x-jettra-index", index.to_string());
         }
         for (name, value) in self.headers {
-            insert(headers, name, &value);
+            insert(headers, name, value);
         }
         response
     }
 }
 
 /// Adds a header whose value may come from configuration; one that cannot be a header is left out.
-pub fn insert(headers: &mut axum::http::HeaderMap, name: &str, value: &str) {
-    if let (Ok(name), Ok(value)) = (axum::http::HeaderName::try_from(name), HeaderValue::from_str(value)) {
+pub fn insert(headers: &mut HeaderMap, name: &'static str, value: impl Into<Bytes>) {
+    if let Ok(value) = HeaderValue::from_maybe_shared(value.into()) {
         headers.insert(name, value);
     }
 }

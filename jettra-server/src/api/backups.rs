@@ -82,7 +82,7 @@ async fn make(app: &Arc<App>, request: Request) -> Result<Answer> {
 
 async fn list(app: &Arc<App>, request: Request) -> Result<Answer> {
     let detail: bool = request.query.parsed("detail", "true or false")?.unwrap_or(false);
-    let node = app.cluster.identity().name;
+    let node = app.cluster.name();
     let mut found: Vec<Value> = Vec::new();
     for name in app.cluster.backups.names() {
         if !detail {
@@ -188,7 +188,7 @@ async fn fetched(app: &Arc<App>, member: crate::state::MemberDoc, request: Reque
     let limits = Limits { turn: limits::SCAN_TURN, idle: app.config.send_timeout };
     let (own, runtime, file) = (app.clone(), tokio::runtime::Handle::current(), name.clone());
     let range = request.header("range")?.map(str::to_owned);
-    let (begun, answer) = written((&app.scans, &app.room), limits, move |out: &mut Out<Fetched>| {
+    let (begun, answer) = written((&app.scans, &app.lanes, &app.room), limits, move |out: &mut Out<Fetched>| {
         let (mut from, mut refused) = (0, 0);
         // Only its length tells where some ranges begin.
         let mut part = range.is_none().then_some(Part { from: 0, end: u64::MAX, is_all: true });
@@ -261,7 +261,7 @@ async fn download(app: &Arc<App>, request: Request) -> Result<Answer> {
     let Part { from, end, .. } = part;
     let limits = Limits { turn: limits::SCAN_TURN, idle: app.config.send_timeout };
     let may_go_on = app.cluster.running().map(|consensus| Guest::of(&request).watch(consensus.state()));
-    let ((), answer) = written((&app.scans, &app.room), limits, move |out: &mut Out<()>| {
+    let ((), answer) = written((&app.scans, &app.lanes, &app.room), limits, move |out: &mut Out<()>| {
         let failed = |e: std::io::Error| Broken::Failed(e.to_string());
         let mut file = File::open(&path).map_err(failed)?;
         file.seek(SeekFrom::Start(from)).map_err(failed)?;

@@ -252,8 +252,7 @@ async fn insert(
     check_count(documents.len())?;
     let mut writes = Vec::with_capacity(documents.len());
     for document in documents {
-        let fresh = fresh_id()?;
-        let document = Document::parse(&document.into(), app.config.max_body_bytes)?.with_own_id(|| fresh)?;
+        let document = Document::parse(&document.into(), app.config.max_body_bytes)?.with_own_id(fresh_id)?;
         // It is new, or a mistake.
         let condition = Some(state::Condition::Absent);
         writes.push(Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition });

@@ -120,8 +120,7 @@ fn document(app: &App, request: &Request) -> Result<Document> {
 }
 
 async fn save(app: &Arc<App>, request: Request) -> Result<Answer> {
-    let fresh = fresh_id()?;
-    let document = document(app, &request)?.with_own_id(|| fresh)?;
+    let document = document(app, &request)?.with_own_id(fresh_id)?;
     let (saved, index, made) = write_one(app, &request, Action::Save(document)).await?;
     let answer = Answer::json(&Saved { id: saved.id, rev: saved.rev })?.etag(saved.rev).index(index);
     Ok(told(answer, &made))
@@ -208,8 +207,7 @@ fn bulk_documents(body: &Bytes, max_bytes: usize) -> Result<Vec<IdentifiedDocume
         .iter()
         .enumerate()
         .map(|(i, piece)| {
-            let fresh = fresh_id()?;
-            let parsed = Document::parse(piece, max_bytes).and_then(|document| document.with_own_id(|| fresh));
+            let parsed = Document::parse(piece, max_bytes).and_then(|document| document.with_own_id(fresh_id));
             parsed.map_err(|e| Error::new(e.code(), format!("document {} of the request: {}", i + 1, e.message())))
         })
         .collect()

@@ -12,6 +12,7 @@ use tracing::Instrument as _;
 use super::answer::{self, insert};
 use super::body;
 use super::connection::{Connection, Shown, ends};
+use super::meter::Meter;
 use super::request::{Query, Request, call};
 use super::system::LIVEZ;
 use super::{Access, App, Kind, Route, health, span};
@@ -24,25 +25,22 @@ use crate::state::CHANGED;
 /// Answers a request to a route.
 pub(super) async fn serve(
     app: Arc<App>,
-    route: &'static Route,
+    meter: Arc<Meter>,
     request: axum::extract::Request,
 ) -> Response<axum::body::Body> {
-    let started = Instant::now();
+    let (route, started) = (meter.route, Instant::now());
     let (parts, body) = request.into_parts();
     let id = span::id(&parts.headers);
     let span = span::of(route, &id, &parts);
-    let (mut answered, known) = enter(app.clone(), route, parts, body, &id).instrument(span).await;
-    insert(answered.headers_mut(), span::HEADER, &id);
-    let status = answered.status().as_u16();
-    metrics::histogram!("jettra_request_seconds", "method" => route.method.as_str(), "path" => route.path)
-        .record(started.elapsed().as_secs_f64());
-    metrics::counter!("jettra_requests_total", "path" => route.path, "status" => status.to_string()).increment(1);
+    let (mut answered, known) = enter(&app, route, parts, body, &id).instrument(span).await;
+    insert(answered.headers_mut(), span::HEADER, id);
+    meter.record(answered.status(), started.elapsed());
     finish(&app, answered, known)
 }
 
 /// Answers a request, and says whether the sender was let in.
 async fn enter(
-    app: Arc<App>,
+    app: &Arc<App>,
     route: &'static Route,
     parts: Parts,
     body: axum::body::Body,
@@ -60,19 +58,19 @@ async fn enter(
         if route.kind != Kind::Page || route.access == Access::Machine {
             check_page(&parts.headers, authority(&parts))?;
         }
-        let origin = origin(&app, &parts, route.access == Access::Machine)?;
+        let origin = origin(app, &parts, route.access == Access::Machine)?;
         if route.access == Access::Public && route.path != LIVEZ {
             app.auth.check_public(&origin).await?;
         }
         let query = Query::parse(parts.uri.query().unwrap_or_default());
         let basis = query.as_ref().map_or(Basis::Cluster, |query| basis(route, query));
         let authorization = parts.headers.get(AUTHORIZATION).cloned();
-        let principal = principal(&app, route.access, authorization.as_ref(), &origin, basis).await?;
+        let principal = principal(app, route.access, authorization.as_ref(), &origin, basis).await?;
         span::note_user(&principal);
         if let Some(connection) = &connection
             && let Access::Role(_) = route.access
         {
-            come_in(&app, connection, &principal, authorization.is_some())?;
+            come_in(app, connection, &principal, authorization.is_some())?;
         }
         known = route.access != Access::Public;
         let query = query?;
@@ -121,7 +119,7 @@ async fn enter(
         };
         let (origin, deadline) = (request.origin.clone(), request.call.deadline);
         // Pages take no parameters: whatever stands there is no transaction.
-        let elsewhere = if route.kind == Kind::Page { Ok(None) } else { request.elsewhere(&app).await };
+        let elsewhere = if route.kind == Kind::Page { Ok(None) } else { request.elsewhere(app).await };
         let answered = match elsewhere {
             Ok(None) => (route.handler)(app.clone(), request).await,
             Ok(Some(answer)) => Ok(answer),
@@ -129,7 +127,8 @@ async fn enter(
         };
         let answer = match answered {
             Err(e) if e.detail(CHANGED).is_some() => {
-                return Err(look_again(&app, route.access, authorization.as_ref(), &origin, deadline, &e).await);
+                let again = look_again(app, route.access, authorization.as_ref(), &origin, deadline, &e);
+                return Err(Box::pin(again).await);
             }
             answered => answered?,
         };
@@ -144,7 +143,7 @@ async fn enter(
             None => Ok(answer.into_response()),
         }
     };
-    let answered = entered.await.unwrap_or_else(answer::error);
+    let answered = entered.await.unwrap_or_else(|e| span::of_failure(route, id).in_scope(|| answer::error(e)));
     (answered, known)
 }
 
@@ -245,17 +244,16 @@ pub(super) fn finish(app: &App, mut response: Response<axum::body::Body>, known:
         headers.remove("x-jettra-index");
         return response;
     }
-    let identity = app.cluster.identity();
-    insert(headers, "x-jettra-node", &identity.name);
+    insert(headers, "x-jettra-node", app.cluster.name());
     let (role, leader) = app.cluster.standing();
     insert(headers, "x-jettra-role", role.as_str());
     if let Some(consensus) = app.cluster.running()
         && !headers.contains_key("x-jettra-index")
     {
-        insert(headers, "x-jettra-index", &consensus.applied_index().to_string());
+        insert(headers, "x-jettra-index", consensus.applied_index().to_string());
     }
     if let Some((_, url)) = leader {
-        insert(headers, "x-jettra-leader", &url);
+        insert(headers, "x-jettra-leader", url);
     }
     response
 }

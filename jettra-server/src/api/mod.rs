@@ -9,8 +9,10 @@
 //! - `room`: what answers under way take of the memory
 //! - `shares`: what one user may have of what is there for all
 //! - `request`, `body`, `answer`: what comes in, parsed once; what goes out
+//! - `lanes`: the threads that queries run on
 //! - `stream`: answers that are written while they are sent
 //! - `span`: what a request is called in the log
+//! - `meter`: what is counted of it
 //! - `gate`: the one layer that every request passes: Host and Origin, principal, role, headers
 //! - `cluster`, `federated`, `health`, `databases`, `documents`, `queries`, `indexes`, `rules`, `commands`, `transactions`, `transfer`, `backups`, `users`, `sessions`, `system`, `watch`: the areas
 //! - `restore`: a database out of a backup
@@ -39,8 +41,10 @@ mod guest;
 mod health;
 mod indexes;
 mod kept;
+mod lanes;
 mod listener;
 mod live;
+mod meter;
 mod openapi;
 mod places;
 mod queries;
@@ -75,6 +79,7 @@ use tokio::sync::Semaphore;
 
 use self::answer::Answer;
 pub use self::kept::Kept;
+pub use self::lanes::Lanes;
 pub use self::listener::Listener;
 pub use self::live::Live;
 pub use self::relay::ANSWER as RELAYED;
@@ -113,6 +118,8 @@ pub struct App {
     pub relays: Room,
     /// Queries that may read a collection at once.
     pub scans: Arc<Semaphore>,
+    /// Where they run.
+    pub lanes: Lanes,
     /// What each user may have of what is there for all.
     pub shares: Shares,
     /// Views that queries go on with.

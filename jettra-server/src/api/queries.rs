@@ -392,7 +392,7 @@ pub(super) async fn run(
     let limits = Limits { turn: limits::SCAN_TURN, idle: app.config.send_timeout };
     let guest = Guest::of(request);
     let own = app.shares.queries.wait(&request.principal, 1, limits.turn).await?;
-    let (head, answer) = written((&app.scans, &app.room), limits, move |out: &mut Out<Head>| {
+    let (head, answer) = written((&app.scans, &app.lanes, &app.room), limits, move |out: &mut Out<Head>| {
         let _own = own;
         let read = open(&state, db, &(col, shown), at, entered).and_then(|(database, pin)| {
             // The name may be another database's since the right to it was checked.

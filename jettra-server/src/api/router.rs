@@ -8,6 +8,7 @@ use axum::routing::MethodRouter;
 use jettra_client::wire::ErrorCode;
 
 use super::gate::{finish, is_known, serve};
+use super::meter::Meter;
 use super::{App, answer, routes, rpc};
 use crate::error::Error;
 
@@ -21,8 +22,10 @@ pub fn router(app: Arc<App>) -> Router {
         let mut methods = MethodRouter::new();
         let mut allowed = Vec::new();
         for route in routes().filter(|r| r.path == path) {
-            let enter = move |State(app): State<Arc<App>>, request: axum::extract::Request| async move {
-                serve(app, route, request).await
+            let meter = Arc::new(Meter::new(route));
+            let enter = move |State(app): State<Arc<App>>, request: axum::extract::Request| {
+                // In a box: the layers of the router would each copy all of its state.
+                Box::pin(serve(app, meter, request))
             };
             let filter = axum::routing::MethodFilter::try_from(route.method.clone());
             let Ok(filter) = filter else { continue };

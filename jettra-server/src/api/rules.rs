@@ -68,7 +68,7 @@ async fn indexes_of(
             }
             let definition = needed.definition_beside(known.iter().map(|(index, _)| &*index.definition))?;
             let place = format!("{col}.{}", definition.field());
-            let (status, _) = make_index(app, call, None, (write.db.clone(), col), definition).await?;
+            let (status, _) = Box::pin(make_index(app, call, None, (write.db.clone(), col), definition)).await?;
             if status != "created" {
                 let message =
                     format!("the index on {place} is still being built, and these rules need it: try again later");

@@ -37,18 +37,27 @@ fn is_plain(id: &str) -> bool {
     (1..=LONGEST).contains(&id.len()) && id.bytes().all(plain)
 }
 
-/// The span of a request. Reads are many and log little: theirs is there where the log is for debugging.
+/// The span of a request. Reads and writes of one document are many and log little: theirs is there where the log is for
+/// debugging.
 pub(super) fn of(route: &Route, id: &str, parts: &Parts) -> Span {
     let from = || ends(parts).map(|ends| ends.peer.to_string()).unwrap_or_default();
     let (method, path) = (route.method.as_str(), route.path);
     match route.kind {
-        Kind::Page | Kind::Plain | Kind::Read => {
+        Kind::Page | Kind::Plain | Kind::Read | Kind::WriteOne => {
             tracing::debug_span!("request", id, method, path, from = from(), user = Empty)
         }
-        Kind::Write | Kind::Upload | Kind::WriteOne | Kind::Membership => {
+        Kind::Write | Kind::Upload | Kind::Membership => {
             tracing::info_span!("request", id, method, path, from = from(), user = Empty)
         }
     }
+}
+
+/// The span in which a request's failure is told, where it has none yet.
+pub(super) fn of_failure(route: &Route, id: &str) -> Span {
+    if !Span::current().is_none() {
+        return Span::none();
+    }
+    tracing::info_span!("request", id, method = route.method.as_str(), path = route.path)
 }
 
 /// Notes in the request's span who asks.

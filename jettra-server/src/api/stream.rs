@@ -19,6 +19,7 @@ use futures_util::{Stream, StreamExt as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::answer::Answer;
+use super::lanes::Lanes;
 use super::room::Room;
 use crate::error::{Error, Result};
 use crate::state::Halt;
@@ -197,6 +198,10 @@ impl<Head> Out<Head> {
         while self.buffer.len() >= PIECE {
             let piece = if self.buffer.len() < 2 * PIECE { self.buffer.split() } else { self.buffer.split_to(PIECE) };
             self.send(piece)?;
+            if self.buffer.is_empty() {
+                // Room for the next piece and the document that fills it, so that it is not copied as it grows.
+                self.buffer.reserve(PIECE + PIECE / 8);
+            }
         }
         Ok(())
     }
@@ -235,7 +240,7 @@ impl<Head> Out<Head> {
 /// # Errors
 /// `busy` where its turn among the `turns`, or `room` for it, does not come in time; `internal` where nothing was begun.
 pub(super) async fn written<Head: Send + 'static>(
-    (turns, room): (&Arc<Semaphore>, &Room),
+    (turns, lanes, room): (&Arc<Semaphore>, &Lanes, &Room),
     limits: Limits,
     write: impl FnOnce(&mut Out<Head>) -> Result<(), Broken> + Send + 'static,
 ) -> Result<(Head, Answer)> {
@@ -248,11 +253,12 @@ pub(super) async fn written<Head: Send + 'static>(
     let (writer, body) = Writer::new(limits.idle, QUEUED, held);
     let (head, begun) = oneshot::channel();
     let mut out = Out { writer, head: Some(head), is_whole: false, buffer: BytesMut::new(), _turn: turn };
-    tokio::task::spawn_blocking(move || {
+    let job = move || {
         let written = write(&mut out);
         out.finish(written);
-    });
-    let (head, whole) = begun.await.map_err(|_| Error::internal("an answer broke off before it began"))?;
+    };
+    let (head, whole) =
+        lanes.run(job, begun).await.map_err(|_| Error::internal("an answer broke off before it began"))?;
     Ok((head, whole.map_or_else(|| Answer::stream(body), |text| Answer::raw_json(text.freeze()))))
 }
 
@@ -292,7 +298,7 @@ mod tests {
         limits: Limits,
         write: impl FnOnce(&mut Out<Head>) -> Result<(), Broken> + Send + 'static,
     ) -> Result<(Head, Body)> {
-        let (head, answer) = super::written((turns, room), limits, write).await?;
+        let (head, answer) = super::written((turns, &Lanes::default(), room), limits, write).await?;
         Ok((head, answer.into_response().into_body()))
     }
 

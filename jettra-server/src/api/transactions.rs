@@ -20,8 +20,9 @@ use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch};
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::planted::{self, Bug};
 use crate::raft::refuses;
-use crate::state::{Action, Command, Condition, Op, Outcome, Write};
+use crate::state::{Action, Command, Condition, MemberDoc, Op, Outcome, Write};
 use crate::transaction::{self, Commit, Entered, is_on, key};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -87,8 +88,14 @@ impl Request {
         };
         let member = consensus.state().members().into_iter().find(|member| is_on(id, member.raft_id));
         let Some(member) = member else { return Ok(None) };
+        // In a box, or each request would carry the room for it.
+        Box::pin(self.relayed(app, id, &member)).await
+    }
+
+    /// What `member` answers, which holds the transaction `id`.
+    async fn relayed(&self, app: &App, id: &str, member: &MemberDoc) -> Result<Option<Answer>> {
         let gone = || transaction::not_found(id, &format!("it ended with {}", member.id));
-        match relay::to(app, &member, self).await {
+        match relay::to(app, member, self).await {
             Ok(answer) => Ok(Some(answer)),
             // What was committed is known to all; what is not known of it is still to come, unless its node has gone.
             Err(error) if self.path == "/api/tx/commit" => {
@@ -150,6 +157,7 @@ async fn commit(app: &Arc<App>, request: Request) -> Result<Answer> {
             app.transactions.end_read(&id, rev);
             return answer_committed(rev, None);
         }
+        Commit::Write(command) if planted::has(Bug::ValidateBeforeApply) => validated_here(app, &command)?.into(),
         Commit::Write(command) => command,
     };
     // Where nobody knows what became of it, it stays, and can be committed again.
@@ -166,6 +174,15 @@ async fn commit(app: &Arc<App>, request: Request) -> Result<Answer> {
             Err(error)
         }
     }
+}
+
+/// [`Bug::ValidateBeforeApply`]: a commit without what it has read of collections that are still the same on this node.
+fn validated_here(app: &App, command: &Command) -> Result<Command> {
+    let (state, mut command) = (app.cluster.state()?, command.clone());
+    if let Op::Commit { reads, .. } = &mut command.op {
+        reads.retain(|read| state.stats(&read.db, &read.col).mark() != read.seen.mark);
+    }
+    Ok(command)
 }
 
 fn answer_committed(rev: u64, index: Option<u64>) -> Result<Answer> {
@@ -301,10 +318,9 @@ impl Operation {
         let action = match self.op.as_str() {
             "save" => {
                 let document = Document::parse(&json()?, most_bytes)?;
-                let fresh = fresh_id()?;
                 Action::Save(match id {
                     Some(id) => document.with_id(id)?,
-                    None => document.with_own_id(|| fresh)?,
+                    None => document.with_own_id(fresh_id)?,
                 })
             }
             "replace" => Action::Save(Document::parse(&json()?, most_bytes)?.with_id(named(id)?)?),

@@ -372,10 +372,10 @@ impl Loader {
                 Err(error) => return Err(self.stopped(error)),
             };
             let text = excerpt(piece.shown());
-            let document = piece.json.map_err(Error::bad_request).and_then(|json| {
-                let fresh = fresh_id()?;
-                Document::parse(&json.into(), most)?.with_own_id(|| fresh)
-            });
+            let document = piece
+                .json
+                .map_err(Error::bad_request)
+                .and_then(|json| Document::parse(&json.into(), most)?.with_own_id(fresh_id));
             match document.and_then(|document| self.unknown(document)).and_then(|document| self.tried(document)) {
                 Ok(Some(document)) => self.add(piece.line, document)?,
                 Ok(None) => {}

@@ -32,7 +32,7 @@ const NAME: &str = "{{node}}";
 
 async fn page(app: &Arc<App>, request: Request) -> Result<Answer> {
     let index = Files::get("index.html").ok_or_else(|| Error::internal("the page is not part of this program"))?;
-    let text = String::from_utf8_lossy(&index.data).replace(NAME, &escape(&app.cluster.identity().name));
+    let text = String::from_utf8_lossy(&index.data).replace(NAME, &escape(&app.cluster.name()));
     let tag = blake3::hash(text.as_bytes()).to_hex();
     answer(&request, "text/html; charset=utf-8", text.into(), &tag[..16])
 }

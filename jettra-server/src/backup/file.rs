@@ -97,7 +97,7 @@ pub fn write(
     pin: &Pin,
     cluster: &str,
     db: Option<&DatabaseName>,
-    go_on: impl Fn(u64) -> Result<()>,
+    mut go_on: impl FnMut(u64) -> Result<()>,
 ) -> Result<Manifest> {
     let failed = failed(path);
     let file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;

@@ -4,12 +4,14 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
 
 use jettra_client::wire::{BackupMade, ErrorCode};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::file;
+use crate::courtesy::Courtesy;
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
 use crate::document::names::shown;
@@ -22,6 +24,8 @@ const LONGEST: usize = 200;
 /// How much the thread that writes a backup gives way to clients.
 #[cfg(target_os = "linux")]
 const NICENESS: i32 = 5;
+/// Beside many writes it works one part in so many of the time.
+const SHARE: u32 = 10;
 
 /// The folder of a node's backups.
 #[derive(Debug)]
@@ -141,8 +145,11 @@ impl Shelf {
             #[cfg(target_os = "linux")]
             rustix::process::setpriority_process(None, NICENESS).ok();
             let pin = state.pin();
+            let (mut courtesy, mut rested) = (Courtesy::new(SHARE, pin.rev()), Instant::now());
             let go_on = |records| {
                 shelf.records.store(records, Ordering::Relaxed);
+                std::thread::sleep(courtesy.rest(rested.elapsed(), state.applied().rev, 0));
+                rested = Instant::now();
                 if is_given_up.load(Ordering::Relaxed) {
                     Err("nobody waits for it any more".to_owned())
                 } else {

@@ -28,7 +28,7 @@ impl Cluster {
         let entry = Audit {
             user: call.principal.clone(),
             address: call.address.map(|address| address.to_string()),
-            node: self.identity().name,
+            node: self.name(),
             action: action.to_owned(),
             target,
             outcome: outcome.to_owned(),

@@ -516,7 +516,7 @@ impl Cluster {
         let urls: Vec<String> = urls.iter().filter_map(|url| normalize_url(url).ok()).collect();
         let members = self.state()?.members();
         // Where it is started on another port than it is registered with, that is registered in a moment.
-        let own = urls.iter().any(|url| url == self.url()).then(|| self.identity().name);
+        let own = urls.iter().any(|url| url == self.url()).then(|| self.name());
         let named = members.iter().position(|m| m.id == node || own.as_ref() == Some(&m.id));
         let found = named.or_else(|| members.iter().position(|m| urls.contains(&m.url)));
         Ok(found.and_then(|at| members.into_iter().nth(at)))

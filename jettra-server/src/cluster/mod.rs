@@ -289,6 +289,11 @@ impl Cluster {
         self.identity.read().clone()
     }
 
+    /// This node's `NodeID`.
+    pub fn name(&self) -> String {
+        self.identity.read().name.clone()
+    }
+
     /// What the node was configured with.
     pub fn options(&self) -> &Options {
         &self.options

@@ -198,7 +198,7 @@ impl Cluster {
         if needed == 1 || needed <= self.state()?.feature_level() {
             return Ok(());
         }
-        self.ready_to_read(call, Consistency::Linearizable, None).await?;
+        Box::pin(self.ready_to_read(call, Consistency::Linearizable, None)).await?;
         let level = self.state()?.feature_level();
         if needed <= level {
             return Ok(());
@@ -381,7 +381,8 @@ impl Cluster {
                             }
                         }
                     };
-                    match sent.await {
+                    // In a box, or each write on the leader would carry the room for it.
+                    match Box::pin(sent).await {
                         Ok(done) => return Ok(Reached::There(done)),
                         Err(PeerError::Refused(e)) if !never_begun(&e) && (!repeatable || !may_repeat(&e)) => {
                             return Err(if doubt { Error::in_doubt(e.message()) } else { e });

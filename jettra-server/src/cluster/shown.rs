@@ -106,7 +106,7 @@ impl Cluster {
             metrics: node.metrics.clone().unwrap_or_default(),
         };
         let nodes: Vec<FederatedNode> = seen.nodes.iter().map(node).collect();
-        let own = self.identity().name;
+        let own = self.name();
         let peers = || nodes.iter().filter(|node| node.id != own);
         let quorum = seen.facts.quorum();
         let is_replica = seen.facts.member(seen.picture.id).is_some_and(|fact| fact.role == Role::Replica);

@@ -56,12 +56,12 @@ impl Document {
     ///
     /// # Errors
     /// `bad_request` for an `_id` that can be none: absent, null and `""` ask for another one.
-    pub fn with_own_id(self, fresh: impl FnOnce() -> DocumentId) -> Result<IdentifiedDocument> {
+    pub fn with_own_id(self, fresh: impl FnOnce() -> Result<DocumentId>) -> Result<IdentifiedDocument> {
         if let Some(id) = self.own_id()? {
             return Ok(IdentifiedDocument { id, json: self.json });
         }
         let plain = self.text(&self.plain_id_value).and_then(|id| DocumentId::parse(&id).ok());
-        let id = plain.unwrap_or_else(fresh);
+        let id = plain.map_or_else(fresh, Ok)?;
         Ok(self.stored_as(id))
     }
 
@@ -151,7 +151,7 @@ mod tests {
     }
 
     fn posted(text: &str) -> (String, String) {
-        let stored = parse(text).with_own_id(|| DocumentId::parse("fresh").unwrap()).unwrap();
+        let stored = parse(text).with_own_id(|| DocumentId::parse("fresh")).unwrap();
         (stored.id.to_string(), String::from_utf8(stored.json.to_vec()).unwrap())
     }
 
@@ -181,7 +181,7 @@ mod tests {
         let long = format!("\"{}\"", "x".repeat(513));
         for value in ["7", "7.0", "true", "[]", r#"{"$oid":"507f1f77bcf86cd799439011"}"#, &long] {
             let document = || parse(&format!(r#"{{"_id":{value},"id":"y"}}"#));
-            let posted = document().with_own_id(id).unwrap_err();
+            let posted = document().with_own_id(|| Ok(id())).unwrap_err();
             assert!(posted.message().contains("id"), "{posted}");
             assert_eq!(posted.code(), jettra_client::wire::ErrorCode::BadRequest);
             document().with_id(id()).unwrap_err();

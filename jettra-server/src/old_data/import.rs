@@ -232,7 +232,25 @@ impl Importer<'_> {
             self.indexes(db, col, collection).await;
             self.documents(db, col, collection).await;
         }
+        if collections.contains_key(RULES) && !self.args.dry_run {
+            self.check_rules(db).await;
+        }
         Ok(())
+    }
+
+    /// Tells of documents that have come over although they break a rule: their next write will have to mend that.
+    async fn check_rules(&self, db: &str) {
+        let told = match self.ask("POST", &format!("/api/rules/check?db={}", encoded(db)), None).await {
+            Ok(told) => told,
+            Err(why) => return crate::output::say!("  its rules were not checked: {why}"),
+        };
+        for broken in told["violations"].as_array().into_iter().flatten() {
+            let [col, id, why] = ["col", "id", "message"].map(|name| broken[name].as_str().unwrap_or_default());
+            crate::output::say!("  {col}/{id} breaks a rule, and its next write has to mend that: {why}");
+        }
+        if told["more"] == true {
+            crate::output::say!("  and more do: when these are mended, `check rules` in the shell lists the next");
+        }
     }
 
     async fn indexes(&mut self, db: &str, col: &str, collection: &OldCollection) {

@@ -84,7 +84,7 @@ impl Duty for Backups {
             }
             Err(e) => {
                 self.failed = Some(Instant::now());
-                let name = node.identity().name;
+                let name = node.name();
                 let message = format!("{name} could not make the backup that is due: {}", e.message());
                 tracing::warn!(error = %e, "the backup that is due cannot be made");
                 if !is_alarmed(&events) {
@@ -120,7 +120,7 @@ async fn make(node: &Arc<Cluster>, consensus: &Arc<Consensus>) -> Result<()> {
     }
     let what = what(consensus);
     let made = node.backups.write(consensus.state(), consensus.cluster().to_owned(), None, &what).await?;
-    let name = node.identity().name;
+    let name = node.name();
     let message = format!("{name} made the backup {} of {} documents", made.file, made.documents);
     let event = NewEvent::new(EventKind::Backup, message).node(name).with("file", made.file).with(BEGUN, now_ms);
     node.note_event(event.with("bytes", made.bytes).with("documents", made.documents)).await;

@@ -66,7 +66,7 @@ impl Duty for Copies {
             }
             Err(why) => {
                 self.failed = Some(Instant::now());
-                let name = node.identity().name;
+                let name = node.name();
                 tracing::warn!(error = why, "backups cannot be copied");
                 if !is_alarmed(node, consensus).await {
                     let event = NewEvent::new(EventKind::Alarm, format!("{name} could not copy its backups: {why}"));
@@ -78,13 +78,13 @@ impl Duty for Copies {
 }
 
 async fn is_alarmed(node: &Arc<Cluster>, consensus: &Arc<Consensus>) -> bool {
-    let (name, events) = (node.identity().name, node.recent_events(consensus).await);
+    let (name, events) = (node.name(), node.recent_events(consensus).await);
     open_alarms(&events).keys().any(|(alarm, node, _)| alarm == ALARM && node.as_deref() == Some(&name))
 }
 
 async fn end_alarm(node: &Arc<Cluster>, consensus: &Arc<Consensus>, why: &str) {
     if is_alarmed(node, consensus).await {
-        node.note_event(NewEvent::new(EventKind::AlarmOver, why).node(node.identity().name).with("alarm", ALARM)).await;
+        node.note_event(NewEvent::new(EventKind::AlarmOver, why).node(node.name()).with("alarm", ALARM)).await;
     }
 }
 

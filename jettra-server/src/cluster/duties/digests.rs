@@ -235,7 +235,7 @@ async fn judge(
     shown: &mut BTreeSet<(String, String)>,
 ) {
     let ours = round.check.collections();
-    let mut replicas = vec![(cluster.identity().name, ours.clone())];
+    let mut replicas = vec![(cluster.name(), ours.clone())];
     let mut unknown = 0_usize;
     for (name, held) in round.held {
         match held {

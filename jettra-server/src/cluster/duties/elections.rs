@@ -41,7 +41,7 @@ impl Duty for Elections {
             return;
         }
         let name = |id: u64| picture.member(id).map_or_else(|| format!("raft id {id}"), |m| m.name.clone());
-        let event = elected(&node.identity().name, picture.term, consensus.contact().cause(), name);
+        let event = elected(&node.name(), picture.term, consensus.contact().cause(), name);
         tracing::info!(term = picture.term, why = event.message, "elected");
         // One who leads no more leaves it: the next leader has its own reason to tell.
         let call = Call { forward: false, ..Call::internal(LIMIT) };

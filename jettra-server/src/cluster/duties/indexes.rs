@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::{Cluster, Due, Duty};
 use crate::cluster::Call;
+use crate::courtesy::Courtesy;
 use crate::limits;
 use crate::raft::Consensus;
 use crate::state::{Command, Op};
@@ -15,6 +16,8 @@ const IDLE: Duration = Duration::from_millis(100);
 const OVERDUE: Duration = Duration::from_secs(1);
 /// How long one look goes on.
 const LOOK: Duration = Duration::from_secs(1);
+/// Beside many writes, which wait during a step, builds take one part in so many of the time.
+const SHARE: u32 = 4;
 /// How long one step may take.
 const LIMIT: Duration = Duration::from_secs(10);
 
@@ -38,7 +41,10 @@ impl Duty for Indexes {
     async fn look(&mut self, node: &Arc<Cluster>, consensus: &Arc<Consensus>) {
         let began = Instant::now();
         self.is_building = true;
+        let rev = || consensus.state().applied().rev;
+        let mut courtesy = Courtesy::new(SHARE, rev());
         while began.elapsed() < LOOK {
+            let step = Instant::now();
             let mut builds = consensus.state().builds();
             builds.truncate(limits::INDEX_BUILDS);
             let steps = builds
@@ -48,6 +54,10 @@ impl Duty for Indexes {
             if !done.contains(&true) {
                 self.is_building = false;
                 break;
+            }
+            let rest = courtesy.rest(step.elapsed(), rev(), done.len() as u64);
+            if !rest.is_zero() {
+                tokio::time::sleep(rest).await;
             }
         }
         if self.looked.is_none_or(|looked| looked.elapsed() >= OVERDUE) {

@@ -164,7 +164,7 @@ impl Cluster {
         }
         if url == self.url() {
             // A call that is repeated after the leader's death may find that the node has joined and leads.
-            return Ok(json!({"status": "registered", "node": self.member_view(&self.identity().name)?}));
+            return Ok(json!({"status": "registered", "node": self.member_view(&self.name())?}));
         }
         let (node, at, principal) = (self.clone(), url.clone(), principal.to_owned());
         let joining = async move {

@@ -1,0 +1,36 @@
+//! What is counted of the requests to a route.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use metrics::{Counter, Histogram};
+
+use super::Route;
+
+/// The metrics of one route. They are looked up by name and labels once, at its first request: that takes longer than
+/// counting, and routes that nobody uses are not shown.
+pub(super) struct Meter {
+    pub route: &'static Route,
+    seconds: OnceLock<Histogram>,
+    successes: OnceLock<Counter>,
+}
+
+impl Meter {
+    pub fn new(route: &'static Route) -> Self {
+        Meter { route, seconds: OnceLock::new(), successes: OnceLock::new() }
+    }
+
+    /// Counts a request that was answered.
+    pub fn record(&self, status: StatusCode, took: Duration) {
+        let (method, path) = (self.route.method.as_str(), self.route.path);
+        let seconds = || metrics::histogram!("jettra_request_seconds", "method" => method, "path" => path);
+        self.seconds.get_or_init(seconds).record(took);
+        let count =
+            || metrics::counter!("jettra_requests_total", "path" => path, "status" => status.as_str().to_owned());
+        match status {
+            StatusCode::OK => self.successes.get_or_init(count).increment(1),
+            _ => count().increment(1),
+        }
+    }
+}
