@@ -193,12 +193,13 @@ fn innermost(error: &reqwest::Error) -> String {
     let meaning = [
         (
             "UnknownIssuer",
-            "its certificate is of an authority that is not known here: name that of the cluster (--cacert, Tls::authority)",
+            "its certificate is of an authority that is not known here: name that of the cluster (--cacert)",
         ),
+        ("BadSignature", "its certificate is not signed by this authority: name that of the cluster (--cacert)"),
         ("Expired", "its certificate has expired"),
         ("NotValidForName", "its certificate is not for this host name"),
         ("InvalidContentType", "it does not speak TLS: call it by http://"),
-        ("CertificateRequired", "it wants a certificate of who calls (--cert and --key, Tls::identity)"),
+        ("CertificateRequired", "it wants a certificate of who calls (--cert and --key)"),
     ];
     match meaning.iter().find(|(sign, _)| said.contains(sign)) {
         Some((sign, meaning)) => format!("{meaning} ({sign})"),

@@ -230,14 +230,32 @@ pub fn values(header: Vec<String>, rows: Vec<Vec<String>>) -> String {
 
 /// Draws a table. What is in it comes from data, and is made plain.
 pub fn table(header: &[&str], rows: &[Vec<String>]) -> String {
+    let width = Table::new().width().filter(|width| *width > 0);
+    table_within(width.map_or(usize::MAX, usize::from), header, rows)
+}
+
+/// With a frame where that fits into so many columns, else without one, else a line a cell. No cell is broken, so that what it
+/// holds can be copied and searched.
+fn table_within(width: usize, header: &[&str], rows: &[Vec<String>]) -> String {
     let mut table = Table::new();
-    // Lines are left to the terminal to break, so that what they hold can be copied and searched.
     table.load_style(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(header);
     for row in rows {
         table.add_row(row.iter().map(|cell| text::plain(cell)));
     }
-    table.to_string()
+    let framed = table.to_string();
+    if rows::fits(&framed, width) {
+        return framed;
+    }
+    table.load_style(presets::NOTHING);
+    for column in table.column_iter_mut() {
+        column.set_padding((0, 2));
+    }
+    let bare = table.trim_fmt();
+    if rows::fits(&bare, width) || rows.is_empty() {
+        return bare;
+    }
+    rows::upright(header, rows.iter().map(|row| row.iter().map(|cell| Some(text::plain(cell)))))
 }
 
 /// `1 document`, `2 documents`.
@@ -248,6 +266,14 @@ pub fn counted(count: u64, what: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_table_that_is_too_wide_loses_its_frame_and_then_stands_upright() {
+        let drawn = |width| table_within(width, &["Node", "URL"], &[vec!["node1".into(), "http://db1:8080".into()]]);
+        assert!(drawn(27).starts_with('┌'), "{}", drawn(27));
+        assert_eq!(drawn(26), "Node   URL\nnode1  http://db1:8080");
+        assert_eq!(drawn(21), "── 1 ──\nNode  node1\nURL   http://db1:8080");
+    }
 
     #[test]
     fn cells_are_plain() {

@@ -19,26 +19,31 @@ const WIDTH: u16 = 80;
 pub fn drawn(rows: &[Document]) -> String {
     let width = Table::new().width().unwrap_or(WIDTH);
     let width = usize::from(width);
-    let fits = |table: &String| table.lines().all(|line| line.chars().count() <= width);
     let count = format!("({})", counted(rows.len() as u64, "row"));
     let Some((names, cells)) = fields(rows).filter(|(names, _)| !names.is_empty()) else {
         return rows.iter().map(|row| text::compact(row.as_str()) + "\n").collect::<String>() + &count;
     };
     // A table is as wide as its longest values, in each of its rows: that is known before it is drawn.
     let is_wide = cells.iter().flat_map(HashMap::values).any(|value| value.get().len() > 4 * width);
-    let drawn = (!is_wide).then(|| table(&names, &cells)).filter(fits).unwrap_or_else(|| upright(&names, &cells));
+    let drawn = (!is_wide).then(|| table(&names, &cells)).filter(|table| fits(table, width)).unwrap_or_else(|| {
+        upright(&names, cells.iter().map(|row| names.iter().map(|name| row.get(name).map(|value| cell(value)))))
+    });
     format!("{drawn}\n{count}")
 }
 
-/// Rows one below the other, with a line for each of their fields.
-fn upright(names: &[String], cells: &[Cells]) -> String {
-    let names: Vec<(&String, String)> = names.iter().map(|name| (name, text::plain(name))).collect();
-    let widest = names.iter().map(|(_, shown)| shown.chars().count()).max().unwrap_or_default();
+/// Whether no line is longer than so many columns.
+pub fn fits(drawn: &str, width: usize) -> bool {
+    drawn.lines().all(|line| line.chars().count() <= width)
+}
+
+/// Rows one below the other, with a line for each of the cells that they have.
+pub fn upright(names: &[impl AsRef<str>], rows: impl Iterator<Item = impl Iterator<Item = Option<String>>>) -> String {
+    let names: Vec<String> = names.iter().map(|name| text::plain(name.as_ref())).collect();
+    let widest = names.iter().map(|name| name.chars().count()).max().unwrap_or_default();
     let mut lines = Vec::new();
-    for (place, row) in cells.iter().enumerate() {
+    for (place, row) in rows.enumerate() {
         lines.push(format!("── {} ──", place + 1));
-        let there = names.iter().filter_map(|(name, shown)| Some((shown, row.get(*name)?)));
-        lines.extend(there.map(|(name, value)| format!("{name:widest$}  {}", cell(value))));
+        lines.extend(names.iter().zip(row).filter_map(|(name, cell)| Some(format!("{name:widest$}  {}", cell?))));
     }
     lines.join("\n")
 }

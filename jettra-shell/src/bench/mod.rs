@@ -83,6 +83,10 @@ pub struct BenchOptions {
     #[arg(long)]
     pub keep: bool,
 
+    /// Use the documents that an earlier run with --keep and as many --keys has left in this collection
+    #[arg(long, value_name = "COLLECTION", value_parser = own_collection, requires = "keep", conflicts_with = "workload")]
+    pub again: Option<String>,
+
     /// The database to use; a collection is made in it, and deleted at the end unless --keep is given
     #[arg(long, default_value = "bench")]
     pub db: String,
@@ -102,6 +106,17 @@ pub struct BenchOptions {
     /// How to print results
     #[arg(long, value_enum, default_value_t)]
     pub format: Format,
+}
+
+/// What the names of the collections begin with that are made here.
+const OWN: &str = "load-";
+
+/// Nobody's real documents are written over by a slip.
+fn own_collection(name: &str) -> Result<String, String> {
+    if name.starts_with(OWN) {
+        return Ok(name.to_owned());
+    }
+    Err(format!("name the collection of an earlier run, which begins with {OWN}"))
 }
 
 /// What a stream of bulk writes writes.

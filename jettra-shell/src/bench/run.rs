@@ -11,7 +11,7 @@ use tokio_rustls::rustls::ClientConfig;
 use super::closed_loop::{Mode, Plan, Row, measure};
 use super::connection::Connection;
 use super::target::{Filling, Target, http, key, send};
-use super::{BenchOptions, workload};
+use super::{BenchOptions, OWN, workload};
 use crate::cli::DEFAULT_URL;
 use crate::failure::Failure;
 use crate::report::{self, Report};
@@ -39,9 +39,8 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
         report::print(&report, Some(options.format))?;
         return Ok(failed == 0);
     }
-    let documents = report::counted(options.keys.into(), "document");
-    report::progress(&format!("preparing {documents} in {}.{}", target.database, target.collection));
-    let measured = match prepare(&http, &target).await {
+    let prepared = if options.again.is_some() { Ok(()) } else { prepare(&http, &target).await };
+    let measured = match prepared {
         Ok(()) => measure_all(options, &target).await,
         Err(failure) => Err(failure),
     };
@@ -140,7 +139,7 @@ fn target(
     let mut target = Target {
         urls: options.url.iter().map(parse).collect::<Result<_, _>>()?,
         database: options.db.clone(),
-        collection: format!("load-{:08x}", uuid::Uuid::new_v4().as_fields().0),
+        collection: options.again.clone().unwrap_or_else(|| format!("{OWN}{:08x}", uuid::Uuid::new_v4().as_fields().0)),
         keys: options.keys,
         filling: Filling::default(),
         authorization,
@@ -153,6 +152,8 @@ fn target(
 
 /// Saves every document once, so that gets find them.
 async fn prepare(http: &Client, target: &Target) -> Result<(), Failure> {
+    let documents = report::counted(target.keys.into(), "document");
+    report::progress(&format!("preparing {documents} in {}.{}", target.database, target.collection));
     let url = target.url(0, "/api/docs");
     let mut first = 0;
     while first < target.keys {

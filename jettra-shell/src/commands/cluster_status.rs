@@ -72,7 +72,7 @@ async fn status(shell: &Shell) -> Result<Report, Failure> {
     let own = view.nodes.iter().find(|node| Some(&node.id) == view.node_id.as_ref());
     let state = own.map(|node| node.role).filter(|role| *role == Role::Replica).or(view.state);
     let summary = format!(
-        "Asked {} ({}), leader {}, term {}, applied {}, committed {}, may lose {} more",
+        "Asked {} ({}), leader {}, term {}\nApplied {}, committed {}, may lose {} more",
         text::plain(view.node_id.as_deref().unwrap_or("?")),
         state.map_or("waiting to be registered", Role::as_str),
         text::plain(view.leader_id.as_deref().unwrap_or("none")),
@@ -81,7 +81,7 @@ async fn status(shell: &Shell) -> Result<Report, Failure> {
         known(view.commit_index),
         known(view.failure_tolerance),
     );
-    let header = ["Node ID", "URL", "Status", "Role", "Votes", "Matched", "Lag", "Heard ms ago"];
+    let header = ["Node ID", "URL", "Status", "Role", "Votes", "Matched", "Lag", "Heard ms"];
     let rows: Vec<Vec<String>> = view.nodes.iter().map(row).collect();
     Ok(Report::Said(format!("{}\n{summary}", table(&header, &rows)), json!(view)))
 }
