@@ -39,6 +39,15 @@ def version(program):
     return subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout.splitlines()[0]
 
 
+def answers(url):
+    """Whether a URL answers with 200."""
+    try:
+        with urllib.request.urlopen(url, timeout=2) as answer:
+            return answer.status == 200
+    except OSError:
+        return False
+
+
 def free_ports(count):
     """The first of so many ports in a row that nobody listens on, below those that outgoing connections get."""
     while True:
@@ -68,7 +77,7 @@ def wait_for(what, condition, limit=60):
     while time.monotonic() < end:
         if found := condition():
             return found
-        time.sleep(0.1)
+        time.sleep(0.02)
     raise SystemExit(f"{what} did not come within {limit} s")
 
 
@@ -145,6 +154,12 @@ class Jettra(Loaded):
         self.demo = subprocess.Popen(command, stdout=subprocess.DEVNULL, env=self.environment, start_new_session=True)
         self.wait_until_ready()
         self.nodes = sorted(processes.family(self.demo.pid)[1:])
+
+    def settle(self):
+        """Waits for the merges that follow many writes. The last ones begin after two quiet seconds."""
+        for _ in range(2):
+            time.sleep(2.5)
+            processes.wait_until_idle(self.nodes, limit=120)
 
     def leader(self):
         """The URL of the node that leads, once all three are heard."""

@@ -1,6 +1,8 @@
 """What the kernel tells of processes in /proc, and how they are held and let go."""
 import os
+import re
 import signal
+import threading
 import time
 
 TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
@@ -68,6 +70,33 @@ class Cost:
         now = switches(self.pids)
         switched = sum(count - self.switches.get(tid, 0) for tid, count in now.items())
         return {"processorSeconds": processor_seconds(self.pids) - self.seconds, "contextSwitches": switched}
+
+
+def rss(pids):
+    """Resident MB of each."""
+    return {pid: int(re.search(r"VmRSS:\s+(\d+)", read(f"/proc/{pid}/status"))[1]) / 1024 for pid in pids}
+
+
+class Peak:
+    """How much more memory the largest node takes while something is done."""
+
+    def __init__(self, pids):
+        self.pids, self.before, self.most, self.over = pids, rss(pids), 0, False
+        self.thread = threading.Thread(target=self.watch)
+
+    def watch(self):
+        while not self.over:
+            now = rss(self.pids)
+            self.most = max(self.most, *(now[pid] - self.before[pid] for pid in self.pids))
+            time.sleep(0.05)
+
+    def __enter__(self):
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.over = True
+        self.thread.join()
 
 
 def wait_until_idle(pids, limit=30):
