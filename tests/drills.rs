@@ -115,10 +115,14 @@ async fn a_restore_that_is_killed_leaves_the_old_database_or_the_new_one() {
         let db = format!("at{written}");
         node.post(&format!("/api/doc?db={db}&col=old"), "{}").await.ok();
         let wish = json!({ "file": file, "from": "shop", "db": db }).to_string();
-        let left = node.get("/api/restore").await.ok().as_array().unwrap().clone();
+        // What earlier rounds have left is still there.
+        let so_far = async || {
+            let all = node.get("/api/restore").await.ok();
+            all.as_array().unwrap().iter().filter(|one| one["documents"].as_u64() >= Some(written)).count()
+        };
+        let left = so_far().await;
         let asked = tokio::spawn(send(node.request("POST", "/api/restore").body(wish).timeout(LIMIT)));
-        let is_so_far = |one: &Value| !left.contains(one) && one["documents"].as_u64() >= Some(written);
-        while !asked.is_finished() && !node.get("/api/restore").await.ok().as_array().unwrap().iter().any(is_so_far) {}
+        while !asked.is_finished() && so_far().await <= left {}
         node.restart().await;
 
         let was_acknowledged = asked.await.unwrap().is_ok_and(|answer| answer.status == 200);

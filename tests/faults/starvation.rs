@@ -1,7 +1,7 @@
 //! How busy the machine is with other things: what must be done in time is given more of it then.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::os::unix::fs::FileExt as _;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -11,34 +11,53 @@ const TICK: Duration = Duration::from_millis(20);
 /// How long what was measured counts.
 const MEMORY: Duration = Duration::from_secs(10);
 
+/// How long it waits between two flushes, which show whether the disk stands still.
+const DISK_TICK: Duration = Duration::from_millis(100);
+
 /// Measures while it lives.
 pub struct Starvation {
-    late: Arc<Mutex<VecDeque<(Instant, Duration)>>>,
-    end: Arc<AtomicBool>,
+    processors: Delays,
+    disk: Delays,
 }
 
-impl Starvation {
-    pub fn watch() -> Self {
-        let watch = Starvation { late: Arc::default(), end: Arc::default() };
-        let (late, end) = (watch.late.clone(), watch.end.clone());
+/// How late a thread was, and when, that sleeps and does one thing in turns. It ends when this is dropped.
+struct Delays(Arc<Mutex<VecDeque<(Instant, Duration)>>>);
+
+impl Delays {
+    fn of(tick: Duration, step: impl Fn() + Send + 'static) -> Self {
+        let delays = Delays(Arc::default());
+        let watched = Arc::downgrade(&delays.0);
         std::thread::spawn(move || {
-            while !end.load(Ordering::Relaxed) {
+            while let Some(late) = watched.upgrade() {
                 let asleep = Instant::now();
-                std::thread::sleep(TICK);
+                std::thread::sleep(tick);
+                step();
                 let now = Instant::now();
                 let mut late = late.lock().unwrap();
-                late.push_back((now, now - asleep - TICK));
+                late.push_back((now, now - asleep - tick));
                 while late.front().is_some_and(|(at, _)| now - *at > MEMORY) {
                     late.pop_front();
                 }
             }
         });
-        watch
+        delays
+    }
+
+    fn longest(&self) -> Duration {
+        self.0.lock().unwrap().iter().map(|(_, late)| *late).max().unwrap_or_default()
+    }
+}
+
+impl Starvation {
+    pub fn watch() -> Self {
+        let file = tempfile::tempfile().unwrap();
+        let flush = move || file.write_all_at(b".", 0).and_then(|()| file.sync_all()).unwrap();
+        Starvation { processors: Delays::of(TICK, || {}), disk: Delays::of(DISK_TICK, flush) }
     }
 
     /// How late a thread has woken at most, of late.
     pub fn latest(&self) -> Duration {
-        self.late.lock().unwrap().iter().map(|(_, late)| *late).max().unwrap_or_default()
+        self.processors.longest()
     }
 
     /// How many percent of the time something has waited for a processor, of late; 0 where the system does not tell.
@@ -55,12 +74,6 @@ impl Starvation {
 
     /// Whether the machine has next to nothing else to do.
     pub fn is_calm(&self) -> bool {
-        self.latest() < Duration::from_millis(100) && Self::pressure() < 40.0
-    }
-}
-
-impl Drop for Starvation {
-    fn drop(&mut self) {
-        self.end.store(true, Ordering::Relaxed);
+        self.latest().max(self.disk.longest()) < Duration::from_millis(100) && Self::pressure() < 40.0
     }
 }

@@ -30,8 +30,8 @@ struct Inner {
 #[derive(Clone, Copy)]
 struct Runner {
     number: u64,
-    /// When it took its job.
-    since: Instant,
+    /// When it took its job; `None` while it is being woken, which would take another thread no less long.
+    since: Option<Instant>,
 }
 
 impl Default for Lanes {
@@ -71,11 +71,12 @@ impl Lanes {
 
     /// Gives a lane to another thread, if one is free or held up.
     fn staff(&self) {
-        let (since, mut inner) = (Instant::now(), self.0.lock());
-        let is_open = |lane: &Option<Runner>| lane.is_none_or(|runner| since.duration_since(runner.since) >= LONG);
+        let mut inner = self.0.lock();
+        let is_held_up = |runner: Runner| runner.since.is_some_and(|since| since.elapsed() >= LONG);
+        let is_open = |lane: &Option<Runner>| lane.is_none_or(is_held_up);
         let Some(lane) = inner.lanes.iter().position(is_open) else { return };
         let number = inner.next_number();
-        inner.lanes[lane] = Some(Runner { number, since });
+        inner.lanes[lane] = Some(Runner { number, since: None });
         drop(inner);
         let lanes = self.clone();
         tokio::task::spawn_blocking(move || {
@@ -87,10 +88,10 @@ impl Lanes {
 
     /// What the runner `number` does next; nothing where none waits, or the lane is another runner's now.
     fn next_job(&self, lane: usize, number: u64) -> Option<Job> {
-        let (since, mut inner) = (Instant::now(), self.0.lock());
+        let mut inner = self.0.lock();
         inner.lanes[lane].take_if(|runner| runner.number == number)?;
         let (_, job) = inner.queue.pop_front()?;
-        inner.lanes[lane] = Some(Runner { number, since });
+        inner.lanes[lane] = Some(Runner { number, since: Some(Instant::now()) });
         Some(job)
     }
 }

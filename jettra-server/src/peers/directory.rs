@@ -167,10 +167,10 @@ impl Peers {
         }
     }
 
-    /// Forgets where the member `raft_id` proved to be: it does not answer there.
-    pub fn forget_move(&self, raft_id: u64) {
+    /// Forgets that the member `raft_id` proved to be at `url`: it does not answer there. A later move of it stays known.
+    pub fn forget_move(&self, raft_id: u64, url: &str) {
         if let Some(address) = self.addresses.write().get_mut(&raft_id) {
-            address.proved = None;
+            address.proved.take_if(|proved| proved == url);
         }
     }
 

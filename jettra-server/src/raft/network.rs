@@ -114,7 +114,7 @@ impl Connection {
     /// A member that does not answer where it moved to may be back where it was.
     fn failed(&self, peer: &Peer, e: PeerError) -> RpcError {
         if peer.target().url != self.peer.target().url && !matches!(e, PeerError::NoAnswer { .. }) {
-            self.peers.forget_move(self.to);
+            self.peers.forget_move(self.to, &peer.target().url);
         }
         rpc_error(e)
     }

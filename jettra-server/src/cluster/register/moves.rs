@@ -30,7 +30,7 @@ impl Cluster {
                 Ok(()) => proved.push((doc, url)),
                 Err(e) => {
                     tracing::warn!(node = doc.id, url, error = %e, "a member is not where it said that it is");
-                    self.peers.forget_move(doc.raft_id);
+                    self.peers.forget_move(doc.raft_id, &url);
                 }
             }
         }
