@@ -86,14 +86,16 @@ async fn all_killed(times: usize) {
         let writers = Writers::start(&cluster, CLIENTS, &format!("all-{round}"));
         under_load(&cluster.nodes[round % 3], all.len() as u64 + 300).await;
         cluster.nodes.iter_mut().for_each(Node::kill);
-        all.extend(writers.stop().await);
+        let acknowledged = writers.stop().await;
 
         // Any order will do; none of them can serve before a second one is there.
         cluster.nodes.iter_mut().for_each(Node::launch);
         cluster.leader().await;
         cluster.settled().await;
-        Acknowledged::all_on_every_node(&all, &cluster).await;
+        Acknowledged::all_on_every_node(&acknowledged, &cluster).await;
+        all.extend(acknowledged);
     }
+    Acknowledged::all_on_every_node(&all, &cluster).await;
     cluster.digests_agree().await;
     println!("{} writes acknowledged, none lost in {times} kills of all nodes, and all nodes hold the same", all.len());
 }

@@ -52,9 +52,18 @@ pub enum SnapshotData {
 /// A snapshot as openraft hands it around.
 pub(super) type SnapshotOf = openraft::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
-/// The snapshot that openraft is told of while it starts. What it replays meanwhile is made durable behind it, or each
-/// start would wait for the disk.
-pub type AtStart = Arc<Mutex<Option<SnapshotMeta>>>;
+/// How far Raft's start is. Only meanwhile openraft takes the current snapshot for what the log may be purged up to; later it asks
+/// for one to send it.
+#[derive(Clone)]
+pub enum Start {
+    /// With an empty state.
+    Empty,
+    /// With a state that stood here, which is durable and what openraft is told of. What it replays meanwhile is made durable behind
+    /// it, or each start would wait for the disk.
+    At(SnapshotMeta),
+    /// It has started.
+    Over,
+}
 
 /// The state machine of one node.
 pub struct Machine {
@@ -62,8 +71,7 @@ pub struct Machine {
     /// The log; the storage suite, which applies what it never appended, has none.
     log: Option<LogStore>,
     applied: watch::Sender<u64>,
-    /// While Raft starts: where the state stood when it was opened, which is durable.
-    at_start: AtStart,
+    start: Arc<Mutex<Start>>,
     /// The next `apply` panics.
     #[cfg(test)]
     dies: bool,
@@ -85,7 +93,7 @@ impl Machine {
             store,
             log,
             applied,
-            at_start: Arc::new(Mutex::new(at_start)),
+            start: Arc::new(Mutex::new(at_start.map_or(Start::Empty, Start::At))),
             #[cfg(test)]
             dies: false,
         };
@@ -93,9 +101,9 @@ impl Machine {
         machine
     }
 
-    /// To be emptied once Raft has started.
-    pub fn at_start(&self) -> AtStart {
-        self.at_start.clone()
+    /// To be set to [`Start::Over`] once Raft has started.
+    pub fn start(&self) -> Arc<Mutex<Start>> {
+        self.start.clone()
     }
 
     #[cfg(test)]
@@ -360,17 +368,23 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf>> {
-        if let Some(meta) = self.at_start.lock().clone() {
-            return Ok(Some(Snapshot { meta, snapshot: SnapshotData::DurablePoint }));
-        }
+        let start = self.start.lock().clone();
+        let bounds_log = match start {
+            Start::At(meta) => return Ok(Some(Snapshot { meta, snapshot: SnapshotData::DurablePoint })),
+            Start::Empty => true,
+            Start::Over => false,
+        };
         let state = self.store.state();
         if state.applied().index.is_none() {
             return Ok(None);
         }
         let pinned = tokio::task::spawn_blocking(move || {
             let pin = state.pin();
-            // openraft may purge the log up to what a snapshot covers, so it must be on disk.
-            state.durable_point()?;
+            // What is sent is committed, and need not be in this store: nothing is applied meanwhile, and a durable point may
+            // have to wait for a long merge.
+            if bounds_log {
+                state.durable_point()?;
+            }
             Ok::<_, Halt>((state, pin))
         });
         let (state, pin) = pinned.await.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;

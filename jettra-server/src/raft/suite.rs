@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use super::log::{Entry, LogId, LogStore, Proposal, Vote};
 use super::log_storage::LogStorage;
-use super::machine::{Machine, SnapshotData, SnapshotOf};
+use super::machine::{Machine, SnapshotData, SnapshotOf, Start};
 use super::store::StateStore;
 use super::types::{SnapshotMeta, StoredMembership, TypeConfig};
 use crate::storage::Options;
@@ -77,6 +77,23 @@ impl StoreBuilder<TypeConfig, LogStorage, WithoutGaps, TempDir> for Builder {
 fn openrafts_storage_suite_passes() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(Suite::test_all(Builder)).unwrap();
+}
+
+#[tokio::test]
+async fn a_snapshot_waits_for_the_disk_only_where_the_log_is_purged_by_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Arc::new(StateStore::open(&dir.path().join("state"), &Options::default()).unwrap());
+    let (written, writes) = std::sync::mpsc::channel();
+    store.state().store().write_after(move || written.send(()).map_err(io::Error::other));
+    let mut machine = Machine::new(store, None, watch::Sender::new(0));
+    for (index, start, durable_points) in [(0, Start::Empty, 1), (1, Start::Over, 0)] {
+        *machine.start().lock() = start;
+        let log_id = LogId::new_term_index(1, index);
+        let blank = Entry { log_id, payload: EntryPayload::Blank };
+        machine.apply(futures_util::stream::iter([Ok((blank, None))])).await.unwrap();
+        let snapshot = machine.get_current_snapshot().await.unwrap().unwrap();
+        assert_eq!((snapshot.meta.last_log_id, writes.try_iter().count()), (Some(log_id), durable_points));
+    }
 }
 
 fn entry(term: u64, index: u64, size: usize) -> Entry {
