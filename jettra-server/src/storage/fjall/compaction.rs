@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lsm_tree::compaction::Leveled;
 use lsm_tree::{AbstractTree as _, AnyTree, SequenceNumberCounter};
@@ -17,8 +17,14 @@ use crate::descriptors;
 use crate::machine::disk_space;
 use crate::storage::{Result, StorageError};
 
-/// With so many runs that are not merged yet a write waits for a merge.
-const MOST_RUNS: usize = 12;
+/// With so many runs that are not merged yet each write gives merges some time. If one write waited for all that is due, clients
+/// would wait for longer than their requests may take.
+const MANY_RUNS: usize = 12;
+/// That time, and how often it is looked meanwhile whether they have caught up.
+const DELAY: Duration = Duration::from_secs(1);
+const LOOK: Duration = Duration::from_millis(10);
+/// With so many a write waits for a merge, however long that takes.
+const MOST_RUNS: usize = 24;
 /// So many runs are merged together. Fewer would be merged sooner, and what they go into written again more often: with a million
 /// documents that takes a tenth of the writes.
 const RUNS: u8 = 8;
@@ -84,7 +90,11 @@ impl Compaction {
 
     /// Waits until there are not too many runs. Tells a failure of an earlier merge.
     pub fn keep_up(&self) -> Result<()> {
-        while self.merger.tree.l0_run_count() >= MOST_RUNS && self.merger.merge(RUNS)? {}
+        let (runs, began) = (|| self.merger.tree.l0_run_count(), Instant::now());
+        while runs() >= MANY_RUNS && self.merger.one.is_locked() && began.elapsed() < DELAY {
+            std::thread::sleep(LOOK);
+        }
+        while runs() >= MOST_RUNS && self.merger.merge(RUNS)? {}
         self.merger.failure.lock().clone().map_or(Ok(()), Err)
     }
 }
