@@ -9,7 +9,8 @@ use crate::output;
 
 /// What is quieter than the configured level unless it is named there: the libraries under us tell
 /// of every heartbeat. What ends raft is told by us; openraft's own words for it are for its makers, once for each request.
-const QUIET: &str = "openraft=off,raft_log=warn,chunked_wal=warn,sled=warn,lsm_tree=warn,hyper=warn,hyper_util=warn,reqwest=warn,h2=warn,rustls=warn";
+/// So is a merge that fails: to its library, one that is broken off at a stop is an error too.
+const QUIET: &str = "openraft=off,raft_log=warn,chunked_wal=warn,sled=warn,lsm_tree=warn,lsm_tree::compaction=off,hyper=warn,hyper_util=warn,reqwest=warn,h2=warn,rustls=warn";
 
 /// Sends this process's events to standard error. `level` is a level or a list of directives; a
 /// directive for a library counts more than our quiet default for it.

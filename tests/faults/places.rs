@@ -2,13 +2,15 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use crate::apart;
 use crate::common::Node;
 use crate::seed::Seed;
 
-/// How large the small disk is, in MiB.
-const SMALL: u32 = 384;
+/// How large the small disk is, in MiB; and by how much larger for each minute of a run, in which its state grows.
+const SMALL: u64 = 384;
+const GROWTH: u64 = 32;
 
 /// Which nodes have what.
 #[derive(Debug, Default)]
@@ -16,15 +18,16 @@ pub struct Places {
     pub small_disk: Option<(usize, PathBuf)>,
     pub clock: Option<(usize, PathBuf)>,
     library: PathBuf,
+    mebibytes: u64,
     /// What is not to be had here, and why.
     pub untried: Vec<String>,
 }
 
 impl Places {
     /// Chooses; half of all runs have a clock that can be set, since it makes its node slow.
-    pub fn choose(nodes: usize, seed: &Seed) -> Places {
+    pub fn choose(nodes: usize, length: Duration, seed: &Seed) -> Places {
         let mut seed = seed.fork("places");
-        let mut places = Places::default();
+        let mut places = Places { mebibytes: SMALL + length.as_secs() / 60 * GROWTH, ..Places::default() };
         let (disk, clock, with_clock) = (seed.below(nodes), seed.below(nodes), seed.chance(50));
         if apart::is_apart() {
             places.small_disk = Some((disk, PathBuf::new()));
@@ -50,7 +53,7 @@ impl Places {
             && *at == place
         {
             *disk = node.dir().join("data");
-            if let Err(why) = mount(disk) {
+            if let Err(why) = mount(disk, self.mebibytes) {
                 self.untried.push(format!("a full disk: {why}"));
                 self.small_disk = None;
             }
@@ -78,9 +81,9 @@ fn library() -> Option<PathBuf> {
 }
 
 /// A disk of its own at `path`. It goes with the mounts of this run.
-fn mount(path: &Path) -> Result<(), String> {
+fn mount(path: &Path, mebibytes: u64) -> Result<(), String> {
     std::fs::create_dir_all(path).map_err(|error| error.to_string())?;
-    let size = format!("size={SMALL}m,mode=0700");
+    let size = format!("size={mebibytes}m,mode=0700");
     let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(path).output();
     match mounted {
         Ok(output) if output.status.success() => Ok(()),

@@ -106,7 +106,7 @@ impl Run {
             "ElectionMinMs": longest / 2, "ElectionMaxMs": longest,
             "LogRetainEntries": 200, "LogRetainBytes": 1 << 20, "DiskReserveBytes": 8 << 20,
         });
-        let mut places = Places::choose(options.nodes, &seed);
+        let mut places = Places::choose(options.nodes, options.length, &seed);
         let prepare = |place, node: &mut Node| {
             places.prepare(place, node);
             if let Some(bug) = options.bug {

@@ -1,5 +1,6 @@
 //! Merges the sorted runs that durable points write: reads then look into few of them, and what is hidden goes.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,12 +10,13 @@ use std::time::{Duration, Instant};
 
 use lsm_tree::compaction::Leveled;
 use lsm_tree::{AbstractTree as _, AnyTree, SequenceNumberCounter};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::pace::Pace;
 use super::{guarded, manifest};
 use crate::descriptors;
 use crate::machine::disk_space;
+use crate::remedy::Kind;
 use crate::storage::{Result, StorageError};
 
 /// With so many runs that are not merged yet each write gives merges some time. If one write waited for all that is due, clients
@@ -57,14 +59,16 @@ struct Merger {
     fresh: AtomicUsize,
     /// Held during a merge.
     one: Mutex<()>,
-    /// The first failure, which the next write tells.
+    /// Held during a write, whose tables no manifest names yet. It is taken after `one`.
+    writing: Mutex<()>,
+    /// The first failure that does not pass, which the next write tells.
     failure: Mutex<Option<StorageError>>,
 }
 
 impl Compaction {
     pub fn start(path: &Path, tree: AnyTree, next: SequenceNumberCounter, pace: Pace) -> Result<Compaction> {
-        let (one, failure) = (Mutex::default(), Mutex::default());
-        let merger = Merger { path: path.to_owned(), tree, next, fresh: AtomicUsize::new(0), one, failure };
+        let (one, writing, failure) = (Mutex::default(), Mutex::default(), Mutex::default());
+        let merger = Merger { path: path.to_owned(), tree, next, fresh: AtomicUsize::new(0), one, writing, failure };
         let merger = Arc::new(merger);
         // One wake-up is enough: what comes meanwhile is seen by the next look.
         let (wake, woken) = sync_channel(1);
@@ -88,14 +92,15 @@ impl Compaction {
         self.merger.size() / 2 * 3
     }
 
-    /// Waits until there are not too many runs. Tells a failure of an earlier merge.
-    pub fn keep_up(&self) -> Result<()> {
+    /// Waits until there are not too many runs. Tells a failure of an earlier merge. Who writes then, holds what this gives.
+    pub fn keep_up(&self) -> Result<MutexGuard<'_, ()>> {
         let (runs, began) = (|| self.merger.tree.l0_run_count(), Instant::now());
         while runs() >= MANY_RUNS && self.merger.one.is_locked() && began.elapsed() < DELAY {
             std::thread::sleep(LOOK);
         }
         while runs() >= MOST_RUNS && self.merger.merge(RUNS)? {}
-        self.merger.failure.lock().clone().map_or(Ok(()), Err)
+        self.merger.failure.lock().clone().map_or(Ok(()), Err)?;
+        Ok(self.merger.writing.lock())
     }
 }
 
@@ -148,27 +153,118 @@ impl Merger {
         if !descriptors::has_room(FILES_A_MERGE) || !self.has_room() {
             return Ok(false);
         }
-        let number = || manifest::number(&self.path.join("tree")).map_err(|e| StorageError::io(&self.path, &e));
-        let before = number()?;
-        guarded(&self.path, "merge", || {
+        let (before, first_table) = (self.tree.current_version().id(), self.tree.next_table_id());
+        let merged = guarded(&self.path, "merge", || {
             // Their product is the size of the first level, which stays.
             let size = TABLE * u64::from(RUNS / runs);
             let tables = Leveled::default().with_table_target_size(size).with_l0_threshold(runs);
             self.tree.compact(Arc::new(tables), self.next.get())
-        })?;
-        Ok(number()? != before)
+        });
+        match merged {
+            Ok(()) => Ok(self.tree.current_version().id() != before),
+            // Somebody took the room meanwhile. All that was to be merged is still there.
+            Err(e) if matches!(e.kind, Kind::DiskFull | Kind::ProcessFiles | Kind::SystemFiles) => {
+                if !self.undo(first_table).map_err(|e| StorageError::io(&self.path, &e))? {
+                    return Err(e);
+                }
+                tracing::warn!(why = %e.what, "a merge of the store was given up, and is made later");
+                Ok(false)
+            }
+            Err(e) => Err(e),
+        }
     }
-}
 
-impl Merger {
-    /// What a merge reads, about. It goes only when all is written anew.
+    /// Removes the tables that a merge has begun, which the library would do only at the next start. Says whether it could: not where
+    /// the merge has come as far as to name them on disk.
+    fn undo(&self, first_table: u64) -> std::io::Result<bool> {
+        let _no_write = self.writing.lock();
+        let (dir, version) = (self.path.join("tree"), self.tree.current_version());
+        if manifest::number(&dir)? != version.id() {
+            return Ok(false);
+        }
+        let named: BTreeSet<u64> = version.iter_tables().map(|table| table.id()).collect();
+        for table in (first_table..self.tree.next_table_id()).filter(|table| !named.contains(table)) {
+            match std::fs::remove_file(dir.join(format!("tables/{table}"))) {
+                Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(e),
+                _ => {}
+            }
+        }
+        Ok(true)
+    }
+
+    /// What a merge reads, about: the runs and the level that they go into. It goes only when all is written anew.
     fn size(&self) -> u64 {
-        self.tree.current_version().iter_levels().take(2).map(|level| level.size()).sum()
+        let version = self.tree.current_version();
+        let mut levels = version.iter_levels().map(|level| level.size());
+        // The library fills the levels from the last one upwards, and begins another where one is full.
+        levels.next().unwrap_or(0) + levels.sum::<u64>().min(TABLE * u64::from(RUNS))
     }
 
     /// Whether what a merge writes fits on the disk.
     fn has_room(&self) -> bool {
         let size = self.size();
         disk_space(&self.path).is_none_or(|(_, free)| free > size + size / 8)
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use bytes::Bytes;
+
+    use crate::storage::fjall::FjallEngine;
+    use crate::storage::{Batch, Engine as _};
+
+    use super::*;
+
+    /// A store whose thread merges nothing, with so many runs over the same 100 keys.
+    fn with_runs(dir: &Path, runs: usize) -> FjallEngine {
+        let mut engine = FjallEngine::open(dir, 1 << 20).unwrap();
+        drop(engine.compaction.wake.take());
+        (0..runs).for_each(|run| write(&engine, run));
+        engine
+    }
+
+    fn write(engine: &FjallEngine, run: usize) {
+        let mut batch = Batch::default();
+        (0..100).for_each(|key| batch.put(vec![key], Bytes::from(vec![run as u8; 1_000])));
+        engine.write(&batch).unwrap();
+    }
+
+    #[test]
+    fn the_room_for_a_merge_counts_what_was_merged_before() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = with_runs(dir.path(), 2);
+        assert!(engine.compaction.merger.merge(2).unwrap());
+        assert_eq!(engine.tree.l0_run_count(), 0);
+        assert!(engine.bytes_to_merge() > 100_000);
+    }
+
+    #[test]
+    fn a_write_waits_for_a_merge_where_there_are_too_many_runs() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = with_runs(dir.path(), MOST_RUNS);
+        assert_eq!(engine.tree.l0_run_count(), MOST_RUNS);
+        write(&engine, MOST_RUNS);
+        assert_eq!(engine.tree.l0_run_count(), 1);
+    }
+
+    #[test]
+    fn a_merge_that_finds_the_disk_full_leaves_nothing_and_is_made_later() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = with_runs(dir.path(), 3);
+        let tables = || std::fs::read_dir(dir.path().join("tree/tables")).unwrap().count();
+        // There is room for its table, and none for the manifest.
+        let manifest = dir.path().join(format!("tree/v{}", engine.tree.current_version().id() + 1));
+        std::os::unix::fs::symlink("/dev/full", &manifest).unwrap();
+        assert!(!engine.compaction.merger.merge(2).unwrap());
+        assert_eq!(tables(), 3);
+
+        std::fs::remove_file(manifest).unwrap();
+        write(&engine, 3);
+        assert!(engine.compaction.merger.merge(2).unwrap());
+        drop(engine);
+        let engine = FjallEngine::open(dir.path(), 1 << 20).unwrap();
+        assert_eq!(engine.get(&[99]).unwrap().unwrap()[..], [3; 1_000]);
     }
 }

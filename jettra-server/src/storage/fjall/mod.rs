@@ -141,7 +141,7 @@ impl Engine for FjallEngine {
     fn write(&self, batch: &Batch) -> Result<()> {
         // So that a write is rarely begun in vain.
         descriptors::wait_for(FILES_A_WRITE).map_err(|e| StorageError::io(&self.path, &e))?;
-        self.compaction.keep_up()?;
+        let _writing = self.compaction.keep_up()?;
         self.with("write", |tree| {
             let (mut ingestion, mut part) = (tree.ingestion()?, self.pace.part());
             for (key, write) in batch.iter() {
@@ -150,6 +150,12 @@ impl Engine for FjallEngine {
                     Some(value) => ingestion.write(key, Slice::from(value.clone()))?,
                     None => ingestion.write_tombstone(key)?,
                 }
+            }
+            // The library would write over the manifest in use: an attempt has failed behind its rename.
+            if manifest::number(&self.path.join("tree"))? > tree.current_version().id() {
+                return Err(
+                    std::io::Error::other("an earlier write broke off at its very end: start the node again").into()
+                );
             }
             ingestion.finish()
         })?;
