@@ -69,18 +69,24 @@ async fn kill_9_of_the_leader_under_writing_clients() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_9_of_all_nodes_at_once() {
-    all_killed(3).await;
+    all_killed(3, "fjall").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kill_9_of_all_nodes_that_store_with_sled() {
+    all_killed(3, "sled").await;
 }
 
 /// `cargo test --release --test failover -- --ignored --nocapture fifty_times`
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes many minutes"]
 async fn kill_9_of_all_nodes_fifty_times() {
-    all_killed(50).await;
+    all_killed(50, "fjall").await;
+    all_killed(50, "sled").await;
 }
 
-async fn all_killed(times: usize) {
-    let mut cluster = Cluster::start(3).await;
+async fn all_killed(times: usize, engine: &str) {
+    let mut cluster = Cluster::start_with(3, serde_json::json!({ "StorageEngine": engine })).await;
     let mut all = Vec::new();
     for round in 0..times {
         let writers = Writers::start(&cluster, CLIENTS, &format!("all-{round}"));

@@ -91,6 +91,54 @@ async fn want_all(urls: Vec<String>, client: usize, done: Arc<AtomicU64>) -> Vec
     got
 }
 
+/// Gives whose each value is.
+fn each_has_one_owner(got: &[Got]) -> BTreeMap<usize, &String> {
+    let mut owners: BTreeMap<usize, &String> = BTreeMap::new();
+    for (value, id) in got.iter().filter_map(|(value, got)| Some((*value, got.as_ref().ok()?))) {
+        let before = owners.insert(value, id);
+        assert_eq!(before, None, "value {value} is also {id}'s");
+    }
+    assert_eq!(owners.len(), VALUES, "each has an owner");
+    for (value, other) in got.iter().filter_map(|(value, got)| Some((value, got.as_ref().err()?))) {
+        assert_eq!(owners[value], other, "who was refused is told whose it is");
+    }
+    owners
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_unique_index_that_is_built_in_a_race_holds_or_says_that_it_does_not() {
+    let cluster = Cluster::start(3).await;
+    let node = &cluster.nodes[0];
+    for part in 0..4 {
+        let old = (0..5_000).map(|n| json!({ "email": format!("old-{part}-{n}") }));
+        node.post("/api/docs?db=proof&col=users", old.collect::<Value>()).await.ok();
+    }
+    let made = make(node, json!({ "collection": "users", "field": "email", "unique": true }));
+    let state = async |is_wanted: fn(&Value) -> bool| {
+        eventually(4 * LIMIT, "the index has come so far", async || {
+            let found = index(node, "users", "email").await?;
+            if is_wanted(&found["state"]) { Ok(found) } else { Err(found.to_string()) }
+        })
+        .await
+    };
+    state(|state| !state.is_null()).await;
+    let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
+    let got = join_all((0..CLIENTS).map(|client| want_all(urls.clone(), client, Arc::default()))).await.concat();
+    made.await.unwrap().unwrap();
+
+    let built = state(|state| state != "building").await;
+    println!("{built}");
+    if built["state"] == "ready" {
+        each_has_one_owner(&got);
+    } else {
+        let told = built["error"].as_str().unwrap();
+        let named = got.iter().filter(|(_, got)| got.as_ref().is_ok_and(|id| told.contains(id)));
+        let values: Vec<usize> = named.map(|(value, _)| *value).collect();
+        assert!(matches!(values[..], [one, other] if one == other), "it names two that were given one value: {told}");
+    }
+    cluster.digests_agree().await;
+}
+
 const USERS: &str = r#"
     {} → email
     {} → {"n":-1,"email":1}
@@ -127,24 +175,16 @@ async fn a_unique_value_is_one_documents_whoever_dies_and_comes_back() {
     })
     .await;
     let killed = cluster.leader().await;
-    let known: u64 = cluster.nodes[killed].figure("jettra_raft_applied_index").await.unwrap();
     cluster.nodes[killed].kill();
     let got: Vec<Got> = join_all(clients).await.into_iter().flat_map(Result::unwrap).collect();
     println!("the race took {:?}", began.elapsed());
 
-    let mut owners: BTreeMap<usize, &String> = BTreeMap::new();
-    for (value, id) in got.iter().filter_map(|(value, got)| Some((*value, got.as_ref().ok()?))) {
-        let before = owners.insert(value, id);
-        assert_eq!(before, None, "value {value} is also {id}'s");
-    }
-    assert_eq!(owners.len(), VALUES, "each has an owner");
-    for (value, other) in got.iter().filter_map(|(value, got)| Some((value, got.as_ref().err()?))) {
-        assert_eq!(owners[value], other, "who was refused is told whose it is");
-    }
+    let owners = each_has_one_owner(&got);
 
     // While the killed node is away, there are more indexes, and the log no longer reaches back to what it has.
     let leader = cluster.leader_other_than(killed).await;
     let node = &cluster.nodes[leader];
+    let known: u64 = node.figure("jettra_raft_last_index").await.unwrap();
     for definition in [
         json!({ "keys": [["n", 1], ["email", -1]], "name": "n" }),
         json!({ "field": "tags", "sparse": true }),

@@ -16,6 +16,9 @@ pub mod collections;
 mod cursor;
 mod explain;
 mod find;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod model;
 mod plan;
 pub mod source;
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use serde_json::Value;
 
 use super::source::{Entry, Found, Index, Items, Source};
 use super::*;
@@ -243,6 +244,40 @@ proptest! {
     }
 }
 
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(100_000)))]
+
+    #[test]
+    fn queries_do_what_the_model_does(
+        documents in model::any_documents(),
+        (asked, by) in (model::any_filter(), model::any_sort()),
+        index in prop::sample::select(&[
+            r#"{"field":"a"}"#, r#"{"keys":[["a",-1],["b",1]]}"#, r#"{"field":"a.a"}"#, r#"{"field":"a.0","sparse":true}"#,
+        ][..]),
+    ) {
+        // They get their ids there.
+        let bare = |mut document: Value| {
+            document.as_object_mut().unwrap().retain(|name, _| name != "_id");
+            document.to_string()
+        };
+        let memory = Rc::new(Memory::new(&documents.into_iter().map(bare).collect::<Vec<_>>(), &[index]));
+        let stored = memory.documents.values().map(|body| serde_json::from_slice(body).unwrap());
+        let mut want: Vec<Value> = stored.filter(|document| model::matches(&asked, document)).collect();
+        model::sort(&mut want, &by);
+        let want: Vec<&str> = want.iter().map(|document| document["_id"].as_str().unwrap()).collect();
+
+        let (filter, sort) = (Filter::parse(asked.to_string().as_bytes()).unwrap(), Sort::parse(&by.to_string()).unwrap());
+        let budget = Budget::new(|| Ok(()));
+        for hint in ["_id", memory.indexes[0].definition.name.as_str()] {
+            match find(memory.clone(), &Find { hint: Some(hint), ..Find::of(&filter, &sort) }, &budget) {
+                Ok(found) => prop_assert_eq!(&memory.ids(found), &want, "{} by {}, hint {}: {:?}", asked, by, hint, memory.documents),
+                Err(error) => prop_assert!(hint != "_id", "{}", error),
+            }
+        }
+        prop_assert_eq!(count(memory.clone(), &filter, None, &budget).unwrap(), want.len() as u64, "{}", asked);
+    }
+}
+
 #[test]
 fn a_negative_number_is_found_where_an_index_descends() {
     let documents = ["-12", "-12.5", "-1200", "-1200.05", "12"].map(|t| format!(r#"{{"t":{t},"b":5}}"#));
@@ -267,7 +302,7 @@ fn what_fails_before_the_offset_is_told() {
     assert!(find(memory, &query, &late).unwrap().next().unwrap().is_err());
 }
 
-fn explained(memory: &Rc<Memory>, filter: &str, sort: &str, hint: Option<&str>) -> Result<serde_json::Value> {
+fn explained(memory: &Rc<Memory>, filter: &str, sort: &str, hint: Option<&str>) -> Result<Value> {
     let (filter, sort) = (Filter::parse(filter.as_bytes())?, Sort::parse(sort)?);
     let budget = Budget::new(|| Ok(()));
     let query = Find { filter: &filter, sort: &sort, offset: 0, limit: Some(100), after: None, hint };

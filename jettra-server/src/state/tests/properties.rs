@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::changes::Follower;
 use super::model::{History, Model, ModelAction, ModelCondition, ModelWrite, Request, Step, Taken, saved, text};
 use super::*;
-use crate::storage::{Options, Store};
+use crate::storage::{EngineKind, Options, Store};
 
 const START_MS: u64 = 1_700_000_000_000;
 const DBS: [&str; 2] = ["a", "b"];
@@ -341,16 +341,19 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: crate::testing::cases(12), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::testing::cases(24), ..ProptestConfig::default() })]
 
     #[test]
-    fn two_engines_come_to_one_digest((steps, between) in (steps(), between())) {
+    fn all_engines_come_to_one_digest(
+        (steps, between) in (steps(), between()),
+        engine in prop::sample::select(&[EngineKind::Fjall, EngineKind::Sled][..]),
+    ) {
         let script = Script::new(steps, between);
         let one_by_one = State::open(Arc::new(Store::in_memory())).unwrap();
         let outcomes: Vec<Outcome> = script.runs.iter().flat_map(|(commands, ..)| commands)
             .flat_map(|bytes| apply(&one_by_one, std::slice::from_ref(bytes))).collect();
         let dir = tempfile::tempdir().unwrap();
-        let open = || Arc::new(Store::open(dir.path(), &Options::default()).unwrap());
+        let open = || Arc::new(Store::open(dir.path(), &Options { engine, ..Options::default() }).unwrap());
         {
             let state = play(&script, open());
             prop_assert_eq!(state.digests(), one_by_one.digests());
