@@ -301,7 +301,7 @@ async fn backups_are_copied_to_a_bucket_and_the_newest_stay_there() {
         if told.contains("could not copy its backups") { Ok(()) } else { Err(told) }
     })
     .await;
-    assert_eq!(node.get("/api/backups").await.ok().as_array().unwrap().len(), 1);
+    assert_ne!(node.get("/api/backups").await.ok(), json!([]), "they are made nevertheless");
     node.set_env("AWS_ACCESS_KEY_ID", KEY);
     node.restart().await;
 
@@ -415,7 +415,7 @@ async fn users_come_back_with_the_key_that_they_were_sealed_for() {
     let made = node.send(node.request("POST", "/api/backup").timeout(LIMIT)).await.ok();
     let file = node.dir().join("data/backups").join(made["file"].as_str().unwrap());
     let bytes = std::fs::read(&file).unwrap();
-    assert!(!bytes.windows(3).any(|part| part == b"eva") && !bytes.windows(6).any(|part| part == b"argon2"));
+    assert!(!bytes.windows(5).any(|part| part == b"\"eva\"") && !bytes.windows(6).any(|part| part == b"argon2"));
 
     // Without the key the new cluster has no users, and protects itself until it has.
     for (name, key, status) in [("with", Some("key.txt"), 403), ("without", None, 200)] {

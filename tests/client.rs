@@ -194,7 +194,7 @@ async fn many_documents_at_once_are_all_there_or_none() {
 async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
     let mut cluster = Cluster::unregistered(|number| {
         let id = format!("node{number}");
-        let config = json!({ "Host": "127.0.0.1", "distributed": true, "NodeID": id, "Bootstrap": number == 1 });
+        let config = common::member_config(&id, number == 1);
         (number <= 3).then_some(config)
     })
     .await;

@@ -311,9 +311,17 @@ async fn strangers_who_take_every_connection_keep_neither_members_nor_administra
     });
     let follower = cluster.followers().await[0];
     for number in 0..20 {
-        // A fresh connection each time, as curl makes one.
+        // A fresh connection each time, as curl makes one. Until it has said something it is a stranger's, and may be cut.
         let url = format!("{}/api/doc?db=t&col=c", cluster.nodes[follower].url());
-        let saved = curl(&["-d", &json!({ "_id": number.to_string() }).to_string(), &url]).await;
+        let saved = curl(&[
+            "--retry",
+            "1",
+            "--retry-all-errors",
+            "-d",
+            &json!({ "_id": number.to_string() }).to_string(),
+            &url,
+        ])
+        .await;
         assert!(saved.contains("\"rev\""), "{saved}");
     }
     cluster.nodes[follower].restart().await;

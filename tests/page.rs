@@ -93,6 +93,7 @@ async fn setting_up_a_three_node_cluster() {
     assert_eq!(answer["status"], "registered", "{answer}");
     let all: Vec<&Node> = cluster.nodes.iter().collect();
     members_become(&all, &[("node1", "ACTIVE"), ("node2", "ACTIVE"), ("node3", "ACTIVE")]).await;
+    cluster.settled().await;
     for node in all {
         let members = clusternodes(node).await.unwrap();
         let roles: Vec<_> = members.iter().map(|member| member["role"].as_str().unwrap()).collect();

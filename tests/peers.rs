@@ -90,7 +90,7 @@ async fn a_relay_becomes_nobodys_address_and_sees_nothing() {
     one.post("/api/doc?db=shop&col=users", r#"{"_id":"told-to-nobody"}"#).await.ok();
     cluster.settled().await;
     for path in ["/api/cluster", "/api/federated", "/raft/rpc/status"] {
-        assert!(!one.get(path).await.body.contains(&relay.port.to_string()), "{path}");
+        assert!(!one.get(path).await.body.contains(&format!(":{}\"", relay.port)), "{path}");
     }
     assert!(relay.saw("identity") && !relay.saw("told-to-nobody"));
 }

@@ -219,7 +219,7 @@ async fn input_from_a_pipe_may_go_over_lines_and_hold_many_documents() {
 async fn the_cluster_is_shown_and_changed() {
     let mut cluster = Cluster::unregistered(|number| {
         let id = format!("node{number}");
-        let config = json!({ "Host": "127.0.0.1", "distributed": true, "NodeID": id, "Bootstrap": number == 1 });
+        let config = common::member_config(&id, number == 1);
         (number <= 3).then_some(config)
     })
     .await;
@@ -259,16 +259,19 @@ async fn the_cluster_is_shown_and_changed() {
     let refused = commands(&cluster.nodes[0], "cluster stop node1").await;
     assert!(refused.code == 1 && refused.err.contains("(quorum_at_risk)"), "{}", refused.err);
     assert_eq!(commands(&cluster.nodes[0], "cluster deregister node3").await.ok(), "Deregistered node3\n");
+    cluster.nodes[0].catch_up().await;
     assert_eq!(as_json(&cluster.nodes[0], "federated nodes").await.as_array().unwrap().len(), 2);
 
     // A read replica, and back.
-    let fourth = cluster.add("node4", json!({ "Host": "127.0.0.1", "distributed": true, "NodeID": "node4" }));
+    let fourth = cluster.add("node4", common::member_config("node4", false));
     fourth.start().await;
     let url = fourth.url();
     let plan = commands(&cluster.nodes[0], &format!("cluster register {url} --replica --dry-run")).await.ok();
     assert!(plan.contains("Allowed: nothing was changed"), "{plan}");
     let out = commands(&cluster.nodes[0], &format!("federated register {url} --replica")).await.ok();
     assert_eq!(out, "Registered node4\n");
+    cluster.nodes[0].catch_up().await;
+    cluster.nodes[3].catch_up().await;
     let out = commands(&cluster.nodes[0], "cluster status").await.ok();
     assert_eq!(row(&out, "node4")[2..5], ["ACTIVE", "REPLICA", "no"], "{out}");
     let asked = commands(cluster.nodes.last().unwrap(), "cluster status").await.ok();

@@ -18,10 +18,9 @@ const RETAINED: u64 = 50;
 /// Nodes that keep little of their logs; all but the last are started and registered.
 async fn all_but_one_of(size: usize) -> Cluster {
     let mut cluster = Cluster::unregistered(|number| {
-        let config = json!({
-            "Host": "127.0.0.1", "distributed": true, "NodeID": format!("node{number}"), "Bootstrap": number == 1,
-            "LogRetainEntries": RETAINED, "LogRetainBytes": 1 << 20,
-        });
+        let mut config = common::member_config(&format!("node{number}"), number == 1);
+        config["LogRetainEntries"] = RETAINED.into();
+        config["LogRetainBytes"] = (1 << 20).into();
         (number <= size).then_some(config)
     })
     .await;
@@ -187,7 +186,7 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
 
     // A member that is down while much is written.
     cluster.nodes[1].kill();
-    let missed: u64 = cluster.nodes[0].figure("jettra_raft_applied_index").await.unwrap();
+    let missed: u64 = cluster.nodes[0].figure("jettra_raft_last_index").await.unwrap();
     let before = snapshots(&cluster.nodes[1]);
     write_documents(&cluster.nodes[0], "second", 600).await;
     cluster.nodes[0].put("/api/doc?db=shop&col=orders&id=first-00000", r#"{"n":0,"state":"later"}"#).await.ok();
@@ -343,10 +342,9 @@ async fn a_sender_that_hangs_is_replaced_by_the_next_leader() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     let mut cluster = Cluster::unregistered(|number| {
-        let config = json!({
-            "Host": "127.0.0.1", "distributed": true, "NodeID": format!("node{number}"), "Bootstrap": number == 1,
-            "LogRetainEntries": 1_000, "LogRetainBytes": 8 << 20,
-        });
+        let mut config = common::member_config(&format!("node{number}"), number == 1);
+        config["LogRetainEntries"] = 1_000.into();
+        config["LogRetainBytes"] = (8 << 20).into();
         (number <= 2).then_some(config)
     })
     .await;
@@ -435,13 +433,13 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     let leader = cluster.leader().await;
     let away = cluster.followers().await[0];
     cluster.nodes[leader].post("/api/dbs", r#"{"name":"shop"}"#).await.ok();
-    let before: u64 = cluster.nodes[leader].figure("jettra_raft_applied_index").await.unwrap();
     cluster.nodes[away].kill();
+    let before: u64 = cluster.nodes[leader].figure("jettra_raft_last_index").await.unwrap();
     // Each is written, and replaced once.
     write_small(&cluster.nodes[leader], missed).await;
     eventually(180 * SECOND, "the log does not reach back any more", async || {
         let first: u64 = cluster.nodes[leader].figure("jettra_log_first_index").await?;
-        if first > before { Ok(()) } else { Err(format!("it begins at {first}, wanted {before}")) }
+        if first > before + 1 { Ok(()) } else { Err(format!("it begins at {first}, wanted {before}")) }
     })
     .await;
 

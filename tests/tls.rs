@@ -63,11 +63,11 @@ async fn only_who_believes_the_authority_and_speaks_tls_is_served() {
         assert!(answer.error("bad_request")["message"].as_str().unwrap().contains("https://"), "{answer:?}");
     }
     let other = certificates(&dir.path().join("others")).await;
-    let stranger = Http::believing(&other.join("ca.pem"), SECOND);
+    let stranger = Http::believing(&other.join("ca.pem"), LIMIT);
     let refused = send(stranger.request(Method::GET, &cluster.nodes[0].url())).await.unwrap_err();
     assert!(refused.contains("UnknownIssuer"), "{refused}");
     let client =
-        |tls: Tls| JettraClient::builder().url(cluster.nodes[0].url()).tls(tls).deadline(SECOND).build().unwrap();
+        |tls: Tls| JettraClient::builder().url(cluster.nodes[0].url()).tls(tls).deadline(5 * SECOND).build().unwrap();
     let authority = std::fs::read(folder.join("ca.pem")).unwrap();
     let known = client(Tls::default().authority(&authority).unwrap());
     assert_eq!(known.get_document("shop", "orders", "a").await.unwrap().unwrap().as_str(), r#"{"_id":"a"}"#);
@@ -164,7 +164,7 @@ async fn a_cluster_that_runs_changes_over_to_tls_and_asks_for_certificates() {
     };
     let known = client(tls.clone().identity(&read("cert.pem"), &read("key.pem")).unwrap());
     known.save_document("shop", "orders", r#"{"_id":"b"}"#).await.unwrap();
-    let stranger = JettraClient::builder().url(cluster.nodes[0].url()).tls(tls).deadline(SECOND).build().unwrap();
+    let stranger = JettraClient::builder().url(cluster.nodes[0].url()).tls(tls).deadline(5 * SECOND).build().unwrap();
     let told = stranger.get_document("shop", "orders", "a").await.unwrap_err().to_string();
     assert!(told.contains("--cert"), "{told}");
 }

@@ -20,8 +20,7 @@ use serde_json::{Value, json};
 async fn three_and(extra: usize) -> Cluster {
     let mut cluster = Cluster::unregistered(|number| {
         let id = format!("node{number}");
-        (number <= 3 + extra)
-            .then(|| json!({ "Host": "127.0.0.1", "distributed": true, "NodeID": id, "Bootstrap": number == 1 }))
+        (number <= 3 + extra).then(|| common::member_config(&id, number == 1))
     })
     .await;
     for node in &mut cluster.nodes[..3] {

@@ -28,6 +28,7 @@ async fn orders_and_a_browser() -> Option<(Cluster, usize, Browser)> {
     let follower = cluster.followers().await[0];
     let browser = Browser::open(&cluster.nodes[follower].url()).await?;
     fill_with_orders(&cluster.nodes[follower]).await;
+    cluster.nodes[follower].catch_up().await;
     browser.run("location.hash = '#/query/shop/orders'").await;
     eventually(20 * SECOND, "the collection is chosen", async || {
         let chosen = browser.run("return document.querySelector('#query-col')?.value ?? null").await;

@@ -195,6 +195,7 @@ async fn a_database_that_is_not_for_somebody_is_not_there_for_him() {
 
     // What changes of a user counts at once; the last administrator stays.
     admin.put("/api/users?id=eva", r#"{"allowed_dbs":["*"],"role":"reader"}"#).await.ok();
+    cluster.nodes[2].catch_up().await;
     ask(&cluster.nodes[2], "GET", "/api/doc?db=own&col=c&id=x", "").await.ok();
     ask(&cluster.nodes[2], "POST", "/api/doc?db=own&col=c", "{}").await.error("forbidden");
     admin.put("/api/users?id=admin", r#"{"role":"reader"}"#).await.error("conflict");

@@ -11,11 +11,9 @@ fn client_of<U: Into<String>>(urls: impl IntoIterator<Item = U>) -> JettraClient
     JettraClient::builder().urls(urls).credentials("admin", "password").discover(false).build().unwrap()
 }
 
-/// The URL of a node that is gone.
+/// The URL of a node that is gone. A port that was free a moment ago may be given to another test.
 fn dead_url() -> String {
-    let node = FakeNode::start().unwrap();
-    node.stop();
-    node.url()
+    "http://127.0.0.1:1".to_owned()
 }
 
 /// The session and number of a request, without the mark.

@@ -96,8 +96,7 @@ async fn a_query_that_takes_too_long_is_not_begun_anew() {
     assert!(began.elapsed() >= Duration::from_millis(500));
 
     // Of a node that is not there it is told as soon as of any other call.
-    node.stop();
-    let client = JettraClient::builder().url(node.url()).deadline(Duration::from_secs(3)).build().unwrap();
+    let client = JettraClient::builder().url("http://127.0.0.1:1").deadline(Duration::from_secs(3)).build().unwrap();
     let patient = ReadOptions::new().timeout(Duration::from_secs(600));
     let away = client.aggregate_with::<Value>("shop", "users", "[]", &patient).await.unwrap_err();
     assert!(matches!(away, Error::Connect { .. }), "{away}");

@@ -9,6 +9,9 @@ use expectrl::session::OsSession;
 use expectrl::{ControlCode, Eof, Expect, Session};
 use jettra_client::testing::{FakeCluster, FakeNode};
 
+/// Long enough for a machine that does much else; no test waits it out.
+const PATIENCE: Duration = Duration::from_secs(60);
+
 /// A shell at a terminal of its own, with a history file of its own.
 struct Person {
     session: OsSession,
@@ -36,8 +39,7 @@ impl Person {
         command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", "/nonexistent");
         command.envs(variables.iter().copied());
         let mut session = Session::spawn(command).unwrap();
-        // Long enough for a machine that does much else; no test waits it out.
-        session.set_expect_timeout(Some(Duration::from_secs(60)));
+        session.set_expect_timeout(Some(PATIENCE));
         Person { session, directory }
     }
 
@@ -51,7 +53,7 @@ impl Person {
         String::from_utf8_lossy(seen.before()).into_owned()
     }
 
-    /// Presses Ctrl-D at the prompt.
+    /// Presses Ctrl-D. The prompt must have been seen: before it is there, the terminal keeps that key for itself.
     fn leaves(mut self) -> tempfile::TempDir {
         self.session.send(ControlCode::EndOfTransmission).unwrap();
         self.session.expect(Eof).unwrap();
@@ -110,6 +112,7 @@ fn results_follow_the_width_of_the_terminal() {
         person.types("SELECT * FROM c\r");
         person.sees(shown);
         person.sees("(1 row)");
+        person.sees("jettra node1:shop> ");
     }
     person.leaves();
 }
@@ -150,10 +153,14 @@ fn tab_completes_commands_databases_and_collections() {
     person.sees("node1");
     person.sees("jettra node1:shop> ");
     // The name is asked for while the key is pressed, and not for long: pressed again if it was too long.
-    person.types("get c\t");
-    while !person.session.is_matched("customers ").unwrap() {
-        std::thread::yield_now();
-    }
+    person.types("get c");
+    person.session.set_expect_timeout(Some(PATIENCE / 10));
+    let is_completed = (0..10).any(|_| {
+        person.types("\t");
+        person.session.expect("customers ").is_ok()
+    });
+    assert!(is_completed);
+    person.session.set_expect_timeout(Some(PATIENCE));
     person.types(" ada\r");
     person.sees("\"_id\": \"ada\"");
     person.sees("jettra node1:shop> ");
@@ -293,6 +300,7 @@ fn tab_completes_operators_in_filters() {
     person.sees("error: ");
     let sent = node.received().pop().unwrap().query;
     assert!(sent.contains("%24exists%22%3A%20true"), "{sent}");
+    person.sees("jettra node1:shop> ");
     person.leaves();
 }
 
@@ -348,5 +356,6 @@ fn a_person_is_asked_before_something_is_lost() {
     person.types("create db shop; drop db shop --yes\r");
     let seen = person.sees("Deleted database shop");
     assert!(!seen.contains("[y/N]"), "{seen}");
+    person.sees("jettra> ");
     person.leaves();
 }

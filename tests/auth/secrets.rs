@@ -10,7 +10,7 @@ use crate::set_password;
 async fn two_with_secrets(first: Option<&str>, second: Option<&str>) -> Cluster {
     let mut cluster = Cluster::unregistered(|number| {
         let id = format!("node{number}");
-        let mut config = json!({ "Host": "127.0.0.1", "distributed": true, "NodeID": id, "Bootstrap": number == 1 });
+        let mut config = crate::common::member_config(&id, number == 1);
         if let Some(secret) = if number == 1 { first } else { second } {
             config["ClusterSecret"] = secret.into();
         }

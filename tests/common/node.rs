@@ -364,6 +364,11 @@ impl Node {
         line.and_then(|value| value.parse().ok()).ok_or_else(|| format!("no {name}"))
     }
 
+    /// Waits until it has applied all that was acknowledged so far: a linearizable read does.
+    pub async fn catch_up(&self) {
+        self.get("/api/dbs").await.ok();
+    }
+
     pub async fn post(&self, path: &str, body: impl ToString) -> Answer {
         self.send(self.request("POST", path).body(body.to_string())).await
     }

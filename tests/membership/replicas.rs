@@ -156,6 +156,7 @@ async fn one_voter_and_two_replicas_have_one_vote() {
     act(story.node("node2"), "demote", json!({ "node": "node1" })).await.error("quorum_at_risk");
     story.node("node3").post("/api/doc?db=shop&col=users", json!({ "_id": "ann" })).await.ok();
     story.node("node2").get("/api/doc?db=shop&col=users&id=ann").await.ok();
+    story.node("node3").catch_up().await;
     story.node_mut("node1").kill();
     // Nobody is elected, and local reads go on.
     for id in ["node2", "node3"] {
@@ -276,7 +277,10 @@ async fn a_demotion_whose_leader_dies_ends_one_way_or_the_other() {
         asked.await.unwrap().ok();
         story.node_mut(&leader).start().await;
         let replica = eventually(LIMIT, "the member is the one or the other, and a member", async || {
-            let doc = document(story.leader().await, &target).await?;
+            // A new leader may not have applied yet what the old one committed.
+            let leader = story.leader().await;
+            leader.try_get("/api/dbs").await?.success()?;
+            let doc = document(leader, &target).await?;
             let replica = doc["replica"] == true;
             if doc["voter"] == json!(!replica) { Ok(replica) } else { Err(doc.to_string()) }
         })
@@ -318,7 +322,10 @@ async fn a_node_whose_configuration_says_so_joins_as_a_replica() {
     };
     assert_eq!(shown("REPLICA").await["quorum"]["voters"], 2);
     // What it was told later counts, whatever its configuration says.
-    cluster.nodes[0].post("/api/cluster/promote", json!({ "node": "node3" })).await.ok();
+    eventually(LIMIT, "it is heard, and promoted", async || {
+        cluster.nodes[0].try_post("/api/cluster/promote", json!({ "node": "node3" })).await?.success()
+    })
+    .await;
     assert_eq!(shown("FOLLOWER").await["quorum"]["voters"], 3);
     cluster.nodes[2].restart().await;
     eventually(LIMIT, "it is back and votes", async || {

@@ -91,12 +91,12 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
     let left_behind = cluster.followers().await[0];
     let seen = cluster.nodes[left_behind].log().matches("receiving a snapshot").count();
     cluster.nodes[left_behind].kill();
-    let last = story.lock().unwrap().iter().map(|told| told.rev).max().unwrap();
     let leader = cluster.leader().await;
+    // It may have entries that no client was told of yet; and the log reaches it as long as the one behind them is there.
+    let next = cluster.nodes[leader].figure::<u64>("jettra_raft_last_index").await.unwrap() + 1;
     eventually(LIMIT, "the log is purged", async || {
-        let metrics = cluster.nodes[leader].try_get("/metrics").await?.body;
-        let first = metrics.lines().find_map(|line| line.strip_prefix("jettra_log_first_index ")?.parse::<u64>().ok());
-        if first.is_some_and(|first| first > last) { Ok(()) } else { Err(format!("{first:?}, not behind {last}")) }
+        let first: u64 = cluster.nodes[leader].figure("jettra_log_first_index").await?;
+        if first > next { Ok(()) } else { Err(format!("{first}, not behind {next}")) }
     })
     .await;
     cluster.nodes[left_behind].start().await;

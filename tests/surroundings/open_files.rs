@@ -84,13 +84,15 @@ async fn writes_wait_for_a_file_of_the_log_and_go_on_with_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn where_no_file_comes_the_node_ends_says_what_to_do_and_has_lost_nothing() {
     let mut node = about_to_need_one(1).await;
-    node.post("/api/docs?db=t&col=c", bulk()).await.ok();
+    let filling = writing(&node);
+    eventually(LIMIT, "the log needs a file", async || is_waiting(&node).await).await;
     let write = writing(&node);
     assert_eq!(node.ended(LIMIT).await.code(), Some(1));
     let log = node.log();
     assert!(log.contains("LimitNOFILE=") && log.contains("what was acknowledged is kept"), "{}", node.log_tail(20));
     assert!(!log.contains("repair"), "{}", node.log_tail(20));
-    let acknowledged = 3 + u64::from(write.await.unwrap().is_ok_and(|answer| answer.status == 200));
+    let answers = [filling.await.unwrap(), write.await.unwrap()];
+    let acknowledged = 2 + answers.iter().flatten().filter(|answer| answer.status == 200).count() as u64;
     node.start().await;
     let count = node.get("/api/count?db=t&col=c").await.ok()["count"].as_u64().unwrap();
     assert!(count >= 7000 * acknowledged && count.is_multiple_of(7000), "{count} of {acknowledged} writes");

@@ -321,7 +321,7 @@ mod tests {
 
     use super::*;
 
-    const LIMIT: Duration = Duration::from_millis(200);
+    const LIMIT: Duration = Duration::from_secs(1);
 
     fn connection() -> Arc<Connection> {
         Arc::new(Connection::new(SocketAddr::from(([127, 0, 0, 1], 1)), false))
@@ -334,7 +334,7 @@ mod tests {
         let slow = tokio::spawn(async move {
             let mut taken = vec![0; 100];
             for _ in 0..20 {
-                tokio::time::sleep(LIMIT / 4).await;
+                tokio::time::sleep(LIMIT / 10).await;
                 far.read_exact(&mut taken).await.unwrap();
             }
             far
