@@ -136,6 +136,29 @@ async fn logins(node: &Node, authorization: &str) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_new_key_ends_all_tokens_and_their_streams() {
+    let mut cluster = Cluster::start(3).await;
+    set_password(&mut cluster.nodes).await;
+    let node = &cluster.nodes[1];
+    let old = token_of(node, PASSWORD).await;
+    let stream = node.anonymous("GET", "/api/cluster/stream").header("Authorization", &old).send().await.unwrap();
+    assert_eq!(stream.status(), 200);
+    ask(node, "DELETE", "/api/tokens?id=all", Some(&old)).await.ok();
+    tokio::time::timeout(crate::common::LIMIT, stream.bytes()).await.expect("the stream ends").ok();
+    let new = token_of(node, PASSWORD).await;
+
+    cluster.nodes.iter_mut().for_each(|node| node.authorize(basic("admin", PASSWORD)));
+    cluster.nodes[2].restart().await;
+    cluster.settled().await;
+    for node in &cluster.nodes {
+        // Not only ended: its signature counts no more.
+        let refused = ask(node, "GET", "/api/dbs", Some(&old)).await.error("unauthorized");
+        assert!(refused["message"].as_str().unwrap().contains("not valid"), "{refused}");
+        ask(node, "GET", "/api/dbs", Some(&new)).await.ok();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn administrators_see_who_is_logged_in_and_end_it() {
     let mut cluster = Cluster::start(3).await;
     set_password(&mut cluster.nodes).await;

@@ -98,7 +98,8 @@ impl JettraClient {
         self.call_json(Request::read("/api/tokens")).await
     }
 
-    /// Ends somebody's login, by the id that [`logins`](JettraClient::logins) gives. For administrators.
+    /// Ends somebody's login, by the id that [`logins`](JettraClient::logins) gives. For administrators. The id `all` ends
+    /// everybody's, and replaces the key that signs tokens.
     ///
     /// # Errors
     /// Code `not_found` if nobody is logged in by it; `forbidden` for others than administrators.

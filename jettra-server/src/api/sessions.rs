@@ -16,7 +16,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/login", Access::Public, Plain, [], "gives a token for a name and a password", login),
     route!(POST "/api/logout", Access::Role(Role::Reader), Plain, [], "ends the token that it is sent with, on every node; with {\"everywhere\":true} all tokens of the user", logout),
     route!(GET "/api/tokens", Access::Role(Role::Admin), Read, ["limit?"], "who is logged in, newest first", logins),
-    route!(DELETE "/api/tokens", Access::Role(Role::Admin), Write, ["id"], "ends the login with this id, on every node", end_login),
+    route!(DELETE "/api/tokens", Access::Role(Role::Admin), Write, ["id"], "ends the login with this id, on every node; id=all ends all, and replaces the key that signs tokens", end_login),
     route!(POST "/api/change-password", Access::Role(Role::Reader), Plain, [], "sets a password", change_password),
 ];
 
@@ -55,7 +55,10 @@ async fn logins(app: &Arc<App>, request: Request) -> Result<Answer> {
 }
 
 async fn end_login(app: &Arc<App>, request: Request) -> Result<Answer> {
-    app.auth.end_login(&request.call, request.query.required("id")?).await?;
+    match request.query.required("id")? {
+        "all" => app.auth.rotate_token_key(&request.call).await?,
+        id => app.auth.end_login(&request.call, id).await?,
+    }
     Answer::json(&json!({"status": "Logged out"}))
 }
 

@@ -96,10 +96,14 @@ impl Auth {
             return Ok(());
         }
         let until_ms = token::remembered_until(self.cluster.time_ms());
-        let op = Op::TokenEnd { id: token.id, user: token.user, until_ms };
-        let done = self.cluster.write(call, &Command::new(op)).await?;
-        done.outcome.into_result()?;
-        self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
-        Ok(())
+        self.run((call, None), Op::TokenEnd { id: token.id, user: token.user, until_ms }).await
+    }
+
+    /// Ends all logins by a new key: who knows the old one can make no more tokens.
+    ///
+    /// # Errors
+    /// What the write says.
+    pub async fn rotate_token_key(&self, call: &Call) -> Result<()> {
+        self.run((call, None), Op::RotateTokenKey { token_key: crate::random::bytes::<32>().to_vec() }).await
     }
 }

@@ -105,7 +105,7 @@ impl Auth {
         user.ok_or_else(|| Error::not_found(format!("there is no user {}; GET /api/users lists them", shown(name))))
     }
 
-    async fn run(&self, (call, request): Asked<'_>, op: Op) -> Result<()> {
+    pub(super) async fn run(&self, (call, request): Asked<'_>, op: Op) -> Result<()> {
         let done = self.cluster.write(call, &Command { request, op }).await?;
         done.outcome.into_result()?;
         // Whoever asks this node next is checked against what it knows.

@@ -68,6 +68,7 @@ pub(super) fn deed(op: &Op) -> Option<Deed> {
         Op::DeleteIndex { db, col: name, name: index, .. } => ("delete_index", format!("{} {index}", col(db, name))),
         Op::SetUser { user, .. } => ("set_user", user.name.clone()),
         Op::DeleteUser { name } => ("delete_user", name.clone()),
+        Op::RotateTokenKey { .. } => ("rotate_token_key", "all tokens".to_owned()),
         Op::SetSettings(changes) => {
             let told = serde_json::to_string(&Settings::told(changes.clone())).unwrap_or_default();
             ("set_settings", told.chars().take(5_000).collect())

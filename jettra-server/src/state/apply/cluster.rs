@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use serde_json::{Map, Value};
 
-use super::{journal, json, rules};
+use super::{journal, json, rules, users};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
@@ -28,6 +28,22 @@ pub(super) fn initialize(
         let message = format!("the cluster has the id {} already; nothing is to be done", cluster.cluster_id);
         return Err(Error::conflict(message).into());
     }
+    write_identity(stage, cluster_id, token_key)?;
+    journal::created(stage, cluster_id)?;
+    write_settings(stage, settings)?;
+    set_feature_level(stage, feature_level)?;
+    Ok(Answer::Done { changed: true })
+}
+
+pub(super) fn rotate_token_key(stage: &mut Stage<'_>, token_key: &[u8]) -> Result<Answer, AnswerOrHalt> {
+    let cluster = stage.core.cluster.clone();
+    let cluster = cluster.ok_or_else(|| Error::conflict("the cluster is being set up: try again in a moment"))?;
+    write_identity(stage, &cluster.cluster_id, token_key)?;
+    users::store_all_anew(stage)?;
+    Ok(Answer::Done { changed: true })
+}
+
+fn write_identity(stage: &mut Stage<'_>, cluster_id: &str, token_key: &[u8]) -> Result<(), AnswerOrHalt> {
     let doc = ClusterDoc {
         id: CLUSTER_DOC.to_owned(),
         cluster_id: cluster_id.to_owned(),
@@ -36,10 +52,7 @@ pub(super) fn initialize(
     stage.save(system::SETTINGS, CLUSTER_DOC, json(&doc)?)?;
     let identity = ClusterIdentity { cluster_id: cluster_id.to_owned(), token_key: token_key.to_vec() };
     stage.core.cluster = Some(Arc::new(identity));
-    journal::created(stage, cluster_id)?;
-    write_settings(stage, settings)?;
-    set_feature_level(stage, feature_level)?;
-    Ok(Answer::Done { changed: true })
+    Ok(())
 }
 
 pub(super) fn change_settings(stage: &mut Stage<'_>, changes: &Map<String, Value>) -> Result<Answer, AnswerOrHalt> {

@@ -114,6 +114,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
             users::issue_token(stage, id, user, Issued { at_ms: *issued_ms, user_rev: *user_rev }, *expires_ms)
         }
         Op::TokenRenew { id, user, expires_ms } => users::renew_token(stage, id, user, *expires_ms),
+        Op::RotateTokenKey { token_key } => cluster::rotate_token_key(stage, token_key),
         Op::TokenEnd { id, user, until_ms } => users::end_token(stage, id, user, *until_ms),
     };
     let result = match result {

@@ -136,6 +136,14 @@ pub(super) fn follow_database(stage: &mut Stage<'_>, from: &str, to: Option<&str
     Ok(())
 }
 
+/// Stores every user as it is. That ends the streams and requests which were let in before.
+pub(super) fn store_all_anew(stage: &mut Stage<'_>) -> Result<(), AnswerOrHalt> {
+    for (name, User { role, password_hash, databases, .. }) in BTreeMap::clone(&stage.core.users) {
+        set_user(stage, &NewUser { name, role, password_hash, databases }, false, None)?;
+    }
+    Ok(())
+}
+
 /// A tenth of the records is kept free, so that tokens can be renewed and ended however many log in.
 const SPARE: u64 = 10;
 

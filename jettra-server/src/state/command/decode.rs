@@ -63,6 +63,11 @@ fn search(record: &Record<'_>, since: u64) -> Result<Search> {
     Ok(Search { since, filter: record.get("filter")?.to_vec() })
 }
 
+fn token_key(record: &Record<'_>) -> Result<Vec<u8>> {
+    let key = BASE64.decode(record.text("token_key")?.as_bytes());
+    key.map_err(|_| CommandError("its token_key is not base64".to_owned()))
+}
+
 fn user_role(text: &str) -> Result<UserRole> {
     UserRole::parse(text).ok_or_else(|| CommandError(format!("there is no role {text:?}")))
 }
@@ -118,9 +123,7 @@ fn op(record: &Record<'_>) -> Result<Op> {
         "expire" => Op::Expire,
         "cluster_init" => Op::ClusterInit {
             cluster_id: record.text("cluster_id")?.into_owned(),
-            token_key: BASE64
-                .decode(record.text("token_key")?.as_bytes())
-                .map_err(|_| CommandError("its token_key is not base64".to_owned()))?,
+            token_key: token_key(record)?,
             settings: record.value("settings")?,
             feature_level: record.optional_number("feature_level")?.unwrap_or(1),
         },
@@ -162,6 +165,7 @@ fn op(record: &Record<'_>) -> Result<Op> {
             user: record.text("user")?.into_owned(),
             until_ms: record.number("until")?,
         },
+        "rotate_token_key" => Op::RotateTokenKey { token_key: token_key(record)? },
         "audit" => Op::Audit(record.value("entry")?),
         "cluster_event" => Op::ClusterEvent(record.value("event")?),
         "digest_check" => Op::DigestCheck,

@@ -93,6 +93,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::TokenIssue { .. } => "token_issue",
         Op::TokenRenew { .. } => "token_renew",
         Op::TokenEnd { .. } => "token_end",
+        Op::RotateTokenKey { .. } => "rotate_token_key",
         Op::Audit(_) => "audit",
         Op::ClusterEvent(_) => "cluster_event",
         Op::DigestCheck => "digest_check",
@@ -214,6 +215,7 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             object.text("user", user);
             object.number("expires", *expires_ms);
         }
+        Op::RotateTokenKey { token_key } => object.text("token_key", &BASE64.encode(token_key)),
         Op::TokenEnd { id, user, until_ms } => {
             object.text("id", id);
             object.text("user", user);

@@ -303,6 +303,11 @@ pub enum Op {
         /// It is remembered until then, in milliseconds since 1970: by itself it would have ended by that time.
         until_ms: u64,
     },
+    /// `rotate_token_key`: tokens are signed with another key from now on, and all earlier ones end.
+    RotateTokenKey {
+        /// The new one.
+        token_key: Vec<u8>,
+    },
     /// `audit`: an entry of the audit log.
     Audit(Audit),
     /// `cluster_event`: a line for the journal.
@@ -347,6 +352,7 @@ impl Op {
             | Op::TokenIssue { .. }
             | Op::TokenRenew { .. }
             | Op::TokenEnd { .. }
+            | Op::RotateTokenKey { .. }
             | Op::Audit(_)
             | Op::ClusterEvent(_)
             | Op::DigestCheck
@@ -569,6 +575,7 @@ impl Op {
             }
             Op::ClusterEvent(event) if event.kind == EventKind::Backup => return feature::SCHEDULE,
             Op::Audit(_) => return feature::AUDIT,
+            Op::RotateTokenKey { .. } => return feature::TOKEN_KEY,
             Op::TokenEnd { .. } => return feature::RIGHTS,
             Op::TokenIssue { .. } => return feature::LOGINS,
             Op::ClusterRegister { replica: true, .. } => return feature::REPLICAS,

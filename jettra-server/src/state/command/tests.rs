@@ -155,6 +155,7 @@ fn commands() -> Vec<Command> {
                 target: "shop".into(),
                 outcome: "ok".into(),
             }),
+            Op::RotateTokenKey { token_key: vec![1, 2, 3] },
         ]
         .map(Command::new),
     );
