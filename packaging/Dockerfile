@@ -15,6 +15,8 @@ WORKDIR /data
 VOLUME /data
 EXPOSE 8080
 ENV JETTRA_DATA_DIR=/data/jettra
+# It knows the port and the certificate by their variables, not by flags or a file.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s \
-    CMD curl -fsSk "http${JETTRA_TLS_CERT:+s}://localhost:${JETTRA_PORT:-8080}/livez"
+    CMD curl -fsSk "http${JETTRA_TLS_CERT:+s}://localhost:${JETTRA_PORT:-8080}/livez" \
+        ${JETTRA_TLS_CERT:+--cert "$JETTRA_TLS_CERT" --key "${JETTRA_TLS_KEY:-${JETTRA_TLS_CERT%/*}/key.pem}"}
 ENTRYPOINT ["jettra-server"]

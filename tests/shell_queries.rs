@@ -150,6 +150,31 @@ async fn a_transaction_and_files_in_the_shell() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_of_mongoexport_comes_in_and_goes_out_packed() {
+    let node = &Node::standalone(serde_json::json!({})).await;
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    std::fs::write(path("in.json"), "{\"_id\":5}\n{\"n\":1,\"_id\":{\"$numberLong\":\"-6\"}}\n").unwrap();
+    printed(node, &format!("import '{}' old", path("in.json"))).await;
+    for (ending, magic) in [("gz", [0x1f, 0x8b]), ("zst", [0x28, 0xb5])] {
+        let file = path(&format!("out.ndjson.{ending}"));
+        printed(node, &format!("export old '{file}'; import '{file}' {ending}")).await;
+        assert_eq!(std::fs::read(file).unwrap()[..2], magic);
+        let back = node.get(&format!("/api/query?db=shop&col={ending}")).await;
+        assert_eq!(back.body, r#"[{"n":1,"_id":"-6"},{"_id":"5"}]"#);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_that_ends_in_a_transaction_has_failed() {
+    let node = &Node::standalone(serde_json::json!({})).await;
+    let (code, out, err) = run(node, "insert users {}; begin; insert users {_id: 'a'}").await;
+    assert!(out.ends_with("Saved a in the transaction\n"), "{out}");
+    assert!(code == 1 && err.contains("end it with: commit"), "{err}");
+    assert_eq!(printed(node, "count users").await, "1 document\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn another_server_is_copied_by_its_address() {
     let old = Node::standalone(json!({})).await;
     printed(&old, FILL).await;

@@ -350,6 +350,12 @@ async fn files_come_in_and_go_out() {
     std::fs::write(&table, "_id,n,to.city\na,2,Quito\nb,3,Rome\n").unwrap();
     visit(&browser, node, "/shop/orders").await;
     browser.press("section", "Import").await;
+    let drop_a_file = "const dataTransfer = new DataTransfer();
+        dataTransfer.items.add(new File(['_id,city\\nz,Lima'], 'dropped.csv'));
+        document.querySelector('dialog').dispatchEvent(new DragEvent('drop', { dataTransfer }))";
+    browser.shows("dialog", "drop it here").await;
+    browser.run(drop_a_file).await;
+    browser.shows("#import-tried", "Lima").await;
     browser.fill_file("#import-file", &table).await;
     browser.press("dialog", "What would happen?").await;
     browser.shows("#import-tried", "2 documents would be; 1 of them is there already").await;

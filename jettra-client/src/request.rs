@@ -38,6 +38,8 @@ pub(crate) struct Request {
     pub(crate) source: Option<Source>,
     /// From which byte of a file on.
     pub(crate) from: u64,
+    /// How the file that is sent, or else the one that is asked for, is packed.
+    pub(crate) encoding: Option<String>,
 }
 
 /// Gives a body as often as it is asked for one.
@@ -85,6 +87,7 @@ impl Request {
             streams: false,
             source: None,
             from: 0,
+            encoding: None,
         }
     }
 

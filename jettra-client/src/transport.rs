@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, ETAG, HeaderMap, IF_MATCH, IF_NONE_MATCH, RANGE, RETRY_AFTER};
+use reqwest::header::{
+    ACCEPT_ENCODING, AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderMap, IF_MATCH, IF_NONE_MATCH, RANGE,
+    RETRY_AFTER,
+};
 
 use crate::options::Condition;
 use crate::request::Request;
@@ -132,6 +135,9 @@ fn build(request: &Request, way: &Way<'_>) -> reqwest::RequestBuilder {
         Some(Condition::Rev(rev)) => builder.header(IF_MATCH, format!("\"{rev}\"")),
         Some(Condition::Absent) => builder.header(IF_NONE_MATCH, "*"),
     };
+    if let Some(encoding) = &request.encoding {
+        builder = builder.header(if request.source.is_some() { CONTENT_ENCODING } else { ACCEPT_ENCODING }, encoding);
+    }
     if request.from > 0 {
         builder = builder.header(RANGE, format!("bytes={}-", request.from));
     }

@@ -13,6 +13,8 @@ pub enum Failure {
     Client(Error),
     /// The command was not given what it needs.
     Usage(&'static str),
+    /// What was asked for is not there, as a sentence.
+    NotFound(String),
     /// Something else, as a sentence.
     Said(String),
     /// The result cannot be written: what comes after it would not be seen either.
@@ -59,7 +61,7 @@ impl std::fmt::Display for Failure {
         let said = match self {
             Failure::Client(error) => error.to_string(),
             Failure::Usage(usage) => format!("usage: {usage}"),
-            Failure::Said(said) => said.clone(),
+            Failure::NotFound(said) | Failure::Said(said) => said.clone(),
             Failure::Output(error) => format!("the result cannot be written: {error}"),
             Failure::Io(error) => error.to_string(),
             Failure::At(failure, _) => return failure.fmt(f),

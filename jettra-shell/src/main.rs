@@ -115,26 +115,33 @@ fn run(mut cli: Cli) -> Result<u8, Failure> {
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let mut shell = Shell::new(cli.settings()?)?;
+    if cli.command.is_empty() && cli.file.is_none() && repl::at_terminal() {
+        return repl::run(&runtime, shell, cli.url().is_some()).map(|()| 0);
+    }
+    runtime.block_on(async {
+        let code = run_scripts(&cli, &mut shell).await?;
+        Ok(first(code, script::end(&shell).await))
+    })
+}
+
+/// The commands of `-c`, then those of `-f`; with neither, those of the input.
+async fn run_scripts(cli: &Cli, shell: &mut Shell) -> Result<u8, Failure> {
     let mut code = 0;
     for commands in &cli.command {
-        code = first(code, runtime.block_on(script::run(&mut shell, commands.as_bytes(), cli.keep_going))?);
+        code = first(code, script::run(shell, commands.as_bytes(), cli.keep_going).await?);
         if shell.finished || (code != 0 && !cli.keep_going) {
             return Ok(code);
         }
     }
-    match &cli.file {
+    let next = match &cli.file {
         Some(file) if file.as_os_str() != "-" => {
             let opened = std::fs::File::open(file);
             let opened =
                 opened.map_err(|error| Failure::Said(format!("{} cannot be read: {error}", file.display())))?;
-            runtime
-                .block_on(script::run(&mut shell, std::io::BufReader::new(opened), cli.keep_going))
-                .map(|next| first(code, next))
+            script::run(shell, std::io::BufReader::new(opened), cli.keep_going).await?
         }
-        None if !cli.command.is_empty() => Ok(code),
-        None if repl::at_terminal() => repl::run(&runtime, shell, cli.url().is_some()).map(|()| 0),
-        _ => runtime
-            .block_on(script::run(&mut shell, std::io::stdin().lock(), cli.keep_going))
-            .map(|next| first(code, next)),
-    }
+        None if !cli.command.is_empty() => 0,
+        _ => script::run(shell, std::io::stdin().lock(), cli.keep_going).await?,
+    };
+    Ok(first(code, next))
 }

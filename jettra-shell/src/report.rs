@@ -104,6 +104,7 @@ pub fn complain(failure: &Failure, format: Format) {
             let (code, details) = match failure {
                 Failure::Client(Error::Server { code, details, .. }) => (code.as_str(), details.clone()),
                 Failure::Client(_) => ("client", Map::new()),
+                Failure::NotFound(_) => ("not_found", Map::new()),
                 _ => ("shell", Map::new()),
             };
             let mut error = json!({"code": code, "message": failure.to_string()});
@@ -115,6 +116,11 @@ pub fn complain(failure: &Failure, format: Format) {
     };
     // Nobody is left to tell that this failed.
     writeln!(io::stderr(), "{text}").unwrap_or_default();
+}
+
+/// When something was written; what a transaction holds has no revision yet.
+pub fn written_at(rev: u64) -> String {
+    if rev == 0 { "in the transaction".to_owned() } else { format!("at revision {rev}") }
 }
 
 /// Welcomes a person.

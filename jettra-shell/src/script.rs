@@ -44,6 +44,17 @@ pub async fn run(shell: &mut Shell, input: impl BufRead, keep_going: bool) -> Re
     Ok(code)
 }
 
+/// After the last command: a transaction that is still under way is a failure. Returns the exit code.
+pub async fn end(shell: &Shell) -> u8 {
+    let Ok(transaction) = shell.transaction() else { return 0 };
+    // Where its node is not reached, it ends by itself.
+    transaction.rollback().await.ok();
+    let failure =
+        Failure::Said("the commands end in a transaction, so nothing of it is written; end it with: commit".into());
+    report::complain(&failure, shell.settings.format.unwrap_or_default());
+    failure.exit_code()
+}
+
 /// The first code that is no success.
 pub fn first(code: u8, next: u8) -> u8 {
     if code == 0 { next } else { code }

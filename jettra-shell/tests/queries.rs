@@ -31,7 +31,7 @@ fn programs_are_given_documents_as_they_are() {
     let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
     let output = command.args([&node.url(), "-c", "use shop; find users"]).output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
-    let wanted = "Using shop\n{\"_id\":\"ada\",\"born\":1815}\n{\"_id\":\"mary\",\"born\":1797}\n";
+    let wanted = "{\"_id\":\"ada\",\"born\":1815}\n{\"_id\":\"mary\",\"born\":1797}\n";
     assert_eq!(printed, wanted);
 }
 

@@ -124,7 +124,7 @@ fn documents_come_in_lines_and_columns() {
     let as_format = |format: &str| {
         let (code, out, _) = run(shell(&node.url()).args(["--format", format, "-c", "use shop; find users"]));
         assert_eq!(code, 0);
-        out.lines().skip(1).map(str::to_owned).collect::<Vec<_>>()
+        out.lines().map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(as_format("ndjson")[0], "{\"_id\":\"a\",\"n\":1.50,\"tags\":[1,2]}");
     assert_eq!(as_format("csv"), ["_id,n,tags,name", "a,1.50,\"[1,2]\",", "b,,,\"x, \"\"y\"\"\""]);

@@ -94,9 +94,19 @@ fn reading(path: PathBuf, tell: impl Fn(u64) + Clone + Send + Sync + 'static) ->
     })
 }
 
+/// `encoding` is a header on the wire.
+fn with_parameters(request: Request, parameters: &[(&str, &str)]) -> Result<Request> {
+    parameters.iter().try_fold(request, |request, (name, value)| match (*name, *value) {
+        ("encoding", "gzip" | "zstd") => Ok(Request { encoding: Some((*value).to_owned()), ..request }),
+        ("encoding", other) => Err(Error::invalid(format!("encoding: {other:?} is none of gzip, zstd"))),
+        _ => Ok(request.param(name, value)),
+    })
+}
+
 impl JettraClient {
     /// Writes the documents of a file into a collection. `parameters` are those of `POST /api/import`: `format`, `mode`,
-    /// `on_error`, `types`. `tell` is given the bytes that were sent, for showing progress.
+    /// `on_error`, `types`; and `encoding`, `gzip` or `zstd`, where the file is packed. `tell` is given the bytes that were
+    /// sent, for showing progress.
     ///
     /// # Errors
     /// Code `validation_failed` at the first document that cannot be written, with its `line` and the `count` of those
@@ -110,22 +120,19 @@ impl JettraClient {
         tell: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<Imported> {
         readable(path.as_ref())?;
-        let mut request = place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG);
-        for (name, value) in parameters {
-            request = request.param(name, value);
-        }
+        let request = place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG);
+        let request = with_parameters(request, parameters)?;
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await
     }
 
-    /// A collection as a file. `parameters` are those of `GET /api/export`: `format`, `filter`, `sort`, `fields`.
+    /// A collection as a file. `parameters` are those of `GET /api/export`: `format`, `filter`, `sort`, `fields`; and
+    /// `encoding`, `gzip` or `zstd`, to have it packed.
     ///
     /// # Errors
     /// Code `bad_request` for a parameter that is wrong.
     pub async fn export(&self, database: &str, collection: &str, parameters: &[(&str, &str)]) -> Result<Download> {
-        let mut request = place(Request::read("/api/export"), database, collection).patient(LONG);
-        for (name, value) in parameters {
-            request = request.param(name, value);
-        }
+        let request = place(Request::read("/api/export"), database, collection).patient(LONG);
+        let request = with_parameters(request, parameters)?;
         self.download(request).await
     }
 

@@ -371,11 +371,11 @@ impl Loader {
                 Ok(piece) => piece,
                 Err(error) => return Err(self.stopped(error)),
             };
-            let text = excerpt(piece.shown());
-            let document = piece
-                .json
-                .map_err(Error::bad_request)
-                .and_then(|json| Document::parse(&json.into(), most)?.with_own_id(fresh_id));
+            let json = piece.json.map(Bytes::from);
+            let document = match &json {
+                Ok(json) => Document::parse(json, most).and_then(|document| document.with_imported_id(fresh_id)),
+                Err(why) => Err(Error::bad_request(why.clone())),
+            };
             match document.and_then(|document| self.unknown(document)).and_then(|document| self.tried(document)) {
                 Ok(Some(document)) => self.add(piece.line, document)?,
                 Ok(None) => {}
@@ -384,7 +384,7 @@ impl Loader {
                         self.flush()?;
                         self.settle()?;
                     }
-                    self.refuse(piece.line, &text, &error)?;
+                    self.refuse(piece.line, &excerpt(json.as_deref().unwrap_or(&piece.text)), &error)?;
                 }
             }
         }

@@ -65,6 +65,17 @@ impl Document {
         Ok(self.stored_as(id))
     }
 
+    /// The same for a document of a file. Other databases have numbers as ids: they become text, as they are written.
+    pub fn with_imported_id(self, fresh: impl FnOnce() -> Result<DocumentId>) -> Result<IdentifiedDocument> {
+        match self.id_value.clone().map(|place| &self.json[place]) {
+            Some(number @ [b'-' | b'0'..=b'9', ..]) => {
+                let id = DocumentId::parse(&String::from_utf8_lossy(number))?;
+                Ok(self.stored_as(id))
+            }
+            _ => self.with_own_id(fresh),
+        }
+    }
+
     /// Under `id`; `bad_request` where its `_id` is another one.
     pub fn with_id(self, id: DocumentId) -> Result<IdentifiedDocument> {
         match self.own_id()? {
@@ -97,7 +108,7 @@ impl Document {
         unquote(&self.json[value.clone()?])
     }
 
-    /// Puts `id` in the place of an empty `_id`, or in front.
+    /// Puts `id` in the place of the `_id`, or in front.
     fn stored_as(self, id: DocumentId) -> IdentifiedDocument {
         let mut json = Vec::with_capacity(self.json.len() + id.as_str().len() + 16);
         match &self.id_value {

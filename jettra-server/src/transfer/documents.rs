@@ -30,11 +30,6 @@ impl Piece {
     fn of(line: u64, json: Vec<u8>) -> Piece {
         Piece { line, json: Ok(json), text: Vec::new() }
     }
-
-    /// What stands there, as far as it is known.
-    pub fn shown(&self) -> &[u8] {
-        self.json.as_ref().unwrap_or(&self.text)
-    }
 }
 
 /// What comes one after the other. An error ends it: what follows cannot be told apart.

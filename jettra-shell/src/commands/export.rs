@@ -6,7 +6,7 @@ use std::io::Write;
 use jettra_client::Download;
 use serde_json::json;
 
-use super::import::{format_of, named, unreadable};
+use super::import::{named, unreadable, with_endings};
 use super::{Argument, Command};
 use crate::failure::Failure;
 use crate::progress::transferred;
@@ -27,10 +27,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, path, more @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
-    let mut parameters = named(more, COMMAND.usage)?;
-    if !parameters.iter().any(|(name, _)| *name == "format") {
-        parameters.push(("format", format_of(path)?));
-    }
+    let parameters = with_endings(named(more, COMMAND.usage)?, path)?;
     // As people type it.
     let written: Vec<(&str, Cow<'_, str>)> =
         parameters.into_iter().map(|(name, value)| (name, relaxed::json(value))).collect();

@@ -18,6 +18,7 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id] = exactly(arguments, &COMMAND)?;
     let document = shell.client.get_document(shell.database()?, collection, id).await?;
-    let missing = || Failure::Said(format!("{collection} has no document {id:?}; list them with: find {collection}"));
+    let missing =
+        || Failure::NotFound(format!("{collection} has no document {id:?}; list them with: find {collection}"));
     document.map(Report::Document).ok_or_else(missing)
 }

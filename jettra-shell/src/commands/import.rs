@@ -28,10 +28,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         [path, collection, more @ ..] => (path, collection, more),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
-    let mut parameters = named(more, COMMAND.usage)?;
-    if !parameters.iter().any(|(name, _)| *name == "format") {
-        parameters.push(("format", format_of(path)?));
-    }
+    let parameters = with_endings(named(more, COMMAND.usage)?, path)?;
     let length = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?.len();
     let client = &shell.client;
     let done =
@@ -60,9 +57,24 @@ pub(super) fn named<'a>(arguments: &[&'a str], usage: &'static str) -> Result<Ve
     arguments.iter().map(|argument| argument.split_once('=').ok_or(Failure::Usage(usage))).collect()
 }
 
-/// The format that a file's ending says.
-pub(super) fn format_of(path: &str) -> Result<&'static str, Failure> {
-    match path.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase()).as_deref() {
+/// Adds what the endings of a file's name say, as in `a.csv.gz`: how it is packed, and its format unless that is named.
+pub(super) fn with_endings<'a>(
+    mut parameters: Vec<(&'a str, &'a str)>,
+    path: &str,
+) -> Result<Vec<(&'a str, &'a str)>, Failure> {
+    let name = path.to_ascii_lowercase();
+    let packed = [(".gz", "gzip"), (".zst", "zstd")]
+        .into_iter()
+        .find_map(|(ending, encoding)| Some((name.strip_suffix(ending)?, encoding)));
+    parameters.extend(packed.map(|(_, encoding)| ("encoding", encoding)));
+    if !parameters.iter().any(|(name, _)| *name == "format") {
+        parameters.push(("format", format_of(packed.map_or(&name, |(inner, _)| inner))?));
+    }
+    Ok(parameters)
+}
+
+fn format_of(name: &str) -> Result<&'static str, Failure> {
+    match name.rsplit_once('.').map(|(_, ending)| ending) {
         Some("json") => Ok("json"),
         Some("ndjson" | "jsonl") => Ok("ndjson"),
         Some("csv") => Ok("csv"),

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::relaxed;
-use crate::report::Report;
+use crate::report::{Report, written_at};
 use crate::shell::Shell;
 use crate::text;
 
@@ -22,5 +22,5 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, document] = exactly(arguments, &COMMAND)?;
     let saved = shell.client.save_document(shell.database()?, collection, &*relaxed::json(document)).await?;
-    Ok(Report::Said(format!("Saved {} at revision {}", text::plain(&saved.id), saved.rev), json!(saved)))
+    Ok(Report::Said(format!("Saved {} {}", text::plain(&saved.id), written_at(saved.rev)), json!(saved)))
 }

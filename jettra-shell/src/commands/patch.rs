@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::relaxed;
-use crate::report::Report;
+use crate::report::{Report, written_at};
 use crate::shell::Shell;
 use crate::text;
 
@@ -23,5 +23,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id, document] = exactly(arguments, &COMMAND)?;
     let rev = shell.client.patch(shell.database()?, collection, id, &*relaxed::json(document)).await?;
     let json = json!({"status": "ok", "rev": rev});
-    Ok(Report::Said(format!("Saved {} at revision {rev}", text::plain(id)), json))
+    Ok(Report::Said(format!("Saved {} {}", text::plain(id), written_at(rev)), json))
 }

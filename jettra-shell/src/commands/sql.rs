@@ -48,7 +48,7 @@ fn deletes(query: &str) -> bool {
 }
 
 fn said(answer: &CommandAnswer) -> String {
-    let at = answer.rev.map(|rev| format!(" at revision {rev}")).unwrap_or_default();
+    let at = answer.rev.map(|rev| format!(" {}", crate::report::written_at(rev))).unwrap_or_default();
     match &answer.ids[..] {
         [id] if *id == answer.message => format!("Saved {}{at}", text::plain(id)),
         [] => text::plain(&answer.message),

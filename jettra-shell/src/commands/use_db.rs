@@ -1,10 +1,12 @@
 //! `use <db>`
 
+use std::io::IsTerminal as _;
+
 use serde_json::json;
 
 use super::{Argument, Command, checked_name, exactly};
 use crate::failure::Failure;
-use crate::report::Report;
+use crate::report::{Format, Report};
 use crate::shell::Shell;
 
 /// Chooses the database.
@@ -20,5 +22,9 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [database] = exactly(arguments, &COMMAND)?;
     shell.database = Some(checked_name(database)?.to_owned());
+    // A program that reads documents or rows would take it for the first one.
+    if matches!(shell.settings.format, None | Some(Format::Ndjson | Format::Csv)) && !std::io::stdout().is_terminal() {
+        return Ok(Report::Nothing);
+    }
     Ok(Report::Said(format!("Using {database}"), json!({"status": "ok", "database": database})))
 }

@@ -4,7 +4,9 @@ use std::borrow::Cow;
 
 /// What the inside of a checked JSON string reads as.
 pub(crate) fn unescape(raw: &str) -> Cow<'_, str> {
-    let Some(first) = raw.find('\\') else { return Cow::Borrowed(raw) };
+    // Most are a few bytes: setting a search up would take longer.
+    let first = if raw.len() < 32 { raw.bytes().position(|byte| byte == b'\\') } else { raw.find('\\') };
+    let Some(first) = first else { return Cow::Borrowed(raw) };
     let mut text = String::with_capacity(raw.len());
     text.push_str(&raw[..first]);
     let mut rest = raw[first..].chars();

@@ -35,9 +35,16 @@ async function importFile(place, context, changed) {
   const skips = h("input", { type: "checkbox", id: "import-skips" });
   const outcome = h("div", { "aria-live": "polite" });
   const dialog = openDialog({ title: `Import into ${place.col}`, content: h("div", { class: "stack" },
-    h("p", { class: "muted" }, "JSON, lines of JSON, or a table whose first line names the fields, also packed (.gz, .zst)."),
+    h("p", { class: "muted" }, "JSON, lines of JSON, or a table whose first line names the fields, also packed (.gz, .zst). Choose a file, or drop it here."),
     field("The file", file), field("Where a document is there already", mode),
     h("label", { class: "row" }, skips, "Leave out what is wrong, and go on"), outcome) });
+  dialog.element.addEventListener("dragover", (event) => event.preventDefault());
+  dialog.element.addEventListener("drop", (event) => {
+    event.preventDefault();
+    if (event.dataTransfer.files.length !== 1 || go.disabled) return;
+    file.files = event.dataTransfer.files;
+    send(true);
+  });
   const stopping = new AbortController();
   const send = async (isTrial) => {
     const [chosen] = file.files;
