@@ -128,7 +128,7 @@ class Loaded(Cluster):
         def cost(load):
             nodes, generator = processes.Cost(self.nodes), processes.Cost([load])
             time.sleep(seconds)
-            return {"nodes": nodes.so_far(), "generator": generator.so_far()}
+            return {"nodes": nodes.so_far(), "generator": generator.so_far(), "residentMB": max(processes.rss(self.nodes).values())}
 
         consistency = self.consistencies.get(consistency, consistency)
         return run_load(self.load, self.leader(), mode, consistency, clients, seconds, cost)
@@ -192,7 +192,7 @@ class Etcd(Loaded):
         self.started = []
 
     def start(self, folder):
-        port = free_ports(6)
+        self.port = port = free_ports(6)
         self.urls = [f"http://127.0.0.1:{port + place}" for place in range(3)]
         peers = [f"http://127.0.0.1:{port + 3 + place}" for place in range(3)]
         members = ",".join(f"e{place}={peer}" for place, peer in enumerate(peers))

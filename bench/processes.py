@@ -1,4 +1,5 @@
 """What the kernel tells of processes in /proc, and how they are held and let go."""
+import collections
 import os
 import re
 import signal
@@ -67,9 +68,16 @@ class Cost:
 
     def so_far(self):
         """Processor seconds and context switches since then. What a thread that has ended switched is lost."""
-        now = switches(self.pids)
-        switched = sum(count - self.switches.get(tid, 0) for tid, count in now.items())
+        switched = sum(self.switches_by_thread().values())
         return {"processorSeconds": processor_seconds(self.pids) - self.seconds, "contextSwitches": switched}
+
+    def switches_by_thread(self):
+        """Context switches since then, by the names of threads."""
+        names = {tid: name for pid in self.pids for tid, name in threads(pid).items()}
+        counts = collections.Counter()
+        for tid, count in switches(self.pids).items():
+            counts[names.get(tid, "")] += count - self.switches.get(tid, 0)
+        return counts
 
 
 def rss(pids):
