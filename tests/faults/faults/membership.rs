@@ -93,12 +93,27 @@ pub async fn add(
     }
     machine.wipe();
     start(machine, entry).await;
-    told(world, seed, "register", json!({ "url": machine.peer_url(), "voter": !as_replica }), |status| status == 200)
-        .await?;
+    register(world, machine, !as_replica, seed).await?;
     entry.note(format!("{} is added{}", machine.name, if as_replica { " as a read replica" } else { "" }));
     if as_replica {
         world.rest(seed.between(Duration::ZERO, seconds(2))).await;
         promote(world, &machine.name, seed, entry).await?;
+    }
+    Ok(())
+}
+
+/// Registers a node and waits until it has a state. The call is answered after 30 s, also where a large one is still on its way; and
+/// without one a node knows no user, so nobody can write there.
+async fn register(world: &World, machine: &Machine, voter: bool, seed: &mut Seed) -> Result<(), String> {
+    told(world, seed, "register", json!({ "url": machine.peer_url(), "voter": voter }), |status| status == 200).await?;
+    let began = Instant::now();
+    while let Err(seen) =
+        machine.get("/api/dbs?consistency=local", seconds(2)).await.and_then(|answer| answer.success())
+    {
+        if began.elapsed() > PATIENCE.mul_f64(world.starvation.factor()) {
+            return Err(format!("{} is registered and gets no state: {seen}", machine.name));
+        }
+        tokio::time::sleep(millis(100)).await;
     }
     Ok(())
 }
@@ -234,8 +249,7 @@ impl Fault for KilledWhilePromoting {
             registers.abort();
             world.rest(seed.between(Duration::ZERO, seconds(2))).await;
             start(&victim, &entry).await;
-            let registered = |status| status == 200;
-            told(&world, &mut seed, "register", json!({ "url": joiner.peer_url() }), registered).await
+            register(&world, &joiner, true, &mut seed).await
         }))
     }
 }

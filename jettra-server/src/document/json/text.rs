@@ -24,10 +24,10 @@ pub(crate) fn unescape(raw: &str) -> Cow<'_, str> {
             Some('u') => {
                 let unit = hex4(&mut rest);
                 let scalar = if (0xD800..0xDC00).contains(&unit) {
-                    // The low half: `\u` and four digits.
+                    // The low half: `\u` and four digits. In text that nobody has checked it may be anything.
                     rest.next();
                     rest.next();
-                    0x10000 + ((unit - 0xD800) << 10) + hex4(&mut rest).wrapping_sub(0xDC00)
+                    0x10000 + ((unit - 0xD800) << 10) + (hex4(&mut rest) & 0x3FF)
                 } else {
                     unit
                 };
