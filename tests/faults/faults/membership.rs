@@ -125,9 +125,10 @@ async fn promote(world: &World, name: &str, seed: &mut Seed, entry: &Entry) -> R
     Ok(())
 }
 
-/// Asks once; what is refused is refused.
+/// Asks once; what is refused is refused. It waits for longer than a node tries: else the call could take effect after the one that is
+/// to undo it.
 async fn asked(machine: &Machine, call: &str, body: Value, entry: &Entry) {
-    match machine.post(&format!("/api/cluster/{call}"), body.clone(), seconds(15)).await {
+    match machine.post(&format!("/api/cluster/{call}"), body.clone(), PATIENCE).await {
         Ok(answer) if answer.status == 200 => entry.note(format!("{call} {body}, asked of {}", machine.name)),
         Ok(answer) => entry.note(format!("{call} {body}, asked of {}: {}", machine.name, answer.error_code())),
         Err(_) => entry.note(format!("{call} {body}, asked of {}: no answer", machine.name)),
