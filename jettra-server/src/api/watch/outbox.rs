@@ -217,6 +217,7 @@ mod tests {
         assert!(outbox.put(event(b'x', 2 * PIECE), IDLE).await);
         let before = Instant::now();
         next(&reader).await.unwrap();
+        // Both sides read the clock: the one that is to be less reads it first.
         assert!(before.elapsed() <= outbox.waits_for(), "half of it is there since before");
         next(&reader).await.unwrap();
         assert_eq!(outbox.waits_for(), Duration::ZERO);
