@@ -34,6 +34,16 @@ async fn all_but_one_of(size: usize) -> Cluster {
     cluster
 }
 
+/// Sets a password; all is asked with a token from then on.
+async fn log_in(cluster: &mut Cluster) -> Value {
+    cluster.nodes[0].post("/api/change-password", r#"{"newPassword":"x y z and more"}"#).await.ok();
+    let login = cluster.nodes[0].post("/api/login", r#"{"username":"admin","password":"x y z and more"}"#).await.ok();
+    for node in &mut cluster.nodes {
+        node.authorize(login["token"].as_str().unwrap());
+    }
+    login
+}
+
 fn text(kilobytes: usize) -> String {
     "0123456789abcdef".repeat(64 * kilobytes)
 }
@@ -160,11 +170,7 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     let mut cluster = all_but_one_of(3).await;
     let leader = cluster.leader().await;
     assert_eq!(leader, 0);
-    cluster.nodes[0].post("/api/change-password", r#"{"newPassword":"x y z and more"}"#).await.ok();
-    let login = cluster.nodes[0].post("/api/login", r#"{"username":"admin","password":"x y z and more"}"#).await.ok();
-    for node in &mut cluster.nodes {
-        node.authorize(login["token"].as_str().unwrap());
-    }
+    let login = log_in(&mut cluster).await;
     let once = async |node: &Node| {
         let request = node.request("POST", "/api/doc?db=shop&col=once").header("Idempotency-Key", "the only one");
         node.send(request.body(r#"{"said":"once"}"#)).await.ok()
@@ -288,6 +294,59 @@ async fn a_snapshot_that_breaks_off_is_begun_again() {
     all_alike(&cluster).await;
     let left = std::fs::read_dir(cluster.nodes[2].dir().join("data/state")).unwrap().count();
     assert_eq!(left, 2, "one state and its pointer");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is_new_or_has_moved() {
+    let mut cluster = all_but_one_of(4).await;
+    // Without a password a node has to catch up first: one may have been set meanwhile.
+    log_in(&mut cluster).await;
+    cluster.nodes[2].catch_up().await;
+    cluster.nodes[2].stop_gracefully().await;
+    cluster.nodes[3].start().await;
+    cluster.register(3).await;
+    // Enough for a snapshot that takes a hundred times as long as a write.
+    for _ in 0..16 {
+        cluster.nodes[0].post("/api/docs?db=shop&col=many", "{}\n".repeat(5_000)).await.ok();
+    }
+    write_megabytes(&cluster.nodes[0], "first", 24).await;
+    write_documents(&cluster.nodes[0], "first", 600).await;
+    for place in [0, 1, 3] {
+        purged_beyond(&cluster.nodes[place], 1_200).await;
+    }
+    eventually(LIMIT, "one leads whom node3 has never heard of", async || {
+        let asked = cluster.nodes[0].request("POST", "/api/cluster/transfer").body(r#"{"node":"node4"}"#);
+        send(asked).await?.success()
+    })
+    .await;
+    let writes_meanwhile = async |node: &mut Node| {
+        let before = snapshots(node);
+        node.launch();
+        let comes = async || if snapshots(node) > before { Ok(()) } else { Err(node.log_tail(5)) };
+        eventually(LIMIT, "a snapshot comes", comes).await;
+        node.put("/api/doc?db=shop&col=marks&id=meanwhile&timeout=20", "{}").await.ok();
+        node.kill();
+        assert_eq!(generation(node), 1, "the write has waited for the snapshot");
+    };
+    writes_meanwhile(&mut cluster.nodes[2]).await;
+
+    // The others move, and nobody tells it.
+    for place in [0, 1, 3] {
+        cluster.nodes[place].kill();
+        cluster.nodes[place].move_port();
+    }
+    let peers = [0, 1, 3].map(|place| cluster.nodes[place].url());
+    for place in [0, 1, 3] {
+        cluster.nodes[place].configure("Peers", json!(peers));
+        cluster.nodes[place].start().await;
+    }
+    eventually(LIMIT, "Raft has the leader where it is", async || {
+        let asked = |node: &Node| send(node.request("PUT", "/api/doc?db=shop&col=marks&id=x&forward=false").body("{}"));
+        let told = asked(&cluster.nodes[0]).await?.body + &asked(&cluster.nodes[1]).await?.body;
+        if peers.iter().any(|url| told.contains(url)) { Ok(()) } else { Err(told) }
+    })
+    .await;
+    writes_meanwhile(&mut cluster.nodes[2]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

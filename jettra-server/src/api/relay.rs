@@ -19,7 +19,7 @@ use super::{App, routes};
 use crate::auth::{Origin, Principal, Role};
 use crate::cluster::Call;
 use crate::error::{Error, Result};
-use crate::peers::{PeerError, Target};
+use crate::peers::PeerError;
 use crate::raft::Envelope;
 use crate::state::MemberDoc;
 
@@ -94,7 +94,7 @@ async fn send(
     limit: Duration,
 ) -> Result<Answer> {
     let consensus = app.cluster.consensus()?;
-    let peer = app.cluster.peers.get(&Target { url: member.url.clone(), raft_id: member.raft_id });
+    let peer = app.cluster.peers.member(member.raft_id, &member.url);
     let may_write = request.method != Method::GET && !READING.contains(&request.path.as_str());
     let headers = TAKEN.iter().filter_map(|name| {
         let value = request.headers.get(*name)?.to_str().ok()?;

@@ -162,7 +162,7 @@ impl Cluster {
     }
 
     /// The URL at which a member answers: one that has moved proves where it is some seconds before it is registered there.
-    pub(super) fn place_of(&self, doc: &MemberDoc) -> String {
+    fn place_of(&self, doc: &MemberDoc) -> String {
         self.peers.moved_to(doc.raft_id).unwrap_or_else(|| doc.url.clone())
     }
 

@@ -15,7 +15,7 @@ use super::{Cluster, Verdict};
 use crate::document::NodeName;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
-use crate::peers::{Peer, PeerError, Target};
+use crate::peers::{Peer, PeerError};
 use crate::raft::{Consensus, Envelope, NotLeader, ServerState};
 use crate::state::{Answer, Command, MemberDoc, NodeChange, Op};
 
@@ -395,7 +395,7 @@ impl Cluster {
 
     fn call_to(&self, consensus: &Consensus, doc: &MemberDoc, body: Value) -> (Arc<Peer>, Envelope<Value>) {
         let (from, to) = (consensus.id(), doc.raft_id);
-        let peer = self.peers.get(&Target { url: self.place_of(doc), raft_id: to });
+        let peer = self.peers.member(to, &doc.url);
         (peer, Envelope { cluster: consensus.cluster().to_owned(), from, to, body })
     }
 

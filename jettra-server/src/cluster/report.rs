@@ -10,7 +10,6 @@ use serde_json::json;
 
 use super::Cluster;
 use crate::clock::now_ms;
-use crate::peers::Target;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 use crate::tls;
@@ -120,7 +119,7 @@ impl Cluster {
             if self.reports.lock().get(&doc.raft_id).is_some_and(|told| told.asked.elapsed() < FRESH) {
                 continue;
             }
-            let (peer, id) = (self.peers.get(&Target { url: doc.url.clone(), raft_id: doc.raft_id }), doc.raft_id);
+            let (peer, id) = (self.peers.member(doc.raft_id, &doc.url), doc.raft_id);
             let call =
                 Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
             asked.spawn(async move {

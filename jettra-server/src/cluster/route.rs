@@ -15,7 +15,7 @@ use super::consistency::Consistency;
 use super::{Cluster, ClusterCall, ClusterRequest};
 use crate::error::{Error, Result};
 use crate::feature;
-use crate::peers::{PeerError, Target};
+use crate::peers::PeerError;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus, Envelope, Member, NotLeader};
 use crate::state::{Answer, By, CHANGED, Command, Op, RequestKey, stamp};
@@ -354,7 +354,7 @@ impl Cluster {
             }
             let not = match here(consensus.clone(), left).await {
                 Ok(Ok(done)) => return Ok(Reached::Here(done)),
-                Ok(Err(not)) => not,
+                Ok(Err(not)) => NotLeader { leader: consensus.sending_leader().or(not.leader) },
                 Err(e) if repeatable && may_repeat(&e) => {
                     doubt |= e.code() == ErrorCode::Timeout;
                     last = Some(e.message().to_owned());
@@ -423,7 +423,7 @@ impl Cluster {
         call: &Call,
         work: Work,
     ) -> std::result::Result<Forwarded, PeerError> {
-        let peer = self.peers.get(&Target { url: member.url.clone(), raft_id: id });
+        let peer = self.peers.member(id, &member.url);
         let limit = call.left();
         let path = if matches!(work, Work::ReadIndex(_)) { "/raft/rpc/read-index" } else { "/raft/rpc/forward" };
         let envelope = Envelope {

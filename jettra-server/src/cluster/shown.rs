@@ -15,7 +15,6 @@ use super::Cluster;
 use super::facts::{Fact, Facts, Heard, role};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::peers::Target;
 use crate::raft::{Consensus, Envelope, Picture};
 use crate::state::{CLUSTERNODES, MemberDoc};
 
@@ -241,7 +240,7 @@ impl Cluster {
         {
             return nodes.clone();
         }
-        let peer = self.peers.get(&Target { url: leader.url.clone(), raft_id: leader.raft_id });
+        let peer = self.peers.member(leader.raft_id, &leader.url);
         let (from, to) = (consensus.id(), leader.raft_id);
         let call = Envelope { cluster: consensus.cluster().to_owned(), from, to, body: json!({}) };
         let nodes = peer.call_json::<Vec<NodeView>>("/raft/rpc/nodes", &call, ASK).await.unwrap_or_default();
@@ -306,7 +305,7 @@ impl Cluster {
                 known.insert(doc.raft_id, numbers.clone());
                 continue;
             }
-            let peer = self.peers.get(&Target { url: doc.url.clone(), raft_id: doc.raft_id });
+            let peer = self.peers.member(doc.raft_id, &doc.url);
             let id = doc.raft_id;
             let call =
                 Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 
 use super::Cluster;
 use crate::error::{Error, Result};
-use crate::peers::Target;
 use crate::raft::Consensus;
 use crate::state::Op;
 
@@ -58,7 +57,7 @@ impl Cluster {
                 asked.spawn(async move { Support { id: doc.id, url: doc.url, told: Ok(own) } });
                 continue;
             }
-            let peer = self.peers.get(&Target { url: doc.url.clone(), raft_id: doc.raft_id });
+            let peer = self.peers.member(doc.raft_id, &doc.url);
             asked.spawn(async move {
                 let told = match tokio::time::timeout(ASK, peer.who()).await {
                     Ok(Ok(info)) => Ok((info.version, info.feature_level)),

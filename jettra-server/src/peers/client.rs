@@ -52,7 +52,12 @@ impl Peer {
                 other => other,
             }
         });
-        again.await.unwrap_or_else(|_| Err(self.silent(limit)))
+        let answer = again.await.unwrap_or_else(|_| Err(self.silent(limit)));
+        if let Err(PeerError::Unreachable { .. } | PeerError::NotLetIn(_) | PeerError::Unproved(_)) = &answer {
+            // A member that is not where it moved to may be back where it is registered.
+            self.peers.forget_move(self.target.raft_id, &self.target.url);
+        }
+        answer
     }
 
     /// Like [`Peer::call`], for typed bodies.

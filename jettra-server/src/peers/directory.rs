@@ -174,7 +174,13 @@ impl Peers {
         }
     }
 
-    /// The client of `target`.
+    /// The client of the member `raft_id`, which is registered at `url`. One that has moved proves where it is some seconds before it is
+    /// registered there, and long before a node that is behind knows of that.
+    pub fn member(self: &Arc<Self>, raft_id: u64, url: &str) -> Arc<Peer> {
+        self.get(&Target { url: self.moved_to(raft_id).unwrap_or_else(|| url.to_owned()), raft_id })
+    }
+
+    /// The client of `target`, at exactly that URL.
     pub fn get(self: &Arc<Self>, target: &Target) -> Arc<Peer> {
         let mut table = self.table.lock();
         if let Some(peer) = table.get(target) {

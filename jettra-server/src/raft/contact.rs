@@ -5,6 +5,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use super::log::{Member, Vote};
+use crate::lasting::Unless;
+
 /// A leader that was asked to hand over is believed to be the reason of an election for so long.
 const HANDED_OVER: Duration = Duration::from_secs(5);
 
@@ -19,7 +22,12 @@ pub struct Contact {
     behind: Mutex<Option<(Instant, Instant)>>,
     /// Leaders that are not heard at the moment, once for each who wants that: see [`Contact::give_up`].
     given_up: Mutex<Vec<u64>>,
+    /// Those whose snapshots are being received, the latest last.
+    senders: Mutex<Vec<Sender>>,
 }
+
+/// A leader that sends a snapshot: by which vote it leads, its Raft id, and what the snapshot says of it.
+type Sender = (Vote, u64, Member);
 
 /// As long as there is this, a leader is not heard.
 #[derive(Debug)]
@@ -63,6 +71,22 @@ impl Contact {
         self.silence_of(leader).filter(|silence| *silence >= long)?;
         given_up.push(leader);
         Some(GivenUp(self, leader))
+    }
+
+    /// A snapshot is being received, for as long as the answer is kept.
+    pub(super) fn receives_from(&self, sender: Sender) -> impl Drop {
+        self.senders.lock().push(sender.clone());
+        Unless::new(move || {
+            let mut senders = self.senders.lock();
+            if let Some(place) = senders.iter().position(|one| *one == sender) {
+                senders.remove(place);
+            }
+        })
+    }
+
+    /// Those whose snapshots are being received, the latest last.
+    pub(super) fn senders(&self) -> Vec<Sender> {
+        self.senders.lock().clone()
     }
 
     /// The leader that was heard last.

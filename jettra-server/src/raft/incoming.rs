@@ -189,6 +189,8 @@ where
     let head = call.body;
     head.check().map_err(Error::bad_request)?;
     tracing::info!(from = proved, at = ?head.meta.last_log_id.map(|id| id.index), "receiving a snapshot");
+    let sender = head.meta.last_membership.get_node(&proved).cloned();
+    let _receiving = sender.map(|member| consensus.contact().receives_from((head.vote, proved, member)));
 
     let (pieces, mut incoming) = mpsc::channel::<Bytes>(8);
     let store = consensus.store().clone();

@@ -31,7 +31,6 @@ use super::facts::Fact;
 use super::journal::open_alarms;
 use crate::clock::now_ms;
 use crate::error::Result;
-use crate::peers::Target;
 use crate::raft::Envelope;
 
 /// How long the leader has to answer.
@@ -44,7 +43,7 @@ impl Cluster {
             let picture = consensus.picture();
             let leader = picture.believed.filter(|id| *id != consensus.id() && self.consensus().is_ok());
             if let Some((id, member)) = leader.and_then(|id| Some((id, picture.member(id)?))) {
-                let peer = self.peers.get(&Target { url: member.url.clone(), raft_id: id });
+                let peer = self.peers.member(id, &member.url);
                 let (cluster, from) = (consensus.cluster().to_owned(), consensus.id());
                 let call = Envelope { cluster, from, to: id, body: json!({}) };
                 match peer.call_json::<Diagnosis>("/raft/rpc/doctor", &call, ASK).await {

@@ -14,7 +14,6 @@ use super::{Cluster, Due, Duty};
 use crate::cluster::Call;
 use crate::cluster::journal::{AlarmKey, open_alarms};
 use crate::error::Result;
-use crate::peers::Target;
 use crate::raft::{Consensus, Envelope, ServerState};
 use crate::state::{
     CheckedCollection, CollectionId, Command, Difference, DigestCheck, MemberDoc, NewEvent, Op, compare,
@@ -196,7 +195,7 @@ async fn ask(cluster: &Arc<Cluster>, consensus: &Arc<Consensus>, members: &[Memb
     let (index, total) = (round.check.index, round.check.total());
     let mut asked = tokio::task::JoinSet::new();
     for doc in members.iter().filter(|doc| doc.raft_id != consensus.id() && !round.held.contains_key(&doc.id)) {
-        let peer = cluster.peers.get(&Target { url: doc.url.clone(), raft_id: doc.raft_id });
+        let peer = cluster.peers.member(doc.raft_id, &doc.url);
         let call = move |full| DigestRequest { index, full };
         let envelope = Envelope {
             cluster: consensus.cluster().to_owned(),

@@ -9,7 +9,6 @@ use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::{Cluster, Due, Duty};
-use crate::peers::Target;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
@@ -54,7 +53,7 @@ async fn ask(cluster: &Cluster, consensus: &Consensus, docs: &[MemberDoc]) {
             continue;
         }
         let (from, to) = (consensus.id(), doc.raft_id);
-        let peer = cluster.peers.get(&Target { url: doc.url.clone(), raft_id: to });
+        let peer = cluster.peers.member(to, &doc.url);
         let call = Envelope { cluster: consensus.cluster().to_owned(), from, to, body: json!({}) };
         asked
             .spawn(async move { peer.call_json::<serde::de::IgnoredAny>("/raft/rpc/nodes", &call, ASK).await.is_ok() });

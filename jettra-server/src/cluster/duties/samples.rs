@@ -12,7 +12,6 @@ use tokio::sync::watch;
 
 use super::{Cluster, Due, Duty};
 use crate::cluster::facts::lag;
-use crate::peers::Target;
 use crate::raft::{Consensus, Envelope, Picture};
 
 /// Between two samples.
@@ -166,7 +165,7 @@ impl Cluster {
 async fn ask(cluster: &Cluster, consensus: &Consensus, picture: &Picture) -> Option<Vec<Sample>> {
     let (id, member) =
         picture.believed.filter(|id| *id != picture.id).and_then(|id| Some((id, picture.member(id)?)))?;
-    let peer = cluster.peers.get(&Target { url: member.url.clone(), raft_id: id });
+    let peer = cluster.peers.member(id, &member.url);
     let call = Envelope {
         cluster: consensus.cluster().to_owned(),
         from: consensus.id(),

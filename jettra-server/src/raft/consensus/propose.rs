@@ -97,6 +97,13 @@ impl Consensus {
         }
     }
 
+    /// The leader, while a snapshot comes from it. Until that is installed, Raft knows the members as they were long ago: the leader may have
+    /// joined since, or moved.
+    pub fn sending_leader(&self) -> Option<(u64, Member)> {
+        let sender = self.contact.senders().into_iter().rfind(|(vote, _, _)| Some(*vote) >= self.log.vote());
+        sender.map(|(_, id, member)| (id, member))
+    }
+
     /// Tells apart what was surely not proposed from what may have been.
     pub(super) fn not_leader(&self, e: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Result<NotLeader> {
         match e {
