@@ -264,7 +264,7 @@ async fn silent_clients_neither_end_a_node_nor_keep_others_out() {
         node.run_program(Some(limited(dir.path(), limit)));
         node.start().await;
         let connections = node.get("/api/config").await.ok()["MaxConnections"].as_u64().unwrap();
-        assert_eq!(connections, if limit.contains("-S") { 1000 } else { 768 }, "{limit}");
+        assert_eq!(connections, if limit.contains("-S") { 1000 } else { 672 }, "{limit}");
 
         let held: Vec<TcpStream> = (0..1100).filter_map(|_| silent(&node).ok()).collect();
         assert!(held.len() > 1000, "{limit}: {} connections", held.len());

@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
-/// Files that a node has open or may come to need itself: the store (82), a fresh one beside it, pieces of the log,
-/// calls to other nodes, and the places that are kept for those who come when all others are taken.
-const OWN: usize = 256;
+/// Files that a node has open or may come to need itself: the store (82), a fresh one beside it, pieces of the log (32, and
+/// four times as many while a snapshot is sent), calls to other nodes, and the places that are kept for those who come when
+/// all others are taken.
+const OWN: usize = 352;
 /// Connections below which a node would be of no use.
 const FEWEST: usize = 64;
 /// Files that can still be opened whatever comes: a connection that would leave fewer is closed at once.
@@ -129,7 +130,7 @@ mod tests {
     fn connections_fit_below_the_limit_or_the_node_does_not_start() {
         assert_eq!(fit(1_000, usize::MAX), Ok(1_000));
         assert_eq!(fit(1_000, 20_000), Ok(1_000));
-        assert_eq!(fit(1_000, 1_024), Ok(768));
+        assert_eq!(fit(1_000, 1_024), Ok(672));
         assert_eq!(fit(1_000, OWN + FEWEST), Ok(FEWEST));
         for limit in [0, 256, OWN + FEWEST - 1] {
             assert!(fit(16, limit).unwrap_err().contains("ulimit -n"));

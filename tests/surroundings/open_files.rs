@@ -23,14 +23,14 @@ fn leaving(node: &Node, further: usize) -> u64 {
     (0..).filter(|number| !open.contains(number)).nth(further).unwrap()
 }
 
-/// Documents of 14 MB in one request; a piece of the log has 32 MiB.
+/// Documents of 14 MB in one request; a piece of a long log has 32 MiB.
 fn bulk() -> String {
     (json!({ "text": "y".repeat(1980) }).to_string() + "\n").repeat(7000)
 }
 
 /// A node whose log has nearly filled a piece and that can open only so many further files.
 async fn about_to_need_one(further: usize) -> Node {
-    let node = Node::standalone(json!({ "Host": "127.0.0.1" })).await;
+    let node = Node::standalone(json!({ "Host": "127.0.0.1", "LogRetainBytes": 1 << 30 })).await;
     for _ in 0..2 {
         node.post("/api/docs?db=t&col=c", bulk()).await.ok();
     }

@@ -36,7 +36,7 @@ impl Cluster {
                 return Err(Fault::new(Kind::Damage, why));
             }
             let log = options.data_dir.join("log");
-            let log = LogStore::open(&log).map_err(|e| match Kind::of(&e) {
+            let log = LogStore::open_retaining(&log, options.retain_bytes).map_err(|e| match Kind::of(&e) {
                 Kind::Damage => Fault::new(Kind::Damage, e.to_string()),
                 _ => Fault::io(format_args!("the raft log in {} cannot be opened", log.display()), &e),
             })?;

@@ -1,12 +1,11 @@
 //! Writes by key, the last one to each: what is applied together, and what waits to be written to disk.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::ops::Bound;
 
 use bytes::Bytes;
 
 use super::inline_key::Key;
+use super::sorted::Sorted;
 
 /// What is done to a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +35,7 @@ impl Write {
 /// Puts and deletes that are applied together or not at all. The last write to a key counts.
 #[derive(Debug, Default, Clone)]
 pub struct Batch {
-    writes: BTreeMap<Key, Write>,
+    writes: Sorted<Write>,
     bytes: usize,
 }
 
@@ -57,27 +56,19 @@ impl Batch {
     }
 
     fn add(&mut self, key: Key, write: Write) {
-        self.bytes += write.size();
-        match self.writes.entry(key) {
-            Entry::Vacant(place) => {
-                self.bytes += place.key().len();
-                place.insert(write);
-            }
-            Entry::Occupied(mut place) => {
-                self.bytes -= place.get().size();
-                let is_new = matches!(place.get(), Write::Create(_));
-                match write {
-                    Write::Delete if is_new => {
-                        self.bytes -= place.key().len();
-                        place.remove();
-                    }
-                    Write::Put(value) if is_new => *place.get_mut() = Write::Create(value),
-                    // Something below may hold the key: what replaces it is no news.
-                    Write::Create(value) if !is_new => *place.get_mut() = Write::Put(value),
-                    write => *place.get_mut() = write,
-                }
-            }
-        }
+        let key_bytes = key.len();
+        let size = |write: Option<&Write>| write.map_or(0, |write| key_bytes + write.size());
+        self.writes.change(key, |before| {
+            let after = match (before, write) {
+                (Some(Write::Create(_)), Write::Delete) => None,
+                (Some(Write::Create(_)), Write::Put(value)) => Some(Write::Create(value)),
+                // Something below may hold the key: what replaces it is no news.
+                (Some(Write::Put(_) | Write::Delete), Write::Create(value)) => Some(Write::Put(value)),
+                (_, write) => Some(write),
+            };
+            self.bytes = self.bytes + size(after.as_ref()) - size(before);
+            after
+        });
     }
 
     /// Bytes of all keys and values in it.
@@ -92,7 +83,7 @@ impl Batch {
 
     /// Whether it does nothing.
     pub fn is_empty(&self) -> bool {
-        self.writes.is_empty()
+        self.len() == 0
     }
 
     /// What it does to `key`, if anything.
@@ -102,21 +93,21 @@ impl Batch {
 
     /// All that it does, in key order.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], &Write)> {
-        self.writes.iter().map(|(key, write)| (&**key, write))
+        self.range(Bound::Unbounded, Bound::Unbounded)
     }
 
     /// Its writes to the keys between the bounds, in key order.
     pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = (&[u8], &Write)> {
-        self.writes.range((from.map(Key::from), to.map(Key::from))).map(|(key, write)| (&**key, write))
+        self.writes.range(from.map(Key::from), to.map(Key::from)).map(|(key, write)| (&**key, write))
     }
 
     /// Adds the writes of `later`, which count over its own.
     pub fn append(&mut self, later: Batch) {
-        if self.writes.is_empty() {
+        if self.is_empty() {
             *self = later;
             return;
         }
-        for (key, write) in later.writes {
+        for (key, write) in later.writes.into_pairs() {
             self.add(key, write);
         }
     }

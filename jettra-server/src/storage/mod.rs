@@ -3,10 +3,11 @@
 //! # Layout
 //!
 //! - [`keys`]: how keys are built; the first byte is the key space
-//! - [`Batch`]: writes by key; `inline_key`: how it holds them
+//! - [`Batch`]: writes by key; `sorted`, `inline_key`: how it holds them
 //! - [`Engine`]: the narrow face of a store on disk, so that it can be replaced
 //! - `fjall`, `sled`: the engines; nothing of their crates is named outside these folders; `memory`: one for tests
-//! - [`Store`]: a write buffer before an engine: what the state works on; [`Scan`]: iterators over it, in bounded chunks
+//! - [`Store`]: a write buffer before an engine: what the state works on; [`Scan`]: iterators over it, in bounded chunks;
+//!   [`ReadAhead`]: long ones, on two threads
 //! - `open`, `format`: which engine a directory was made with, and its store
 //!
 //! # What a store promises
@@ -20,6 +21,7 @@
 //! - Any error is a [`StorageError`]: the node stops, it never becomes an answer. From the first one on the store
 //!   refuses everything.
 
+mod ahead;
 mod batch;
 mod fjall;
 mod format;
@@ -30,6 +32,7 @@ mod memory;
 mod open;
 mod scan;
 mod sled;
+mod sorted;
 mod store;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -42,6 +45,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 
 use crate::remedy::Kind;
+pub use ahead::ReadAhead;
 pub use batch::Batch;
 pub use open::{EngineKind, Options};
 pub use scan::{Scan, as_slice};

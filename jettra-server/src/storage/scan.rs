@@ -13,6 +13,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// The pairs between two keys. `S` is a reference to a store or an `Arc` of one.
 ///
 /// It ends after the first error.
+#[derive(Clone)]
 pub struct Scan<S> {
     store: S,
     from: Bound<Vec<u8>>,
@@ -20,7 +21,7 @@ pub struct Scan<S> {
     order: Order,
     fetched: VecDeque<Pair>,
     chunk_pairs: usize,
-    ended: bool,
+    pub(super) ended: bool,
 }
 
 impl<S: Deref<Target = Store>> Scan<S> {
@@ -29,7 +30,12 @@ impl<S: Deref<Target = Store>> Scan<S> {
         Scan { store, from, to, order, fetched: VecDeque::new(), chunk_pairs: FIRST_CHUNK, ended: false }
     }
 
-    fn fetch(&mut self) -> Result<()> {
+    /// The pairs behind those that were fetched; only the last chunk may be empty.
+    pub(super) fn next_chunk(&mut self) -> Option<Result<Vec<Pair>>> {
+        (!self.ended).then(|| self.fetch().inspect_err(|_| self.ended = true))
+    }
+
+    fn fetch(&mut self) -> Result<Vec<Pair>> {
         let limit = ChunkLimit { pairs: self.chunk_pairs, bytes: CHUNK_BYTES };
         self.chunk_pairs = (self.chunk_pairs * 8).min(LAST_CHUNK);
         let chunk = self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)?;
@@ -40,8 +46,7 @@ impl<S: Deref<Target = Store>> Scan<S> {
                 Order::Descending => self.to = Bound::Excluded(key.to_vec()),
             },
         }
-        self.fetched = chunk.into();
-        Ok(())
+        Ok(chunk)
     }
 }
 
@@ -49,12 +54,11 @@ impl<S: Deref<Target = Store>> Iterator for Scan<S> {
     type Item = Result<Pair>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.fetched.is_empty()
-            && !self.ended
-            && let Err(error) = self.fetch()
-        {
-            self.ended = true;
-            return Some(Err(error));
+        if self.fetched.is_empty() {
+            match self.next_chunk()? {
+                Ok(chunk) => self.fetched = chunk.into(),
+                Err(error) => return Some(Err(error)),
+            }
         }
         self.fetched.pop_front().map(Ok)
     }

@@ -22,8 +22,8 @@ use super::scan::{Scan, as_slice};
 use super::{ChunkLimit, Engine, Order, Pair, Result, StorageError, is_empty_range, keys};
 use crate::lasting::Unless;
 
-/// What a key in memory takes beside its bytes, about: its place in the map, whose nodes are little more than half full
-/// where keys come in order.
+/// What a key in memory takes beside its bytes, about: its place in the map, whose leaves are two thirds full where keys come in no
+/// order.
 const ENTRY_BYTES: usize = 144;
 /// Writes of the buffer that one step over it looks at, at most, where fewer pairs are wanted.
 const LONGEST_STEP: usize = 4096;
@@ -49,6 +49,8 @@ pub struct Store {
 struct Buffer {
     fresh: Batch,
     frozen: Option<Arc<Batch>>,
+    /// How often writes have left it for the engine.
+    points: u64,
 }
 
 /// What a buffered map takes of memory, about.
@@ -106,6 +108,12 @@ impl Store {
         taken(&self.buffer.read().fresh) >= self.most / 4 * 3
     }
 
+    /// Whether writes pile up behind those that the engine is given: who brings many, and can wait, leaves the room to others.
+    pub fn is_crowded(&self) -> bool {
+        let buffer = self.buffer.read();
+        buffer.frozen.is_some() && taken(&buffer.fresh) >= self.most / 16
+    }
+
     /// Whether a call now would wait for something long, so that it belongs on a thread that may block.
     pub fn is_busy(&self) -> bool {
         self.engine.is_busy() || taken(&self.buffer.read().fresh) >= self.most
@@ -145,7 +153,9 @@ impl Store {
             metrics::histogram!("jettra_store_write_seconds").record(began.elapsed().as_secs_f64());
             metrics::counter!("jettra_store_written_bytes_total").increment(frozen.size() as u64);
         }
-        self.buffer.write().frozen = None;
+        let mut buffer = self.buffer.write();
+        buffer.frozen = None;
+        buffer.points += u64::from(!frozen.is_empty());
         Ok(())
     }
 
@@ -184,18 +194,26 @@ impl Store {
         left: &mut ChunkLimit,
         chunk: &mut Vec<Pair>,
     ) -> Result<(Option<Vec<u8>>, bool)> {
-        let (fresh, frozen) = {
+        let (stored, stored_end, fresh, frozen) = loop {
+            let points = self.buffer.read().points;
+            let stored = self.keep(self.engine.chunk(from, to, order, *left))?;
+            let end = stored.last().filter(|_| left.is_reached_by(&stored)).map(|(key, _)| key.to_vec());
+            // The engine first: so of the buffer only what lies among these few keys is copied.
+            let (from, to) = match (end.as_deref(), order) {
+                (None, _) => (from, to),
+                (Some(end), Order::Ascending) => (from, Bound::Included(end)),
+                (Some(end), Order::Descending) => (Bound::Included(end), to),
+            };
             let buffer = self.buffer.read();
-            let fresh = ordered(buffer.fresh.range(from, to), order).take(step);
-            let fresh: Vec<_> = fresh.map(|(key, write)| (key.to_vec(), write.clone())).collect();
-            (fresh, buffer.frozen.clone())
+            // Else something has left the buffer that the engine may not have had yet.
+            if buffer.points == points {
+                let fresh = ordered(buffer.fresh.range(from, to), order).take(step);
+                let fresh: Vec<_> = fresh.map(|(key, write)| (key.to_vec(), write.clone())).collect();
+                break (stored, end, fresh, buffer.frozen.clone());
+            }
         };
-        let stored = self.keep(self.engine.chunk(from, to, order, *left))?;
         // Behind these, a source may have more than it gave.
-        let ends = [
-            fresh.last().filter(|_| fresh.len() >= step).map(|(key, _)| key.clone()),
-            stored.last().filter(|_| left.is_reached_by(&stored)).map(|(key, _)| key.to_vec()),
-        ];
+        let ends = [fresh.last().filter(|_| fresh.len() >= step).map(|(key, _)| key.clone()), stored_end];
         let of_buffer = ends[0].clone();
         let ends = ends.into_iter().flatten();
         let reached = if order == Order::Ascending { ends.min() } else { ends.max() };
@@ -214,6 +232,7 @@ impl Store {
             *chunk = stored;
             return Ok((None, false));
         }
+        chunk.reserve(stored.len());
         let mut stored = stored.into_iter().peekable();
         while left.pairs > 0 && (left.bytes > 0 || chunk.is_empty()) {
             let buffered = [fresh.peek(), frozen.peek()].into_iter().flatten().map(|(key, _)| *key);

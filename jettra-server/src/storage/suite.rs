@@ -72,6 +72,16 @@ fn scans_both_ways_within_every_kind_of_bound(store: &Store) {
     assert_eq!(keys(store.scan_rev(Included(b"0".to_vec()), Excluded(b"0003x".to_vec()))), reversed(&names[..4]));
 }
 
+fn keys_of_any_length_may_be_looked_for(store: &Store) {
+    put(store, &[("a", "1"), ("c", "2")]);
+    store.durable_point().unwrap();
+    let long = || vec![b'b'; 70_000];
+    assert_eq!(store.get(&long()).unwrap(), None);
+    assert_eq!(keys(store.scan(Included(long()), Unbounded)), ["c"]);
+    assert_eq!(keys(store.scan_rev(Unbounded, Excluded(long()))), ["a"]);
+    assert!(keys(store.scan(Included(long()), Included(long()))).is_empty());
+}
+
 fn a_chunk_keeps_to_its_limit(store: &Store) {
     put(store, &[("a", "1111"), ("b", "2222"), ("c", "3333")]);
     let chunk =
@@ -245,7 +255,7 @@ macro_rules! suite {
             scans_both_ways_within_every_kind_of_bound, a_chunk_keeps_to_its_limit,
             a_scan_goes_on_while_its_keys_are_written_and_deleted, large_values_come_back_whole,
             a_reader_sees_a_batch_whole, large_values_are_replaced_and_deleted_under_a_reader,
-            buffer_and_engine_are_one);
+            buffer_and_engine_are_one, keys_of_any_length_may_be_looked_for);
     };
 }
 

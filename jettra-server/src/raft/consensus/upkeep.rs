@@ -24,7 +24,7 @@ impl Consensus {
         let (mut most_bytes, mut most_entries) = (most, self.retain_entries);
         if self.sending.holds_log() {
             // Of the chunk that is written to nothing is freed, however much of it is purged.
-            most_bytes = most.saturating_mul(HELD).max(2 * CHUNK_BYTES as u64);
+            most_bytes = most.saturating_mul(HELD).max(2 * CHUNK_BYTES.end());
             most_entries = self.retain_entries.saturating_mul(HELD);
             let fuller = thousandths(disk, most_bytes).max(thousandths(entries, most_entries));
             self.sending.set_held(fuller);

@@ -17,6 +17,7 @@ mod survey;
 
 use std::fs::File;
 use std::io;
+use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -44,8 +45,11 @@ pub(super) use self::survey::{ends_and, entries_from};
 use crate::planted::{self, Bug};
 use crate::remedy::Fault;
 
-/// A chunk is closed at this size; purging frees whole chunks.
-pub(super) const CHUNK_BYTES: usize = 32 << 20;
+/// A chunk is closed at a size between these; purging frees whole chunks. The library holds all of the newest one in memory, and an open
+/// file for each.
+pub(super) const CHUNK_BYTES: RangeInclusive<u64> = 8 << 20..=32 << 20;
+/// So many chunks are what a log retains, where that gives such a size.
+const CHUNKS: u64 = 32;
 /// Entries read from disk in one go, while appends wait.
 const READ_ENTRIES: u64 = 64;
 
@@ -158,6 +162,15 @@ impl LogStore {
     /// I/O errors; and damage to entries that were acknowledged, which is left as it is: the
     /// message names the directory and the index.
     pub fn open(dir: &Path) -> io::Result<Self> {
+        LogStore::open_retaining(dir, 0)
+    }
+
+    /// The same for a log that may grow to `retain_bytes`.
+    ///
+    /// # Errors
+    /// As [`LogStore::open`].
+    pub fn open_retaining(dir: &Path, retain_bytes: u64) -> io::Result<Self> {
+        let config = |cut_torn_tail| config(dir, retain_bytes, cut_torn_tail);
         std::fs::create_dir_all(dir)?;
         // The directory's own name: a mark without a log would mean that it was lost. Then that of the mark beside it.
         crate::files::keep_name(dir)?;
@@ -168,7 +181,7 @@ impl LogStore {
         {
             return Err(damaged(&found, mark.get()));
         }
-        let log = match open_unlocked(dir) {
+        let log = match open_unlocked(config(false)) {
             Ok(log) => log,
             Err(e) if matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::AddrInUse) => return Err(e),
             Err(e) => {
@@ -188,7 +201,7 @@ impl LogStore {
                     file.set_len(*at)?;
                     file.sync_all()?;
                 }
-                RaftLog::open(config(dir, true)).map_err(|e| damaged(&format!("{}: {e}", dir.display()), mark.get()))?
+                RaftLog::open(config(true)).map_err(|e| damaged(&format!("{}: {e}", dir.display()), mark.get()))?
             }
         };
         if let Some((_, newest)) = check::chunks(dir)?.pop() {
@@ -497,19 +510,19 @@ impl LogStore {
 }
 
 /// The thread that wrote last may still be letting go of the log that was open here before.
-fn open_unlocked(dir: &Path) -> io::Result<RaftLog<LogTypes>> {
+fn open_unlocked(config: Arc<raft_log::Config>) -> io::Result<RaftLog<LogTypes>> {
     for _ in 0..100 {
-        match RaftLog::open(config(dir, false)) {
+        match RaftLog::open(config.clone()) {
             Err(e) if e.kind() == io::ErrorKind::WouldBlock => std::thread::sleep(Duration::from_millis(20)),
             opened => return opened,
         }
     }
-    RaftLog::open(config(dir, false))
+    RaftLog::open(config)
 }
 
-fn config(dir: &Path, cut_torn_tail: bool) -> Arc<raft_log::Config> {
+fn config(dir: &Path, retain_bytes: u64, cut_torn_tail: bool) -> Arc<raft_log::Config> {
     let mut config = raft_log::Config::new(dir.display());
-    config.wal.chunk_max_size = Some(CHUNK_BYTES);
+    config.wal.chunk_max_size = Some((retain_bytes / CHUNKS).clamp(*CHUNK_BYTES.start(), *CHUNK_BYTES.end()) as usize);
     config.wal.read_buffer_size = Some(1 << 20);
     config.wal.truncate_incomplete_record = Some(cut_torn_tail);
     // `group` gathers company instead.

@@ -12,7 +12,7 @@ use crate::state::machine::State;
 use crate::state::model::{Envelope, Halt, Stats};
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{ChunkLimit, Order, Scan, Store};
+use crate::storage::{ChunkLimit, Order, ReadAhead, Scan, Store};
 
 /// A document as it stands at some revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,7 +159,7 @@ pub(super) fn state_at(
 pub struct DocScan {
     store: Arc<Store>,
     /// The collection and what is left of it; `None` where it is not there.
-    scan: Option<(CollectionId, Scan<Arc<Store>>)>,
+    scan: Option<(CollectionId, ReadAhead)>,
     /// Keeps what it still has to show.
     pin: Pin,
 }
@@ -180,7 +180,7 @@ impl DocScan {
             };
             let from = bound(from, Bound::Included(keys::current_prefix(collection)));
             let to = bound(to, Bound::Excluded(keys::current_end(collection)));
-            (collection, Scan::new(Arc::clone(&store), from, to, order))
+            (collection, ReadAhead::new(Scan::new(Arc::clone(&store), from, to, order)))
         });
         DocScan { store, scan, pin }
     }

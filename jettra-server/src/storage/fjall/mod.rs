@@ -32,7 +32,6 @@ use bytes::Bytes;
 use lsm_tree::config::{BlockSizePolicy, CompressionPolicy};
 use lsm_tree::{
     AbstractTree as _, AnyTree, Cache, CompressionType, DescriptorTable, Guard as _, SeqNo, SequenceNumberCounter,
-    Slice,
 };
 
 use self::compaction::Compaction;
@@ -48,6 +47,10 @@ const OPEN_TABLES: usize = 48;
 const PACKED: [CompressionType; 3] = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
 /// Bytes that are read, checked and cached together. Scans and merges pay by the block, a lone read by its bytes.
 const BLOCK: u32 = 8 << 10;
+/// Bytes of the longest key that the library takes. None that is stored comes near, but any value of a document may be looked for as one.
+const LONGEST_KEY: usize = u16::MAX as usize;
+/// Pairs that a chunk has room for at first, at most.
+const ROOM: usize = 1_024;
 /// Files that one write opens at once.
 const FILES_A_WRITE: usize = 8;
 
@@ -111,18 +114,30 @@ fn open_tree(path: &Path, dir: &Path, cache_bytes: usize, pace: &Pace) -> Result
     Ok((tree, next))
 }
 
+/// Of a bound that is longer than any key, the last key that can stand before it.
+fn cut(bound: Bound<&[u8]>) -> Option<&[u8]> {
+    match bound {
+        Bound::Included(key) | Bound::Excluded(key) if key.len() > LONGEST_KEY => Some(&key[..LONGEST_KEY]),
+        _ => None,
+    }
+}
+
 impl Engine for FjallEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
+        if key.len() > LONGEST_KEY {
+            return Ok(None);
+        }
         self.with("get", |tree| Ok(tree.get(key, SeqNo::MAX)?.map(Bytes::from)))
     }
 
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
+        let (from, to) = (cut(from).map_or(from, Bound::Excluded), cut(to).map_or(to, Bound::Included));
         if is_empty_range(from, to) {
             return Ok(Vec::new());
         }
         self.with("scan", |tree| {
             let mut range = tree.range::<&[u8], _>((from, to), SeqNo::MAX, None);
-            let (mut chunk, mut bytes) = (Vec::new(), 0);
+            let (mut chunk, mut bytes) = (Vec::with_capacity(limit.pairs.min(ROOM)), 0);
             while chunk.len() < limit.pairs && (bytes < limit.bytes || chunk.is_empty()) {
                 let next = if order == Order::Ascending { range.next() } else { range.next_back() };
                 let Some(pair) = next else { break };
@@ -147,7 +162,8 @@ impl Engine for FjallEngine {
             for (key, write) in batch.iter() {
                 part.add(key.len() + write.value().map_or(0, Bytes::len))?;
                 match write.value() {
-                    Some(value) => ingestion.write(key, Slice::from(value.clone()))?,
+                    // A copy is gone at once; to share the value would take memory for each until all are written.
+                    Some(value) => ingestion.write(key, &value[..])?,
                     None => ingestion.write_tombstone(key)?,
                 }
             }

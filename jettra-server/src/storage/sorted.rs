@@ -1,0 +1,185 @@
+//! The sorted map of the write buffer. Many of its keys come in order (changes, files that are imported, fresh ids), and those leave each
+//! node of a `BTreeMap` half empty. Here they fill their leaves.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use super::inline_key::Key;
+
+/// Pairs in a leaf, at most.
+const LEAF: usize = 32;
+
+/// Values by their keys.
+#[derive(Debug, Clone)]
+pub(super) struct Sorted<V> {
+    /// What stands before all other leaves: a short map needs no more.
+    first: Leaf<V>,
+    /// By the least key that each may hold. None is empty.
+    others: BTreeMap<Key, Leaf<V>>,
+    len: usize,
+}
+
+#[derive(Debug, Clone)]
+struct Leaf<V> {
+    pairs: Vec<(Key, V)>,
+    /// Where the next key would stand if they came in order.
+    next: usize,
+}
+
+impl<V> Default for Sorted<V> {
+    fn default() -> Self {
+        Sorted { first: Leaf { pairs: Vec::new(), next: 0 }, others: BTreeMap::new(), len: 0 }
+    }
+}
+
+impl<V> Leaf<V> {
+    fn find(&self, key: &Key) -> Result<usize, usize> {
+        self.pairs.binary_search_by(|(own, _)| own.cmp(key))
+    }
+
+    /// Puts a pair in its place. Where there is no room, gives the leaf that follows this one from now on.
+    fn insert(&mut self, at: usize, pair: (Key, V)) -> Option<Leaf<V>> {
+        if self.pairs.len() < LEAF {
+            self.pairs.insert(at, pair);
+            self.next = at + 1;
+            return None;
+        }
+        let cut = if at == self.next { at.max(LEAF / 2) } else { LEAF / 2 };
+        let mut behind = Leaf { pairs: self.pairs.split_off(cut), next: 0 };
+        // It doubles as it grows, and is to end at the size of a leaf.
+        behind.pairs.reserve_exact(behind.pairs.len().next_power_of_two() - behind.pairs.len());
+        if at <= cut && cut < LEAF {
+            self.insert(at, pair)
+        } else {
+            behind.insert(at - cut, pair)
+        };
+        Some(behind)
+    }
+
+    fn between(&self, from: &Bound<Key>, to: &Bound<Key>) -> &[(Key, V)] {
+        let before = |key| self.pairs.partition_point(|(own, _)| own < key);
+        let up_to = |key| self.pairs.partition_point(|(own, _)| own <= key);
+        let from = match from {
+            Bound::Included(key) => before(key),
+            Bound::Excluded(key) => up_to(key),
+            Bound::Unbounded => 0,
+        };
+        let to = match to {
+            Bound::Included(key) => up_to(key),
+            Bound::Excluded(key) => before(key),
+            Bound::Unbounded => self.pairs.len(),
+        };
+        self.pairs.get(from..to).unwrap_or_default()
+    }
+}
+
+impl<V> Sorted<V> {
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    fn leaf_of(&self, key: &Key) -> &Leaf<V> {
+        self.others.range(..=key).next_back().map_or(&self.first, |(_, leaf)| leaf)
+    }
+
+    pub fn get(&self, key: &Key) -> Option<&V> {
+        let leaf = self.leaf_of(key);
+        leaf.find(key).ok().map(|at| &leaf.pairs[at].1)
+    }
+
+    /// Gives `key` the value that `make` makes of the one that it has; none takes it away.
+    pub fn change(&mut self, key: Key, make: impl FnOnce(Option<&V>) -> Option<V>) {
+        let (least, leaf) = match self.others.range_mut(..=&key).next_back() {
+            Some((least, leaf)) => (Some(least), leaf),
+            None => (None, &mut self.first),
+        };
+        let found = leaf.find(&key);
+        match (found, make(found.ok().map(|at| &leaf.pairs[at].1))) {
+            (Ok(at), Some(value)) => leaf.pairs[at].1 = value,
+            (Err(_), None) => {}
+            (Err(at), Some(value)) => {
+                self.len += 1;
+                if let Some(behind) = leaf.insert(at, (key, value)) {
+                    self.others.insert(behind.pairs[0].0.clone(), behind);
+                }
+            }
+            (Ok(at), None) => {
+                self.len -= 1;
+                leaf.pairs.remove(at);
+                // Leaves are never put together: one that has lost most of its pairs gives their room back.
+                leaf.pairs.shrink_to((2 * leaf.pairs.len()).next_power_of_two());
+                if let Some(least) = least.filter(|_| leaf.pairs.is_empty()).cloned() {
+                    self.others.remove(&least);
+                }
+            }
+        }
+    }
+
+    /// The pairs between the bounds, in order. `from` is not behind `to`.
+    pub fn range(&self, from: Bound<Key>, to: Bound<Key>) -> impl DoubleEndedIterator<Item = &(Key, V)> {
+        let key = |bound| match bound {
+            Bound::Included(key) | Bound::Excluded(key) => Some(key),
+            Bound::Unbounded => None,
+        };
+        let (least, most) = (key(from.as_ref()), key(to.as_ref()));
+        let first = least.map_or(&self.first, |key| self.leaf_of(key));
+        let behind = (least.map_or(Bound::Unbounded, Bound::Excluded), most.map_or(Bound::Unbounded, Bound::Included));
+        let leaves = std::iter::once(first).chain(self.others.range::<Key, _>(behind).map(|(_, leaf)| leaf));
+        leaves.flat_map(move |leaf| leaf.between(&from, &to))
+    }
+
+    /// All pairs, in order.
+    pub fn into_pairs(self) -> impl Iterator<Item = (Key, V)> {
+        std::iter::once(self.first).chain(self.others.into_values()).flat_map(|leaf| leaf.pairs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn key(n: u16) -> Key {
+        n.to_be_bytes()[..].into()
+    }
+
+    fn room<V>(map: &Sorted<V>) -> usize {
+        map.others.values().chain([&map.first]).map(|leaf| leaf.pairs.capacity()).sum()
+    }
+
+    #[test]
+    fn keys_that_come_in_order_fill_their_leaves_and_those_that_go_give_room_back() {
+        let mut map = Sorted::default();
+        (0..10_000).flat_map(|n| [n, 20_000 + n]).for_each(|n| map.change(key(n), |_| Some(())));
+        assert!(room(&map) < 20_200, "{}", room(&map));
+        (0..30_000).filter(|n| n % 50 > 0).for_each(|n| map.change(key(n), |_| None));
+        assert!(room(&map) <= 4 * map.len(), "{}", room(&map));
+    }
+
+    proptest! {
+        #[test]
+        fn it_is_a_map_as_any_other(runs in prop::collection::vec((0..600u16, 1..90u16, 1..9usize, any::<[bool; 2]>()), 1..30)) {
+            let (mut map, mut model) = (Sorted::default(), BTreeMap::new());
+            for (from, length, step, [puts, falls]) in runs {
+                let to = from + length;
+                for n in (0..length).step_by(step / 3 + 1).map(|n| if falls { to - n } else { from + n }) {
+                    let before = if puts { model.insert(key(n), from) } else { model.remove(&key(n)) };
+                    map.change(key(n), |found| {
+                        assert_eq!(found.copied(), before);
+                        puts.then_some(from)
+                    });
+                    prop_assert_eq!(map.get(&key(n + 40)), model.get(&key(n + 40)));
+                }
+                prop_assert_eq!(map.len(), model.len());
+                let bounds = |n| [Bound::Included(key(n)), Bound::Excluded(key(n)), Bound::Unbounded];
+                for (from, to) in bounds(from).into_iter().flat_map(|from| bounds(to).map(|to| (from.clone(), to))) {
+                    let found = || map.range(from.clone(), to.clone()).map(|(key, value)| (key, value));
+                    let wanted = || model.range((from.clone(), to.clone()));
+                    prop_assert!(found().eq(wanted()) && found().rev().eq(wanted().rev()));
+                }
+            }
+            prop_assert!(map.into_pairs().eq(model));
+        }
+    }
+}
