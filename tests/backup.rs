@@ -5,6 +5,7 @@
 mod bucket;
 mod common;
 
+use std::io::Cursor;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use base64::Engine as _;
@@ -433,4 +434,64 @@ async fn users_come_back_with_the_key_that_they_were_sealed_for() {
         let asked = new.anonymous("GET", "/api/backups").header("authorization", basic("eva", "evas secret"));
         assert_eq!(new.send(asked).await.status, status);
     }
+}
+
+/// A backup of the document `old`, the only one, in which that is `new`, of the same length: digest and checksums hold.
+fn forged(file: &[u8], (id, rev): (&str, u64), old: &str, new: &str) -> Vec<u8> {
+    let mut zip = zip::ZipArchive::new(Cursor::new(file)).unwrap();
+    let mut records = zstd::decode_all(zip.by_name("backup.jettra").unwrap()).unwrap();
+    let digest = |body: &str| {
+        let hashed = [&(id.len() as u16).to_be_bytes(), id.as_bytes(), &rev.to_be_bytes(), body.as_bytes()].concat();
+        blake3::keyed_hash(b"jettradb collection digest, v. 1", &hashed).as_bytes()[..16].to_vec()
+    };
+    for (old, new) in [(old.into(), new.into()), (digest(old), digest(new))] {
+        let at = records.windows(old.len()).position(|bytes| bytes == old).unwrap();
+        records[at..at + old.len()].copy_from_slice(&new);
+    }
+    let checksum = crc32fast::hash(&records[8..records.len() - 12]);
+    records[4..8].copy_from_slice(&checksum.to_be_bytes());
+
+    let mut out = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    out.start_file("backup.jettra", zip::write::SimpleFileOptions::default()).unwrap();
+    zstd::stream::copy_encode(&records[..], &mut out, 1).unwrap();
+    out.raw_copy_file(zip.by_name("manifest.json").unwrap()).unwrap();
+    out.set_comment("0".repeat(64)).unwrap();
+    let out = out.finish().unwrap().into_inner();
+    let hashed = &out[..out.len() - 64];
+    [hashed, blake3::hash(hashed).to_hex().as_bytes()].concat()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forged_backup_stops_no_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = Node::standalone(json!({ "Host": "127.0.0.1", "BackupDir": folder.path() })).await;
+    let (whole, broken) = (r#"{"_id":"a","n":1}"#, r#"{"_id":"a","n":{{"#);
+    let rev = node.post("/api/doc?db=db1&col=c", whole).await.number("x-jettra-index");
+    let made = node.post("/api/backup?db=db1", "").await.ok();
+    let path = folder.path().join(made["file"].as_str().unwrap());
+    std::fs::write(&path, forged(&std::fs::read(&path).unwrap(), ("a", rev), whole, broken)).unwrap();
+
+    let refused = node.post("/api/restore", json!({ "file": made["file"], "db": "db1" })).await;
+    assert!(refused.status == 400 && refused.body.contains("is not JSON"), "{}", refused.shown());
+    assert_eq!(node.get("/api/doc?db=db1&col=c&id=a").await.ok()["n"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_that_was_taken_beside_an_index_that_will_fail_is_restored() {
+    let node = Node::standalone(json!({ "Host": "127.0.0.1" })).await;
+    // The last document has the number of the first.
+    let lines: String = (0..=40_000).map(|n| format!("{{\"_id\":\"{n:05}\",\"n\":{}}}\n", n % 40_000)).collect();
+    node.post("/api/import?db=db1&col=c&format=ndjson", lines).await.ok();
+    let building = node.post("/api/index", r#"{"database":"db1","collection":"c","field":"n","unique":true}"#);
+    let taking = async {
+        let begun = async || {
+            let listed = node.try_get("/api/index?db=db1&col=c").await?.body;
+            if listed.contains(r#""n""#) { Ok(()) } else { Err(listed) }
+        };
+        eventually(LIMIT, "the build has begun", begun).await;
+        node.post("/api/backup?db=db1", "").await.ok()
+    };
+    let (_, made) = tokio::join!(building, taking);
+    let restored = node.post("/api/restore", json!({ "file": made["file"], "db": "copy" })).await.ok();
+    assert_eq!(restored["documents"], 40_001);
 }

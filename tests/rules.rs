@@ -195,3 +195,37 @@ async fn rules_beside_each_other_and_what_they_refer_to() {
     let wrong = r#"{"e":[{"f":{"type":"validation","value":"regex"}}]}"#;
     node.patch("/api/doc?db=s&col=_rules&id=r3", wrong).await.error("bad_request");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_extreme_is_answered_and_applied_again_after_a_kill() {
+    let mut node = Node::standalone(json!({ "Host": "127.0.0.1" })).await;
+    // A reference that is longer than any key of the store.
+    node.post("/api/doc?db=db1&col=_rules", old_rules()).await.ok();
+    node.post("/api/doc?db=db1&col=country", r#"{"_id":"z"}"#).await.ok();
+    assert_eq!(node.post(PERSONS, json!({ "name": "Ann", "country": "a".repeat(70_000) })).await.status, 422);
+
+    // A chain of references that is gone through at each level of a document.
+    let link = |n: usize| json!({ "type": "object", "$ref": format!("#/$defs/d{n}") });
+    let mut defs: serde_json::Map<String, Value> = (0..1_200).map(|n| (format!("d{n}"), link(n + 1))).collect();
+    defs.insert("d1200".into(), json!({ "properties": { "a": link(0) } }));
+    let schema = json!({ "type": "schema", "value": { "$ref": "#/$defs/d0", "$defs": defs } });
+    node.post("/api/doc?db=db1&col=_rules", json!({ "deep": [{ ".": schema }] })).await.ok();
+    for (innermost, status) in [(json!({}), 200), (json!(1), 422)] {
+        let document = (0..98).fold(innermost, |inner, _| json!({ "a": inner }));
+        assert_eq!(node.post("/api/doc?db=db1&col=deep", document).await.status, status);
+    }
+
+    let padded = json!({ "c": [{ "n": { "type": "min_value", "value": "1e1 " } }] });
+    assert_eq!(node.post("/api/doc?db=db1&col=_rules", padded).await.status, 400);
+
+    // Two operators that are stored under one name, and what the answer advises.
+    let index = |filter: Value| json!({ "database": "db1", "collection": "c", "field": "a", "filter": filter });
+    let refused = node.post("/api/index", index(json!({ "a": { "$ne": 1, "$not": { "$eq": 2 } } }))).await;
+    assert!(refused.status == 400 && refused.body.contains("$and"), "{}", refused.shown());
+    let apart = json!({ "$and": [{ "a": { "$ne": 1 } }, { "a": { "$not": { "$eq": 2 } } }] });
+    node.post("/api/index", index(apart)).await.ok();
+
+    node.kill();
+    node.start().await;
+    assert_eq!(node.get("/api/count?db=db1&col=deep").await.ok()["count"], 1);
+}

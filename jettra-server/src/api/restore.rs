@@ -9,6 +9,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
 use tokio::runtime::Handle;
 
 use super::App;
@@ -82,6 +83,8 @@ pub(super) struct Target {
     alone: Option<(CollectionName, CollectionName)>,
     /// Indexes that rules need, which are there already.
     indexes: Vec<String>,
+    /// Indexes that were still being built: they are begun anew behind the documents, of which they may refuse some.
+    unbuilt: Vec<(CollectionName, Box<IndexDefinition>)>,
     /// The collection in hand.
     loader: Option<(CollectionName, Loader)>,
     /// Rules come last: what they need is there then.
@@ -111,8 +114,9 @@ impl Target {
             None => (DatabaseName::parse(&own)?, None),
         };
         let (indexes, loader, rules, documents) = (Vec::new(), None, Vec::new(), 0);
-        let key = wish.key.clone();
-        let mut target = Target { app, call, name, beside, alone, indexes, loader, rules, is_given_up, documents, key };
+        let (key, unbuilt) = (wish.key.clone(), Vec::new());
+        let mut target =
+            Target { app, call, name, beside, alone, indexes, unbuilt, loader, rules, is_given_up, documents, key };
         let db = target.beside.clone();
         target.run(match &target.alone {
             Some((beside, _)) => Op::CreateCollection { db, name: beside.clone() },
@@ -243,6 +247,14 @@ impl Target {
             }
             self.documents += loader.finish()?.count;
         }
+        for (col, definition) in std::mem::take(&mut self.unbuilt) {
+            match self.index(&col, definition) {
+                Err(e) if matches!(e.code(), ErrorCode::Conflict | ErrorCode::BadRequest | ErrorCode::TooLarge) => {
+                    tracing::warn!(error = %e, "an index that was being built during the backup cannot be made");
+                }
+                made => made?,
+            }
+        }
         let (from, to) = (self.beside.clone(), self.name.clone());
         let last = match &self.alone {
             Some((beside, name)) => Op::RenameCollection { db: to, from: beside.clone(), to: name.clone() },
@@ -353,7 +365,6 @@ pub(super) fn restore(
         let message = format!("the backup holds no database {}; it holds {held}", shown(&from));
         return Err(Error::not_found(message));
     }
-    // Once more than needed: nothing is begun with a file that is not whole.
     let mut catalog = Found::default();
     let mut past = match wish.at {
         Some(when) => {
@@ -361,10 +372,11 @@ pub(super) fn restore(
             catalog = Found { rev: Some(rev), rules: past.rules.clone(), ..catalog };
             Some(past)
         }
-        None => backup.verify().map(|()| None).map_err(Error::bad_request)?,
+        None => None,
     };
     let mut target: Option<Target> = None;
-    let read = backup.read(|key, value| {
+    // The hash of the file holds. If its digests do not, what was written has no name yet, and goes again.
+    let read = backup.read_verified(|key, value| {
         let shown = match &mut past {
             Some(past) => past.show(key, value).map_err(|e| e.to_string())?,
             None => Some((key, value)),
@@ -526,6 +538,8 @@ struct Found {
     named_at: BTreeMap<CollectionId, u64>,
     /// With their numbers and collections.
     indexes: Vec<(u64, CollectionId, Box<IndexDefinition>)>,
+    /// The same of those that were still being built.
+    unbuilt: Vec<(u64, CollectionId, Box<IndexDefinition>)>,
     /// The collections of the one that is wanted.
     collections: BTreeMap<CollectionId, CollectionName>,
 }
@@ -541,7 +555,10 @@ impl Found {
                 self.named_at.insert(id, named_at);
                 self.all.insert(id, (database, name));
             }
-            Saved::Index { id, collection, definition } => self.indexes.push((id, collection, definition)),
+            Saved::Index { id, collection, definition, is_ready } => {
+                let indexes = if is_ready { &mut self.indexes } else { &mut self.unbuilt };
+                indexes.push((id, collection, definition));
+            }
             Saved::Document { .. } | Saved::Other => {}
         }
     }
@@ -603,7 +620,10 @@ impl Found {
             let message = format!("{} of the backup has no collection {}; it has {others}", shown(from), shown(wanted));
             return Err(Error::not_found(message));
         }
-        let target = Target::begin(app.clone(), call.clone(), wish, Some(engine), is_given_up)?;
+        let mut target = Target::begin(app.clone(), call.clone(), wish, Some(engine), is_given_up)?;
+        for (_, collection, definition) in self.unbuilt.drain(..).filter(|(id, _, _)| made_at(*id) <= rev) {
+            target.unbuilt.extend(self.collections.get(&collection).map(|col| (col.clone(), definition)));
+        }
         let filled = self.collections.values().try_for_each(|col| target.collection(col));
         let filled = filled.and_then(|()| {
             // What came later might refuse or delete documents that there were.

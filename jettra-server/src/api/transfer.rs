@@ -54,6 +54,9 @@ const SAMPLED_BYTES: usize = 64 << 10;
 const TOLD: usize = 100;
 /// How long one batch may take, through a change of leader too.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a batch waits for room in the write buffer at most, and between two looks.
+const CROWDED: Duration = Duration::from_millis(500);
+const LOOK: Duration = Duration::from_millis(2);
 /// Documents whose members become a table's columns, unless they are named.
 const SAMPLE: usize = 1_000;
 
@@ -488,6 +491,11 @@ impl Loader {
         if self.batch.is_empty() {
             return Ok(());
         }
+        // A file would fill the buffer, and then the writes of all others stand still.
+        let (state, until) = (self.app.cluster.state()?, Instant::now() + CROWDED);
+        while state.is_crowded() && Instant::now() < until {
+            std::thread::sleep(LOOK);
+        }
         self.bytes = 0;
         let batch = std::mem::take(&mut self.batch);
         let written = self.write(&batch)?;
@@ -495,16 +503,29 @@ impl Loader {
         Ok(())
     }
 
-    fn write(&mut self, batch: &[Lined]) -> Result<JoinHandle<Result<Committed>>> {
+    /// What writes the batch.
+    fn op_of(&self, batch: &[Lined]) -> Result<Op> {
+        let (level, are_rules) = (self.app.cluster.state()?.feature_level(), self.place.1.as_str() == RULES);
+        if self.mode == Mode::Upsert && level >= feature::BULK && !are_rules {
+            let (db, col) = self.place.clone();
+            return Ok(Op::Load { db, col, documents: batch.iter().map(|(_, document)| document.clone()).collect() });
+        }
         let mut before = HashSet::new();
         let writes = batch.iter().map(|(_, document)| {
             let is_again = self.mode == Mode::Merge && !before.insert(document.id.as_str());
             self.write_of(document, is_again)
         });
         let writes = writes.collect::<Result<Vec<_>>>()?;
-        if self.place.1.as_str() == RULES {
+        if are_rules {
             Handle::current().block_on(make_indexes(&self.app, &self.call, &writes))?;
         }
+        // A transaction that has read nothing: of its answer, nothing is kept but that it was done.
+        let knows = level >= feature::TRANSACTIONS;
+        Ok(if knows { Op::Commit { since: 0, reads: Vec::new(), writes } } else { Op::Batch(writes) })
+    }
+
+    fn write(&mut self, batch: &[Lined]) -> Result<JoinHandle<Result<Committed>>> {
+        let op = self.op_of(batch)?;
         self.sequence += 1;
         let request = RequestKey::Session {
             principal: self.call.principal.clone(),
@@ -512,9 +533,6 @@ impl Loader {
             sequence: self.sequence,
             acked: self.sequence - 1,
         };
-        // A transaction that has read nothing: of its answer, nothing is kept but that it was done.
-        let knows = self.app.cluster.state()?.feature_level() >= feature::TRANSACTIONS;
-        let op = if knows { Op::Commit { since: 0, reads: Vec::new(), writes } } else { Op::Batch(writes) };
         let command = Command { request: Some(request), op };
         let (cluster, call) = (self.app.cluster.clone(), self.call.clone());
         Ok(Handle::current().spawn(async move {

@@ -12,7 +12,7 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 use super::users;
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
-use crate::state::{Halt, Past, Pin, State, Tally, When};
+use crate::state::{Halt, Past, Pin, Saved, State, Tally, When};
 
 /// Version of this format.
 const FORMAT: u32 = 1;
@@ -255,11 +255,8 @@ impl Backup {
         users::open(&sealed, key).map(Some)
     }
 
-    /// Hands each record to `take`. Blocks.
-    ///
-    /// # Errors
-    /// Damage, and what `take` says.
-    pub fn read(&mut self, mut take: impl FnMut(Bytes, Bytes) -> Result<()>) -> Result<()> {
+    /// Hands each record to `take`, once the checksum of its chunk holds.
+    fn read(&mut self, mut take: impl FnMut(Bytes, Bytes) -> Result<()>) -> Result<()> {
         let path = self.path.clone();
         let failed = failed(&path);
         let records = self.zip.by_name(RECORDS).map_err(zip_failed(&path))?;
@@ -312,8 +309,19 @@ impl Backup {
     /// # Errors
     /// Damage, and what `look` says.
     pub fn verify_and(&mut self, mut look: impl FnMut(&Bytes, &Bytes) -> Result<(), Halt>) -> Result<()> {
+        self.read_verified(|key, value| look(&key, &value).map_err(|e| e.to_string()))
+    }
+
+    /// Hands each record to `take`; whether they were all, and the right ones, is known only at the end. Blocks.
+    ///
+    /// # Errors
+    /// Damage, and what `take` says.
+    pub fn read_verified(&mut self, mut take: impl FnMut(Bytes, Bytes) -> Result<()>) -> Result<()> {
         let mut tally = Tally::default();
-        self.read(|key, value| tally.count(&key, &value).and_then(|()| look(&key, &value)).map_err(|e| e.to_string()))?;
+        self.read(|key, value| {
+            tally.count(&key, &value).and_then(|()| Saved::check(&key, &value)).map_err(|e| e.to_string())?;
+            take(key, value)
+        })?;
         tally.check().map_err(|e| e.to_string())
     }
 

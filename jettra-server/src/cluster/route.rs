@@ -156,6 +156,7 @@ impl Cluster {
         // A version of a lower level would not look at it; there only the leader does.
         let in_entry = self.state()?.feature_level() >= feature::RIGHTS;
         let unstamped = command.encode_unstamped(call.by.as_ref().filter(|_| in_entry));
+        command.check_readable(&unstamped)?;
         if call.principal != OWN {
             self.is_not_a_second_one()?;
         }

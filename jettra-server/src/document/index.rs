@@ -78,6 +78,21 @@ impl IndexDefinition {
         IndexDefinition::parse(json).map(Some)
     }
 
+    /// Whether it can be read again from the log, and from the catalog behind it. Each has its filter written anew, in which two
+    /// operators may come to one name, or the whole may outgrow a bound.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn check_storable(&self) -> Result<()> {
+        let again = |index: &IndexDefinition| IndexDefinition::parse(&index.to_json());
+        again(self).and_then(|index| again(&index)).map(drop).map_err(|e| {
+            Error::bad_request(format!(
+                "an index cannot keep this filter ({}): make it simpler, or give each operator a part of its own in $and",
+                e.message()
+            ))
+        })
+    }
+
     fn read(json: &[u8]) -> Result<IndexDefinition> {
         if let Some((unknown, _)) = value::members(json).find(|(name, _)| !MEMBERS.contains(&&**name)) {
             let nearest = jettra_client::nearest(&unknown, MEMBERS.into_iter());

@@ -172,7 +172,7 @@ fn exponent_of(text: &[u8]) -> i128 {
         Some((b'+', rest)) => (false, rest),
         _ => (false, text),
     };
-    let value = digits.iter().fold(0i128, |value, digit| (value * 10 + i128::from(digit - b'0')).min(MOST));
+    let value = digits.iter().fold(0i128, |value, digit| (value * 10 + i128::from(digit.wrapping_sub(b'0'))).min(MOST));
     if is_negative { -value } else { value }
 }
 

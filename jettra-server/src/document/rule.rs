@@ -112,7 +112,8 @@ pub struct Needed {
 }
 
 impl Rules {
-    /// Refuses what was taken before, and no document is to say any more: `validation` with the value of another type.
+    /// Refuses what was taken before, and no document is to say any more: `validation` with the value of another type, and a
+    /// bound with blanks around it, which counts as another number.
     ///
     /// # Errors
     /// `bad_request`.
@@ -121,6 +122,11 @@ impl Rules {
         let rules = lists.flat_map(|(_, list)| value::elements(list)).flat_map(value::members);
         for (field, rule) in rules {
             let text = |name: &str| value::member(rule, name).map(|value| value::text(value).into_owned());
+            let is_bound = matches!(text("type").as_deref(), Some("min_value" | "max_value"));
+            if let Some(bound) = text("value").filter(|bound| is_bound && bound.trim() != bound) {
+                let message = format!("{}: {} is no number: leave the blanks out", shown(&field), shown(&bound));
+                return Err(Error::bad_request(message));
+            }
             let value = text("value").filter(|_| text("type").as_deref() == Some("validation"));
             let known = ["notnull", "not_null", "notempty", "not_empty", "non_negative"];
             if let Some(other) = value.filter(|value| !known.contains(&value.as_str())) {

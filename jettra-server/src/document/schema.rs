@@ -16,11 +16,33 @@ pub const LONGEST: usize = 64 << 10;
 const PATTERN: usize = 1 << 20;
 /// Errors of a schema's alternatives that are looked through for what to say of a document.
 const MOST_TOLD: u64 = 10_000;
+/// Bytes of stack that the library takes at most for each part that it passes through about one value; and for each part of a schema while it
+/// compiles or drops it. References make chains of thousands, which begin anew at each level of a document.
+const STACK_A_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
+const STACK_A_PART: usize = 16 * STACK_A_LINK;
+
+/// Runs `work` with so many bytes of stack. What is not used of them takes no memory.
+fn with_stack<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
+    let bytes = bytes + 256 * STACK_A_LINK;
+    stacker::maybe_grow(bytes, bytes, work)
+}
+
+/// The library's form of a schema, and the stack that it was made with.
+#[derive(Debug)]
+struct Compiled(Option<jsonschema::Validator>, usize);
+
+impl Drop for Compiled {
+    fn drop(&mut self) {
+        with_stack(self.1, || self.0 = None);
+    }
+}
 
 /// A compiled schema, and what is known of it.
 #[derive(Debug, Clone)]
 pub struct Schema {
-    validator: Arc<jsonschema::Validator>,
+    compiled: Arc<Compiled>,
+    /// Through how many parts it may pass about one value, one inside the other.
+    links: usize,
     /// How many tests it makes of one value at most, about.
     pub tests: u64,
     /// Whether it can be said what is wrong with a document: of alternatives that lead to others, that would have no end.
@@ -38,17 +60,24 @@ impl Schema {
         }
         let json = serde_json::from_slice(json).map_err(|e| Error::bad_request(format!("the schema: {e}")))?;
         check_patterns(&json, place)?;
-        let mut look = Tests::new(&json);
-        let tests = look.of(&json);
+        let stack = parts(&json) as usize * STACK_A_PART;
+        with_stack(stack, || Schema::compile(&json, stack))
+    }
+
+    fn compile(json: &Value, stack: usize) -> Result<Schema> {
+        let mut look = Tests::new(json);
+        let tests = look.of(json);
         let tells = !look.has_alternatives || (!look.leads_back && tests < MOST_TOLD);
         // What references lead to is tested once for a value, however often they lead there.
-        let tests = if look.turn_anywhere(&json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(&json)) };
+        let tests = if look.turn_anywhere(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
         // The engine that takes linear time, as everywhere.
         let options = jsonschema::options()
             .with_draft(Draft::Draft202012)
             .with_pattern_options(PatternOptions::regex().size_limit(PATTERN));
-        let built = options.build(&json);
-        let built = built.map(|schema| Schema { validator: Arc::new(schema), tests, tells });
+        let built = options.build(json);
+        let built = built.map(|schema| Arc::new(Compiled(Some(schema), stack)));
+        // Some more for the schema of schemas, to which it may refer.
+        let built = built.map(|compiled| Schema { compiled, links: links(json) + 8, tests, tells });
         built.map_err(|e| Error::bad_request(format!("the schema is none that is taken: {e}")))
     }
 
@@ -58,15 +87,20 @@ impl Schema {
     /// `validation_failed`, with the place.
     pub fn check(&self, document: &[u8], tells_all: bool) -> Result<()> {
         let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
+        with_stack(self.links * depth(&document) * STACK_A_LINK, || self.validate(&document, tells_all))
+    }
+
+    fn validate(&self, document: &Value, tells_all: bool) -> Result<()> {
+        let validator = self.compiled.0.as_ref().ok_or_else(|| Error::internal("a schema that was dropped"))?;
         if !(self.tells || tells_all) {
-            if self.validator.is_valid(&document) {
+            if validator.is_valid(document) {
                 return Ok(());
             }
             let message =
                 "Validation Error: the document does not fit the schema, which has too many alternatives to say where";
             return Err(Error::new(ErrorCode::ValidationFailed, message).with("pointer", ""));
         }
-        let Err(wrong) = self.validator.validate(&document) else { return Ok(()) };
+        let Err(wrong) = validator.validate(document) else { return Ok(()) };
         let place = wrong.instance_path().to_string();
         let at = if place.is_empty() { "the document".to_owned() } else { place.clone() };
         let mut what: String = wrong.to_string().chars().take(500).collect();
@@ -213,13 +247,26 @@ impl<'a> Tests<'a> {
     }
 }
 
+/// The elements or members of a value.
+fn inside(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(|members| members.values()))
+}
+
 /// How many values there are in one, itself among them.
 fn parts(value: &Value) -> u64 {
-    1 + match value {
-        Value::Array(values) => values.iter().map(parts).sum(),
-        Value::Object(members) => members.values().map(parts).sum(),
-        _ => 0,
-    }
+    1 + inside(value).map(parts).sum::<u64>()
+}
+
+/// How many of them stand one inside the other.
+fn depth(value: &Value) -> usize {
+    1 + inside(value).map(depth).max().unwrap_or(0)
+}
+
+/// How many parts of a schema hand their value on to others.
+fn links(schema: &Value) -> usize {
+    const LINKS: [&str; 9] =
+        ["$ref", "$dynamicRef", "allOf", "anyOf", "oneOf", "not", "if", "dependentSchemas", "dependencies"];
+    usize::from(LINKS.iter().any(|name| schema.get(name).is_some())) + inside(schema).map(links).sum::<usize>()
 }
 
 /// Whatever a schema says, its expressions are compiled here too, which sees to their bounds.

@@ -179,7 +179,7 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     let options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
     let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
     let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;
-    backup.read(|key, value| importer.put(key, value).map_err(|e| e.to_string()))?;
+    backup.read_verified(|key, value| importer.put(key, value).map_err(|e| e.to_string()))?;
     importer.finish().map_err(|e| e.to_string())?;
     let state = State::open(store).map_err(|e| e.to_string())?;
     let known = users.map(|users| state.take_users(&users)).transpose().map_err(|e| e.to_string())?;

@@ -151,6 +151,11 @@ impl State {
         self.0.store.is_filling()
     }
 
+    /// Whether who brings many documents should wait: the last ones are still being written to disk.
+    pub fn is_crowded(&self) -> bool {
+        self.0.store.is_crowded()
+    }
+
     /// Whether a durable point can be made at the moment: not while too few files can be opened.
     pub fn can_write(&self) -> bool {
         self.0.store.can_write()

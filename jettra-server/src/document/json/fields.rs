@@ -77,6 +77,14 @@ impl<'a> Fields<'a> {
         None
     }
 
+    /// The value of the next field, without a walk through it, where that is written as `name`: the caller knows that it stands last.
+    pub fn rest_if(&mut self, name: &str) -> Option<&'a [u8]> {
+        let rest = self.json.get(self.at..self.json.len() - 1)?;
+        let value = rest.strip_prefix(b"\"")?.strip_prefix(name.as_bytes())?.strip_prefix(b"\":")?;
+        self.at = self.json.len();
+        Some(value)
+    }
+
     fn field(&mut self) -> Result<Field<'a>, JsonError> {
         let start = self.at;
         let (raw_key, value) = self.raw_field()?;

@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::feature;
 use crate::planted::{self, Bug};
 use crate::state::command::{Reads, Write, is_in};
-use crate::state::model::{Answer, AnswerOrHalt, Change, Changed, Halt, id_text, position_of, system};
+use crate::state::model::{Answer, AnswerOrHalt, Change, Changed, id_text, system};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
@@ -129,15 +129,14 @@ pub(super) fn look_back(
         let Some((last, _)) = chunk.last() else { return Ok(true) };
         from = Bound::Excluded(last.clone());
         for (key, value) in &chunk {
-            // Not by chunks: where they end differs between replicas.
-            looked_at += 1;
-            if looked_at > MOST_CHANGES {
-                return Ok(false);
+            for change in Changed::decode(key, value)?.1 {
+                // Not by chunks: where they end differs between replicas.
+                looked_at += 1;
+                if looked_at > MOST_CHANGES {
+                    return Ok(false);
+                }
+                look(change.position.rev, &change)?;
             }
-            let position = position_of(key)?;
-            let decoded = Changed::decode(position, value);
-            let (_, change) = decoded.ok_or_else(|| Halt::damage(format!("the record of change {position}")))?;
-            look(position.rev, &change)?;
         }
     }
 }

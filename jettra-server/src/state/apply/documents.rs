@@ -1,4 +1,6 @@
-//! `save`, `update`, `delete`, `restore_version` and `batch`: one path.
+//! `save`, `update`, `delete`, `restore_version`, `batch` and `load`: one path.
+
+use std::borrow::Borrow;
 
 use bytes::Bytes;
 
@@ -6,7 +8,7 @@ use super::catalog::collection_for_writing;
 use super::indexes::{self, Claims};
 use super::rules::{self, RULES, References};
 use crate::document::names::shown;
-use crate::document::{DocumentId, too_large};
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, too_large};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
@@ -21,20 +23,38 @@ const TOUCHED: u64 = 128 << 20;
 /// Carries the writes out in order; the first error is the answer to all of them.
 pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
     let mut results = Vec::with_capacity(writes.len());
-    let mut touched = 0;
+    in_order(stage, writes.iter(), |result| results.push(result))?;
+    Ok(Answer::Written(results))
+}
+
+/// Saves the documents in the same way.
+pub(super) fn load(
+    stage: &mut Stage<'_>,
+    db: &DatabaseName,
+    col: &CollectionName,
+    documents: &[IdentifiedDocument],
+) -> Result<Answer, AnswerOrHalt> {
+    let save = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None };
+    in_order(stage, documents.iter().cloned().map(save), drop)?;
+    Ok(Answer::Done { changed: true })
+}
+
+fn in_order(
+    stage: &mut Stage<'_>,
+    writes: impl ExactSizeIterator<Item: Borrow<Write>>,
+    mut tell: impl FnMut(WriteResult),
+) -> Result<(), AnswerOrHalt> {
+    let (mut touched, are_many) = (0, writes.len() > 1);
     let (mut claims, mut references) = (Claims::default(), References::new(stage));
-    for (n, write) in writes.iter().enumerate() {
-        match one(stage, write, n, (&mut claims, &mut references), &mut touched) {
-            Ok(result) => results.push(result),
-            Err(AnswerOrHalt::Answer(error)) if writes.len() > 1 => {
-                return Err(error.with("operation", n as u64).into());
-            }
+    for (n, write) in writes.enumerate() {
+        match one(stage, write.borrow(), n, (&mut claims, &mut references), &mut touched) {
+            Ok(result) => tell(result),
+            Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with("operation", n as u64).into()),
             Err(stop) => return Err(stop),
         }
     }
-    claims.check(stage, writes.len() > 1)?;
-    references.check(stage, writes.len() > 1)?;
-    Ok(Answer::Written(results))
+    claims.check(stage, are_many)?;
+    references.check(stage, are_many)
 }
 
 /// Deletes a document that may be there, since somebody asks for it or since its time is over; gives its bytes, or nothing
@@ -97,7 +117,7 @@ fn one(
     }
     write.condition.map_or(Ok(()), |condition| condition.check(live.map(|(rev, _)| rev), id))?;
     let existed = live.is_some();
-    let written = WriteResult { id: id.to_string(), rev: stage.rev, existed };
+    let written = WriteResult { id: id.as_str().to_owned(), rev: stage.rev, existed };
     let (body, collection) = match (&write.action, collection) {
         (Action::Save(document), Some(collection)) => (document.json.clone(), collection),
         (Action::Update { patch, .. }, Some(collection)) => {
@@ -146,8 +166,7 @@ fn one(
     }
     indexes::keep(stage, collection, id.as_str(), (live.map(|(_, old)| &old[..]), Some(&body)), n, claims)?;
     stage.replace(collection, id.as_str(), old.as_ref(), body)?;
-    let change = Change::Saved { id: id.to_string() };
-    stage.note_change(collection, write.db.as_str(), write.col.as_str(), &change);
+    stage.note_save(collection, write.db.as_str(), write.col.as_str(), id.as_str());
     Ok(written)
 }
 

@@ -81,6 +81,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::Batch(writes) => documents::writes(stage, writes),
         Op::Amend { matched, writes, search } => amend::amend(stage, *matched, writes, search.as_ref()),
         Op::Commit { since, reads, writes } => commit::commit(stage, *since, reads, writes),
+        Op::Load { db, col, documents } => documents::load(stage, db, col, documents),
         Op::CreateDatabase { name, engine } => catalog::create_database(stage, name, engine.as_deref()),
         Op::DeleteDatabase { name } => catalog::delete_database(stage, name),
         Op::RenameDatabase { from, to, replaces } => catalog::rename_database(stage, from, to, *replaces),

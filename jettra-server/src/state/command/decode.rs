@@ -91,6 +91,9 @@ fn op(record: &Record<'_>) -> Result<Op> {
             reads: record.array("reads", reads)?,
             writes: record.array("ops", write)?,
         },
+        "load" => {
+            Op::Load { db: record.database("db")?, col: record.collection("col")?, documents: documents(record)? }
+        }
         "create_db" => Op::CreateDatabase { name: record.database("name")?, engine: record.optional_text("engine")? },
         "delete_db" => Op::DeleteDatabase { name: record.database("name")? },
         "rename_db" => Op::RenameDatabase {
@@ -196,6 +199,14 @@ fn reads(record: &Record<'_>) -> Result<Reads> {
     Ok(Reads { db: record.database("db")?, col: record.collection("col")?, seen: record.value("seen")? })
 }
 
+fn documents(record: &Record<'_>) -> Result<Vec<IdentifiedDocument>> {
+    let documents = Fields::of_object(record.get("docs")?)?.map(|field| {
+        let field = field?;
+        Ok(IdentifiedDocument { id: DocumentId::parse(&field.key())?, json: record.entry.slice_ref(field.value) })
+    });
+    documents.collect()
+}
+
 fn write(record: &Record<'_>) -> Result<Write> {
     let id = DocumentId::parse(&record.text("id")?)?;
     let action = match &*record.text("op")? {
@@ -240,9 +251,11 @@ struct Record<'a> {
 impl<'a> Record<'a> {
     fn read(entry: &'a Bytes, json: &'a [u8]) -> Result<Self> {
         let mut fields = Vec::with_capacity(10);
-        for field in Fields::of_object(json)? {
-            let field = field?;
+        let mut walk = Fields::of_object(json)?;
+        while let Some(field) = walk.next().transpose()? {
             fields.push((field.key(), field.value));
+            // They are nearly all of a `load`, and are walked through when they are taken apart.
+            fields.extend(walk.rest_if("docs").map(|docs| (Cow::Borrowed("docs"), docs)));
         }
         Ok(Record { entry, fields })
     }

@@ -34,7 +34,7 @@ fn push_head(out: &mut Vec<u8>, time_ms: Option<u64>) {
 }
 
 pub(super) fn command(command: &Command, time_ms: Option<u64>, by: Option<&By>) -> Bytes {
-    let mut out = Vec::with_capacity(256 + documents_bytes(&command.op));
+    let mut out = Vec::with_capacity(512 + documents_bytes(&command.op));
     push_head(&mut out, time_ms);
     // The head has opened the object and put its first fields.
     let mut object = Object { out: &mut out, empty: true };
@@ -63,6 +63,7 @@ fn documents_bytes(op: &Op) -> usize {
     match op {
         Op::Write(write) => bytes(write),
         Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => writes.iter().map(bytes).sum(),
+        Op::Load { documents, .. } => documents.iter().map(|one| one.id.as_str().len() + one.json.len() + 4).sum(),
         _ => 0,
     }
 }
@@ -73,6 +74,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::Batch(_) => "batch",
         Op::Amend { .. } => "amend",
         Op::Commit { .. } => "commit",
+        Op::Load { .. } => "load",
         Op::CreateDatabase { .. } => "create_db",
         Op::DeleteDatabase { .. } => "delete_db",
         Op::RenameDatabase { .. } => "rename_db",
@@ -148,6 +150,12 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
                 object.value("seen", &reads.seen);
             });
             batch(writes, object);
+        }
+        Op::Load { db, col, documents } => {
+            object.text("db", db.as_str());
+            object.text("col", col.as_str());
+            // By their ids, of which one may stand twice. Nothing follows them: `decode` counts on that.
+            object.object("docs", |object| documents.iter().for_each(|one| object.raw(one.id.as_str(), &one.json)));
         }
         Op::CreateDatabase { name, engine } => {
             object.text("name", name.as_str());

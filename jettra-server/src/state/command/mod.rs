@@ -146,6 +146,15 @@ pub enum Op {
         /// What it writes, in order.
         writes: Vec<Write>,
     },
+    /// `load`: a part of a file. It does what a `commit` of as many saves does, in half the bytes.
+    Load {
+        /// The database.
+        db: DatabaseName,
+        /// The collection.
+        col: CollectionName,
+        /// What is saved there, in order.
+        documents: Vec<IdentifiedDocument>,
+    },
     /// `create_db`: fine where it exists.
     CreateDatabase {
         /// Its name.
@@ -332,7 +341,8 @@ impl Op {
             Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(Write::brings_in)
             }
-            Op::CreateDatabase { .. }
+            Op::Load { .. }
+            | Op::CreateDatabase { .. }
             | Op::RenameDatabase { .. }
             | Op::CreateCollection { .. }
             | Op::RenameCollection { .. }
@@ -574,6 +584,7 @@ impl Op {
                 return feature::SCHEDULE;
             }
             Op::ClusterEvent(event) if event.kind == EventKind::Backup => return feature::SCHEDULE,
+            Op::Load { .. } => return feature::BULK,
             Op::Audit(_) => return feature::AUDIT,
             Op::RotateTokenKey { .. } => return feature::TOKEN_KEY,
             Op::TokenEnd { .. } => return feature::RIGHTS,
@@ -599,6 +610,22 @@ impl Command {
     /// A command without a request key.
     pub fn new(op: Op) -> Self {
         Command { request: None, op }
+    }
+
+    /// Whether every node can read `encoded`, which is this command: what cannot be read in the log stops them all, at each start.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn check_readable(&self, encoded: &Bytes) -> Result<(), Error> {
+        match &self.op {
+            // Nothing but names and documents, which were checked where they came in.
+            Op::Write(_) | Op::Batch(_) | Op::Load { .. } => return Ok(()),
+            Op::CreateIndex { definition, .. } => definition.check_storable()?,
+            _ => {}
+        }
+        Command::decode(encoded)
+            .map(drop)
+            .map_err(|e| Error::bad_request(format!("this cannot be kept in the log: {e}")))
     }
 
     /// The form in the log, with the leader's time.

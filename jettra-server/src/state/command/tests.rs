@@ -156,6 +156,13 @@ fn commands() -> Vec<Command> {
                 outcome: "ok".into(),
             }),
             Op::RotateTokenKey { token_key: vec![1, 2, 3] },
+            Op::Load {
+                db: db(),
+                col: "users".parse().unwrap(),
+                documents: ["u1", "a\"b", "u1"]
+                    .map(|text| Document::parse(&"{}".into(), 100).unwrap().with_id(id(text)).unwrap())
+                    .into(),
+            },
         ]
         .map(Command::new),
     );

@@ -4,6 +4,9 @@
 //! `255 | length u16 | bytes` where it has 255 bytes or more; the rest is the document's id, of a renamed collection its
 //! two new names, of a dropped one nothing. The operations 1 and 2 are records without names, of stores made before there
 //! were watches: those cannot be told, and count as not kept.
+//!
+//! From feature level 7 on, saves of one revision that follow each other in one collection share a record (operation 8): its rest is
+//! their ids, each written as a name, and its key is the position of the last of them.
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
@@ -59,74 +62,131 @@ pub struct Changed {
 /// Stands for the length of a name whose length does not fit into a byte.
 const LONG: u8 = u8::MAX;
 
+/// The operation of a record that saves share.
+const SAVES: u8 = 8;
+/// Such a record is closed at so many bytes. Replicas count the bytes of changes alike: it changes with a feature level only.
+const SAVES_BYTES: usize = 1 << 10;
+
+/// The beginning of a record, with room for `rest` bytes more.
+fn begin(collection: CollectionId, operation: u8, (db, col): (&str, &str), rest: usize) -> Vec<u8> {
+    let mut out = Vec::with_capacity(11 + db.len() + col.len() + rest);
+    out.extend_from_slice(&collection.0.to_be_bytes());
+    out.push(operation);
+    push_name(&mut out, db);
+    push_name(&mut out, col);
+    out
+}
+
+fn push_name(out: &mut Vec<u8>, name: &str) {
+    match u8::try_from(name.len()) {
+        Ok(length) if length < LONG => out.push(length),
+        _ => {
+            out.push(LONG);
+            // Names and ids have 512 bytes at most.
+            out.extend_from_slice(&(name.len() as u16).to_be_bytes());
+        }
+    }
+    out.extend_from_slice(name.as_bytes());
+}
+
+fn take_name<'a>(rest: &mut &'a [u8]) -> Option<&'a str> {
+    let (length, after) = match rest.split_first()? {
+        (&LONG, after) => after.split_first_chunk().map(|(length, after)| (u16::from_be_bytes(*length), after))?,
+        (length, after) => (u16::from(*length), after),
+    };
+    let (name, after) = after.split_at_checked(usize::from(length))?;
+    *rest = after;
+    std::str::from_utf8(name).ok()
+}
+
 impl Change {
     /// The record of it, for a collection that had these names before it.
     pub(in crate::state) fn encode(&self, collection: CollectionId, db: &str, col: &str) -> Bytes {
-        let name = |out: &mut Vec<u8>, name: &str| {
-            match u8::try_from(name.len()) {
-                Ok(length) if length < LONG => out.push(length),
-                _ => {
-                    out.push(LONG);
-                    // Names have 360 bytes at most.
-                    out.extend_from_slice(&(name.len() as u16).to_be_bytes());
-                }
-            }
-            out.extend_from_slice(name.as_bytes());
+        let (operation, id) = match self {
+            Change::Saved { id } => (3, id.as_str()),
+            Change::Deleted { id } => (4, id.as_str()),
+            Change::Dropped => (5, ""),
+            Change::Renamed { .. } => (6, ""),
+            Change::Expired { id } => (7, id.as_str()),
         };
-        let mut out = Vec::with_capacity(48);
-        out.extend_from_slice(&collection.0.to_be_bytes());
-        out.push(match self {
-            Change::Saved { .. } => 3,
-            Change::Deleted { .. } => 4,
-            Change::Dropped => 5,
-            Change::Renamed { .. } => 6,
-            Change::Expired { .. } => 7,
-        });
-        name(&mut out, db);
-        name(&mut out, col);
-        match self {
-            Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => {
-                out.extend_from_slice(id.as_bytes())
-            }
-            Change::Dropped => {}
-            Change::Renamed { db, col } => {
-                name(&mut out, db);
-                name(&mut out, col);
-            }
+        let mut out = begin(collection, operation, (db, col), id.len());
+        out.extend_from_slice(id.as_bytes());
+        if let Change::Renamed { db, col } = self {
+            push_name(&mut out, db);
+            push_name(&mut out, col);
         }
         out.into()
     }
 }
 
+/// The record of saves that follow each other in one collection, while more may come.
+#[derive(Debug)]
+pub struct Saves {
+    collection: CollectionId,
+    record: Vec<u8>,
+}
+
+impl Saves {
+    /// Begins with the document `id`.
+    pub fn of(collection: CollectionId, db: &str, col: &str, id: &str) -> Saves {
+        let mut record = begin(collection, SAVES, (db, col), 1 + id.len());
+        push_name(&mut record, id);
+        Saves { collection, record }
+    }
+
+    /// Adds a document; false where it is of another collection, or there is no room for it.
+    pub fn add(&mut self, collection: CollectionId, id: &str) -> bool {
+        let fits = collection == self.collection && self.record.len() + id.len() < SAVES_BYTES;
+        if fits {
+            push_name(&mut self.record, id);
+        }
+        fits
+    }
+
+    /// The record.
+    pub fn finish(self) -> Bytes {
+        self.record.into_boxed_slice().into()
+    }
+}
+
 impl Changed {
-    /// The collection's number and the change, without its document.
-    pub(in crate::state) fn decode(position: Position, value: &[u8]) -> Option<(CollectionId, Changed)> {
-        let (collection, rest) = value.split_at_checked(8)?;
+    /// Whether a record is one without names, which cannot be told.
+    pub(in crate::state) fn is_nameless(value: &[u8]) -> bool {
+        matches!(value.get(8), Some(1 | 2))
+    }
+
+    /// The collection's number and the changes of a record, in order and without their documents.
+    pub(in crate::state) fn decode(key: &[u8], value: &[u8]) -> Result<(CollectionId, Vec<Changed>), Halt> {
+        let last = position_of(key)?;
+        Changed::up_to(last, value).ok_or_else(|| Halt::damage(format!("the record of change {last} cannot be read")))
+    }
+
+    fn up_to(last: Position, value: &[u8]) -> Option<(CollectionId, Vec<Changed>)> {
+        let (collection, rest) = value.split_first_chunk()?;
         let (operation, mut rest) = rest.split_first()?;
-        let mut name = || {
-            let (length, after) = match rest.split_first()? {
-                (&LONG, after) => {
-                    after.split_first_chunk().map(|(length, after)| (u16::from_be_bytes(*length), after))?
-                }
-                (length, after) => (u16::from(*length), after),
-            };
-            let (name, after) = after.split_at_checked(usize::from(length))?;
-            rest = after;
-            Some(std::str::from_utf8(name).ok()?.to_owned())
-        };
-        let (db, col) = (name()?, name()?);
-        let renamed = if *operation == 6 { Some((name()?, name()?)) } else { None };
-        let id = || Some(std::str::from_utf8(rest).ok()?.to_owned());
-        let change = match (operation, renamed) {
-            (3, _) => Change::Saved { id: id()? },
-            (4, _) => Change::Deleted { id: id()? },
-            (5, _) => Change::Dropped,
-            (6, Some((db, col))) => Change::Renamed { db, col },
-            (7, _) => Change::Expired { id: id()? },
+        let (db, col) = (take_name(&mut rest)?, take_name(&mut rest)?);
+        let id = move || Some(std::str::from_utf8(rest).ok()?.to_owned());
+        let mut changes = vec![match *operation {
+            3 => Change::Saved { id: id()? },
+            4 => Change::Deleted { id: id()? },
+            5 => Change::Dropped,
+            6 => Change::Renamed { db: take_name(&mut rest)?.to_owned(), col: take_name(&mut rest)?.to_owned() },
+            7 => Change::Expired { id: id()? },
+            SAVES => Change::Saved { id: take_name(&mut rest)?.to_owned() },
             _ => return None,
-        };
-        let collection = CollectionId(u64::from_be_bytes(collection.try_into().ok()?));
-        Some((collection, Changed { position, db, col, change, doc: None }))
+        }];
+        while *operation == SAVES && !rest.is_empty() {
+            changes.push(Change::Saved { id: take_name(&mut rest)?.to_owned() });
+        }
+        let first = last.n.checked_sub(u32::try_from(changes.len() - 1).ok()?)?;
+        let changes = (first..=last.n).zip(changes).map(|(n, change)| Changed {
+            position: Position { n, ..last },
+            db: db.to_owned(),
+            col: col.to_owned(),
+            change,
+            doc: None,
+        });
+        Some((CollectionId(u64::from_be_bytes(*collection)), changes.collect()))
     }
 }
 

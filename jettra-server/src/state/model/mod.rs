@@ -35,7 +35,7 @@ mod user;
 
 pub use audit::{Audit, AuditDoc};
 pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_at, parse_id};
-pub use change::{Change, Changed, position_of};
+pub use change::{Change, Changed, Saves, position_of};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
 pub use digest::{CheckedCollection, DigestCheck};
 pub use entry::{Applied, LogEntry, MemberInfo, Payload};

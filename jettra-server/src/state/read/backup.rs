@@ -6,7 +6,7 @@ use bytes::Bytes;
 use jettra_client::wire::{ClusterEvent, EventKind};
 
 use super::snapshot::Export;
-use crate::document::{DatabaseName, IndexDefinition};
+use crate::document::{DatabaseName, IndexDefinition, json};
 use crate::state::machine::State;
 use crate::state::model::{CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, parse_id, system};
 use crate::state::pins::Pin;
@@ -48,6 +48,8 @@ pub enum Saved {
         collection: CollectionId,
         /// What it was.
         definition: Box<IndexDefinition>,
+        /// Whether it was built: only then it is known to take all documents.
+        is_ready: bool,
     },
     /// There was this document.
     Document {
@@ -139,6 +141,23 @@ impl State {
 }
 
 impl Saved {
+    /// Whether what a record has of a user's document is a compact JSON object. Anybody can write a file whose checksums hold, and all that
+    /// reads stored documents believes that they are: an entry of the log that is no JSON would stop every node.
+    ///
+    /// # Errors
+    /// Damage.
+    pub fn check(key: &Bytes, value: &Bytes) -> Result<(), Halt> {
+        let is_document = matches!(key.first(), Some(&(keys::CURRENT | keys::HISTORY)));
+        if !is_document || keys::collection(key).is_some_and(system::is_system) {
+            return Ok(());
+        }
+        let Some(body) = Envelope::decode(value)?.into_body() else { return Ok(()) };
+        match json::compact(&body) {
+            Ok(compact) if compact.len() == body.len() && json::is_object(&body) => Ok(()),
+            _ => Err(Halt::damage(format!("the backup's document at {key:?} is not JSON as it is stored"))),
+        }
+    }
+
     /// Reads a record.
     ///
     /// # Errors
@@ -166,11 +185,16 @@ impl Saved {
                 },
                 // It refused documents that there are.
                 CatalogDoc::Index { progress: IndexState::Failed { .. }, .. } => Saved::Other,
-                CatalogDoc::Index { collection, definition, .. } => {
+                CatalogDoc::Index { collection, definition, progress, .. } => {
                     let definition = IndexDefinition::parse(definition.as_bytes());
                     let definition = definition.map_err(|e| Halt::damage(e.message().to_owned()))?;
                     let collection = CollectionId(parse_id(&collection).ok_or_else(broken)?);
-                    Saved::Index { id: number, collection, definition: Box::new(definition) }
+                    Saved::Index {
+                        id: number,
+                        collection,
+                        definition: Box::new(definition),
+                        is_ready: matches!(progress, IndexState::Ready),
+                    }
                 }
             });
         }

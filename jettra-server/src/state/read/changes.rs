@@ -1,4 +1,4 @@
-//! What changed, in log order: one record a change, kept for a number of revisions, read by watchers.
+//! What changed, in log order: records that are kept for a number of revisions, read by watchers.
 //!
 //! A record names its database and collection as they were called at its revision. So a watcher that is behind sees
 //! what one that kept up has seen: a collection that was renamed or dropped since still has the name it had. For the
@@ -35,7 +35,7 @@ pub enum Changes {
 /// How much one call of [`State::changes`] may read.
 #[derive(Debug, Clone, Copy)]
 pub struct ChangesLimit {
-    /// Records that are looked at.
+    /// Changes that are looked at.
     pub records: usize,
     /// Bytes of changes and documents after which no further one is taken.
     pub bytes: usize,
@@ -96,28 +96,29 @@ impl State {
         if let Some((key, _)) = chunk.last().filter(|_| !ends) {
             through = position_of(key)?;
         }
-        let (mut changes, mut bytes) = (Vec::new(), 0);
-        for (key, value) in chunk {
-            let position = position_of(&key)?;
-            let broken = || Halt::damage(format!("the record of change {position}"));
-            // A record without names: see `model/change.rs`.
-            if matches!(value.get(8), Some(1 | 2)) {
+        let (mut changes, mut bytes, mut looked_at) = (Vec::new(), 0, 0);
+        'chunk: for (key, value) in chunk {
+            if Changed::is_nameless(&value) {
                 return Ok(Changes::Compacted { oldest: upto });
             }
-            let (collection, changed) = Changed::decode(position, &value).ok_or_else(broken)?;
-            let renamed = matches!(&changed.change, Change::Renamed { db, col } if wanted(db, col));
-            if !(renamed || wanted(&changed.db, &changed.col)) || !may(collection, &changed) {
-                continue;
-            }
-            let doc = match &changed.change {
-                Change::Saved { id } => self.written_at(collection, id, position.rev)?,
-                _ => None,
-            };
-            bytes += value.len() + doc.as_ref().map_or(0, Bytes::len);
-            changes.push(Changed { doc, ..changed });
-            if bytes >= limit.bytes {
-                through = position;
-                break;
+            let (collection, of_record) = Changed::decode(&key, &value)?;
+            let share = value.len() / of_record.len();
+            for changed in of_record.into_iter().filter(|changed| changed.position > after) {
+                let position = changed.position;
+                let renamed = matches!(&changed.change, Change::Renamed { db, col } if wanted(db, col));
+                if (renamed || wanted(&changed.db, &changed.col)) && may(collection, &changed) {
+                    let doc = match &changed.change {
+                        Change::Saved { id } => self.written_at(collection, id, position.rev)?,
+                        _ => None,
+                    };
+                    bytes += share + changed.db.len() + changed.col.len() + doc.as_ref().map_or(0, Bytes::len);
+                    changes.push(Changed { doc, ..changed });
+                }
+                looked_at += 1;
+                if bytes >= limit.bytes || looked_at >= limit.records {
+                    through = position;
+                    break 'chunk;
+                }
             }
         }
         // Only now: the reclaimer may have been at work beside the scan.

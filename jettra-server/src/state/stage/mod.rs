@@ -13,7 +13,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use super::model::{DigestCheck, Envelope, Halt, META_APPLIED, Meta, Stats, StatsMap, Tracker};
+use super::model::{DigestCheck, Envelope, Halt, META_APPLIED, Meta, Saves, Stats, StatsMap, Tracker};
 use super::view::{Core, View};
 use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
@@ -53,6 +53,8 @@ pub struct Stage<'a> {
     /// Whether who asked for this entry may make databases.
     pub makes_databases: bool,
     numbers: Numbers,
+    /// The last changes of this entry, where they are saves: their record is not staged yet.
+    saves: Option<Saves>,
     /// The digests that `digest_check`s of this run asked for.
     pub checks: Vec<DigestCheck>,
     /// How far the scrub has read, kept up with what is written behind it.
@@ -101,6 +103,7 @@ impl<'a> Stage<'a> {
             rev: view.rev(),
             makes_databases: true,
             numbers: Numbers::default(),
+            saves: None,
             checks: Vec::new(),
             scrub: None,
             scrub_before: None,
@@ -142,6 +145,7 @@ impl<'a> Stage<'a> {
     /// Forgets what the entry has staged so far.
     pub fn discard(&mut self) {
         self.entry = Batch::default();
+        self.saves = None;
         self.entry_stats.clear();
         self.core = self.core_before.clone();
         self.scrub.clone_from(&self.scrub_before);
@@ -156,6 +160,7 @@ impl<'a> Stage<'a> {
 
     /// Adds what the entry has staged to the run.
     pub fn commit(&mut self) {
+        self.end_saves();
         let changes = (Bound::Included(&[keys::CHANGES][..]), Bound::Excluded(&[keys::CHANGES + 1][..]));
         let bytes =
             self.entry.range(changes.0, changes.1).map(|(key, write)| key.len() + write.value().map_or(0, Bytes::len));
@@ -294,7 +299,7 @@ impl<'a> Stage<'a> {
         self.entry_stats.insert(collection, stats);
     }
 
-    pub fn next_change(&mut self) -> u32 {
+    fn next_change(&mut self) -> u32 {
         next(&mut self.numbers.change)
     }
 

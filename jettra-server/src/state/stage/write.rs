@@ -4,7 +4,8 @@ use bytes::Bytes;
 
 use super::Stage;
 use crate::document::names::SYSTEM_DATABASE;
-use crate::state::model::{Change, Content, Envelope, Halt, Kept, Note, system};
+use crate::feature;
+use crate::state::model::{Change, Content, Envelope, Halt, Kept, Note, Saves, system};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 
@@ -42,7 +43,7 @@ impl Stage<'_> {
         let created = old.filter(|old| old.body().is_some()).map_or(self.rev, |old| old.created);
         let kept = self.supersede(collection, id, old)?;
         self.put_envelope(collection, id, created, kept, Content::Live(body));
-        self.note_system_change(collection, Change::Saved { id: id.to_owned() });
+        self.note_system_change(collection, || Change::Saved { id: id.to_owned() });
         Ok(())
     }
 
@@ -69,7 +70,7 @@ impl Stage<'_> {
         } else {
             self.delete(keys::current(collection, id));
         }
-        self.note_system_change(collection, Change::Deleted { id: id.to_owned() });
+        self.note_system_change(collection, || Change::Deleted { id: id.to_owned() });
         Ok(true)
     }
 
@@ -81,9 +82,29 @@ impl Stage<'_> {
 
     /// Records a change of a collection, by the names that it has before it.
     pub fn note_change(&mut self, collection: CollectionId, db: &str, col: &str, change: &Change) {
+        self.end_saves();
         let n = self.next_change();
         let value = change.encode(collection, db, col);
         self.create(keys::change(self.rev, n), value);
+    }
+
+    /// Records that a document was saved: with those before it, where it can be.
+    pub fn note_save(&mut self, collection: CollectionId, db: &str, col: &str, id: &str) {
+        if self.core.feature_level < feature::BULK {
+            return self.note_change(collection, db, col, &Change::Saved { id: id.to_owned() });
+        }
+        if !self.saves.as_mut().is_some_and(|saves| saves.add(collection, id)) {
+            self.end_saves();
+            self.saves = Some(Saves::of(collection, db, col, id));
+        }
+        self.next_change();
+    }
+
+    /// Stages the record of the last saves, if there is one.
+    pub(super) fn end_saves(&mut self) {
+        if let Some(saves) = self.saves.take() {
+            self.create(keys::change(self.rev, self.numbers.change - 1), saves.finish());
+        }
     }
 
     /// A document's state is one no more.
@@ -111,9 +132,9 @@ impl Stage<'_> {
 
     /// Records a change of one of the system's visible collections; the others' changes are told to nobody, and those
     /// of users' are recorded where their names are known.
-    fn note_system_change(&mut self, collection: CollectionId, change: Change) {
+    fn note_system_change(&mut self, collection: CollectionId, change: impl FnOnce() -> Change) {
         if let Some((name, _)) = system::VISIBLE.iter().find(|(_, id)| *id == collection) {
-            self.note_change(collection, SYSTEM_DATABASE, name, &change);
+            self.note_change(collection, SYSTEM_DATABASE, name, &change());
         }
     }
 

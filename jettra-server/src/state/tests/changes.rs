@@ -292,3 +292,40 @@ fn who_may_use_a_database_is_told_nothing_of_what_had_its_name() {
     let told: Vec<String> = changes.iter().map(|changed| format!("{} {:?}", changed.col, changed.change)).collect();
     assert_eq!(told, [r#"c Saved { id: "public" }"#, "d Dropped"]);
 }
+
+#[test]
+fn saves_that_share_a_record_are_told_as_if_each_had_its_own() {
+    let saves = |col: &'static str, count| (0..count).map(move |n| write("db", col, save(&format!("n{n}"), "{}")));
+    let long = write("db", "d", save(&"ü".repeat(256), "{}"));
+    let mixed = saves("c", 500).chain([write("db", "c", delete("n7"))]).chain(saves("c", 2)).chain([long]);
+    let mixed: Vec<Write> = mixed.chain(saves("d", 3)).collect();
+    let refused: Vec<Write> = saves("c", 3).chain([write("db", "c", update("absent", "{}"))]).collect();
+    let [alone, shared] = [feature::BULK - 1, feature::BULK].map(|level| {
+        let mut replica = Replica::at_level(level);
+        replica.run(Op::Batch(mixed.clone())).unwrap();
+        replica.run(Op::Batch(refused.clone())).unwrap_err();
+        replica.save("db", "c", "last", "{}");
+        replica.state
+    });
+    assert!(dump(shared.store()).len() + 490 < dump(alone.store()).len());
+    let told = read_on(&alone, Position::after(1), ALL);
+    assert_eq!(told.len(), mixed.len() + 1);
+    for limit in [ALL, ChangesLimit { records: 1, ..ALL }, ChangesLimit { records: 7, bytes: 100 }] {
+        assert_eq!(read_on(&shared, Position::after(1), limit), told);
+        assert!(read(&shared, told[9].position, limit).0.len() <= limit.records);
+    }
+}
+
+#[test]
+fn a_load_leaves_what_as_many_saves_leave() {
+    let document = |(id, body): (&str, &'static str)| Document::parse(&body.into(), 100).unwrap().with_id(doc_id(id));
+    let documents = [("b", "{}"), ("a", "{}"), ("b", r#"{"n":2}"#)].map(|one| document(one).unwrap());
+    let writes = documents.clone().map(|document| write("db", "c", Action::Save(document))).into();
+    let load = Op::Load { db: database("db"), col: collection("c"), documents: documents.into() };
+    let [loaded, saved] = [load, Op::Commit { since: 0, reads: Vec::new(), writes }].map(|op| {
+        let mut replica = Replica::at_level(feature::BULK);
+        replica.save("db", "c", "a", r#"{"old":true}"#);
+        (replica.run(op).unwrap(), dump(replica.state.store()))
+    });
+    assert_eq!(loaded, saved);
+}

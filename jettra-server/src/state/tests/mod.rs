@@ -18,6 +18,7 @@ use super::model::system;
 use super::*;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, MergePatch, NodeName};
 use crate::error::Error;
+use crate::feature;
 use crate::storage::Store;
 
 /// A state on its own, with a log index and a clock that go up by themselves.
@@ -30,6 +31,12 @@ struct Replica {
 impl Replica {
     fn new() -> Self {
         Self::on(Arc::new(Store::in_memory()))
+    }
+
+    fn at_level(level: u64) -> Self {
+        let mut replica = Replica::new();
+        replica.run(Op::RaiseFeatureLevel { level }).unwrap();
+        replica
     }
 
     fn on(store: Arc<Store>) -> Self {

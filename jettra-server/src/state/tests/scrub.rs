@@ -155,3 +155,12 @@ fn what_an_index_that_failed_has_left_is_no_damage() {
     replica.run(Op::Write(write("db", "c", delete("ann")))).unwrap();
     scrub(&replica).unwrap();
 }
+
+#[test]
+fn long_names_are_no_damage() {
+    for level in [feature::BULK - 1, feature::BULK] {
+        let mut replica = Replica::at_level(level);
+        replica.save(&"д".repeat(70), &"表".repeat(100), &"i".repeat(200), "{}");
+        scrub(&replica).unwrap();
+    }
+}

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use serde::de::IgnoredAny;
 
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Lives, Note, Scrub, Stats, Tracker};
+use crate::state::model::{Changed, Envelope, Halt, Lives, Note, Scrub, Stats, Tracker};
 use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Order};
@@ -179,7 +179,9 @@ impl State {
             let is_whole = match space {
                 keys::HISTORY => keys::history_parts(key).is_some() && Envelope::decode(value).is_ok(),
                 keys::ENTRIES => self.is_right_entry(key, value)?,
-                keys::CHANGES => key.len() == 13 && value.len() >= 9 && std::str::from_utf8(&value[9..]).is_ok(),
+                keys::CHANGES => {
+                    key.len() == 13 && (Changed::is_nameless(value) || Changed::decode(key, value).is_ok())
+                }
                 _ => value.len() >= 17 && Note::decode(value).is_some(),
             };
             if !is_whole {
