@@ -229,3 +229,44 @@ async fn what_is_extreme_is_answered_and_applied_again_after_a_kill() {
     node.start().await;
     assert_eq!(node.get("/api/count?db=db1&col=deep").await.ok()["count"], 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_would_take_all_memory_or_all_stack_is_refused() {
+    let node = Node::standalone(json!({ "Host": "127.0.0.1" })).await;
+    let schema = |schema: Value| json!([{ ".": { "type": "schema", "value": schema } }]);
+    let twice = |n: usize| json!({ "allOf": vec![json!({ "$ref": format!("#/$defs/d{n}") }); 2] });
+    let mut defs: serde_json::Map<String, Value> = (0..40).map(|n| (format!("d{n}"), twice(n + 1))).collect();
+    defs.insert("d40".into(), json!({ "patternProperties": { "^a": true } }));
+    let rules = json!({
+        "any": schema(json!({ "additionalProperties": { "type": "string" } })),
+        "doubling": schema(json!({ "$ref": "#/$defs/d0", "unevaluatedProperties": false, "$defs": defs })),
+        "errors": schema(json!({ "properties": { "a": { "anyOf": vec![json!({ "items": { "type": "string" } }); 1_000] } } })),
+        "refers": vec![json!({ "a": { "type": "referenced", "collectionreferenced": "t" } }); 900],
+    });
+    node.post("/api/doc?db=db1&col=_rules", rules).await.ok();
+
+    // JSON in a string in JSON in a string, which one library takes for thousands of levels.
+    let hidden = |times| {
+        (0..times).fold("0".to_owned(), |inner, _| {
+            let inner = inner.replace('\\', "\\u005c").replace('"', "\\u0022");
+            format!(r#"{{"\u0024serde_json::private::RawValue":"{}{inner}{}"}}"#, "[".repeat(120), "]".repeat(120))
+        })
+    };
+    let zeros = json!({ "_id": "z".repeat(500), "a": vec![0; 100_000] }).to_string();
+    for (path, body, status) in [
+        ("doc?db=db1&col=any", format!(r#"{{"a":{}}}"#, hidden(100)), 400),
+        ("restore", format!(r#"{{"at":{}}}"#, hidden(100)), 400),
+        (
+            "rules/check?db=db1",
+            format!(r#"{{"c":[{{".":{{"type":"schema","value":{{"const":{}}}}}}}]}}"#, hidden(50)),
+            200,
+        ),
+        ("doc?db=db1&col=any", json!({ "/".repeat(100_000): 1 }).to_string(), 422),
+        ("doc?db=db1&col=doubling", "{}".to_owned(), 413),
+        ("doc?db=db1&col=errors", zeros.clone(), 422),
+        ("doc?db=db1&col=refers&timeout=60", zeros, 413),
+    ] {
+        let answer = node.post(&format!("/api/{path}"), body).await;
+        assert!(answer.status == status && answer.body.len() < 3_000, "{path}: {}", answer.shown());
+    }
+}

@@ -16,7 +16,7 @@
 //! | 4 | leases that end sooner, so that a leader whose process has ended is followed at once ([`SUCCESSION`]); transactions, and checks in a batch ([`TRANSACTIONS`]); rules that are kept ([`RULES`]); users who are held to databases ([`USERS`]); backups that are made by themselves ([`SCHEDULE`]); the audit log ([`AUDIT`]) |
 //! | 5 | rules that hold for a collection that is made anew or renamed, and go through a bounded amount for one command ([`RULES_HOLD`]); transactions that see a renamed collection ([`RENAMES`]); what is kept for repeats, bounded in bytes, cut in steps, and of a user, not of a name ([`REQUESTS`]); indexes that are dropped by their name alone, or by their paths alone ([`INDEX_NAMES`]); documents that are changed together where no others have come ([`SEARCHES`]); deletes that are bounded in bytes ([`DELETES`]) |
 //! | 6 | a new key for tokens ([`TOKEN_KEY`]) |
-//! | 7 | documents that come in bulk name their collection once, in the log and among the changes ([`BULK`]) |
+//! | 7 | documents that come in bulk name their collection once, in the log and among the changes ([`BULK`]); what indexes, references and schemas make of one command is bounded in memory ([`FAN_OUT`]) |
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -31,6 +31,8 @@ pub const LOGINS: u64 = 2;
 pub const TOKEN_KEY: u64 = 6;
 /// The level from which on there is the command `load`, and saves that follow each other share a record of changes.
 pub const BULK: u64 = 7;
+/// The level from which on index entries, references and the errors of schemas are bounded for one command.
+pub const FAN_OUT: u64 = 7;
 /// The level from which on there are indexes.
 pub const INDEXES: u64 = 3;
 /// The level from which on a member may be a read replica.

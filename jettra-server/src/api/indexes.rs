@@ -123,7 +123,7 @@ pub(super) async fn make_index(
     definition: IndexDefinition,
 ) -> Result<(&'static str, u64)> {
     let name = definition.name.clone();
-    let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition) };
+    let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition.settled()?) };
     let done = app.cluster.write(call, &Command { request: key, op }).await?;
     let is_repeated = done.outcome.replayed;
     done.outcome.into_result()?;

@@ -160,6 +160,7 @@ impl Request {
         if self.body.trim_ascii_start().starts_with(b"[") {
             return Err(Error::bad_request("the body is an array: send a JSON object"));
         }
+        crate::document::json::check_for_tree(&self.body).map_err(|e| Error::bad_request(format!("the body: {e}")))?;
         serde_json::from_slice(&self.body).map_err(|e| Error::bad_request(format!("the body: {e}")))
     }
 

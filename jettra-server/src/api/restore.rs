@@ -174,11 +174,15 @@ impl Target {
     }
 
     /// Makes an index, before there are documents. One that a rule needs may be there under its name, and stays.
-    pub fn index(&self, col: &CollectionName, definition: Box<IndexDefinition>) -> Result<()> {
+    pub fn index(&self, col: &CollectionName, definition: &IndexDefinition) -> Result<()> {
         if self.indexes.contains(&definition.name) {
             return Ok(());
         }
-        self.run(Op::CreateIndex { db: self.beside.clone(), col: self.place(col), definition })
+        self.run(Op::CreateIndex {
+            db: self.beside.clone(),
+            col: self.place(col),
+            definition: Box::new(definition.settled()?),
+        })
     }
 
     /// Makes a collection.
@@ -248,7 +252,7 @@ impl Target {
             self.documents += loader.finish()?.count;
         }
         for (col, definition) in std::mem::take(&mut self.unbuilt) {
-            match self.index(&col, definition) {
+            match self.index(&col, &definition) {
                 Err(e) if matches!(e.code(), ErrorCode::Conflict | ErrorCode::BadRequest | ErrorCode::TooLarge) => {
                     tracing::warn!(error = %e, "an index that was being built during the backup cannot be made");
                 }
@@ -483,7 +487,7 @@ fn restore_old(
             }
         }
         for (col, index) in indexes {
-            target.index(&col, Box::new(index))?;
+            target.index(&col, &index)?;
         }
         for (col, id, file) in names.iter().filter(|(col, id, _)| id != "_indexes" && col != "_engine") {
             // What is broken does not keep the rest from coming over.
@@ -630,7 +634,7 @@ impl Found {
             self.indexes.retain(|(id, _, _)| made_at(*id) <= rev);
             self.index_for_rules()?;
             self.indexes.drain(..).try_for_each(|(_, collection, definition)| {
-                self.collections.get(&collection).map_or(Ok(()), |col| target.index(col, definition))
+                self.collections.get(&collection).map_or(Ok(()), |col| target.index(col, &definition))
             })
         });
         match filled {

@@ -24,7 +24,7 @@ use super::{Access, App, Route, route};
 use crate::auth::Role;
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch};
+use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, value};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::query::source::Found;
@@ -198,9 +198,9 @@ fn columns(fields: &str) -> Vec<String> {
     if !fields.trim_start().starts_with('{') {
         return fields.split(',').map(|name| name.trim().to_owned()).filter(|name| !name.is_empty()).collect();
     }
-    let named: serde_json::Map<String, Value> = serde_json::from_str(fields).unwrap_or_default();
-    let is_shown = |value: &Value| value.as_bool().unwrap_or(value.as_f64() != Some(0.0));
-    named.into_iter().filter(|(_, value)| is_shown(value)).map(|(name, _)| name).collect()
+    let named = crate::document::json::compact(fields.as_bytes()).unwrap_or_default();
+    let is_shown = |flag: &[u8]| flag != b"false" && !value::equal(flag, b"0");
+    value::members(&named).filter(|(_, flag)| is_shown(flag)).map(|(name, _)| name.into_owned()).collect()
 }
 
 fn row<'c>(cells: impl Iterator<Item = &'c str>, out: &mut Vec<u8>) -> Result<()> {

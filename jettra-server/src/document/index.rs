@@ -78,19 +78,26 @@ impl IndexDefinition {
         IndexDefinition::parse(json).map(Some)
     }
 
-    /// Whether it can be read again from the log, and from the catalog behind it. Each has its filter written anew, in which two
-    /// operators may come to one name, or the whole may outgrow a bound.
+    /// The same in a form that stays as it is, however often it is written and read: by the log, the catalog, a start. A filter that is
+    /// written anew may lose brackets, have two operators under one name, or outgrow a bound.
     ///
     /// # Errors
-    /// `bad_request`.
-    pub fn check_storable(&self) -> Result<()> {
-        let again = |index: &IndexDefinition| IndexDefinition::parse(&index.to_json());
-        again(self).and_then(|index| again(&index)).map(drop).map_err(|e| {
+    /// `bad_request` where there is none.
+    pub fn settled(&self) -> Result<IndexDefinition> {
+        let refuse = |why: &str| {
             Error::bad_request(format!(
-                "an index cannot keep this filter ({}): make it simpler, or give each operator a part of its own in $and",
-                e.message()
+                "an index cannot keep this filter ({why}): make it simpler, or give each operator a part of its own in $and"
             ))
-        })
+        };
+        let mut written = self.to_json();
+        super::json::check_for_tree(&written).map_err(|e| Error::bad_request(format!("the filter: {e}")))?;
+        for _ in 0..super::json::MAX_DEPTH {
+            let read = IndexDefinition::parse(&written).map_err(|e| refuse(e.message()))?;
+            if std::mem::replace(&mut written, read.to_json()) == written {
+                return Ok(read);
+            }
+        }
+        Err(refuse("it is another one each time"))
     }
 
     fn read(json: &[u8]) -> Result<IndexDefinition> {

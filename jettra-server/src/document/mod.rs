@@ -10,7 +10,7 @@
 //! - [`path`]: where something stands in it
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`]: in which order an answer has them, and which of their fields it shows
-//! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema
+//! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
 //! - [`compose`]: objects and arrays that are made of others
@@ -35,6 +35,7 @@ pub mod schema;
 pub mod sort;
 pub mod update;
 pub mod value;
+mod work;
 
 pub use body::{Document, IdentifiedDocument, too_large};
 pub use filter::Filter;

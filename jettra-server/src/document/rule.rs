@@ -15,15 +15,15 @@ use super::order_key;
 use super::path::Path;
 use super::schema::Schema;
 use super::value::{self, Kind};
+pub use super::work::Work;
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// Rules of one document, at most.
 const MOST: usize = 1_000;
-/// What the rules for one command may take: bytes that they go through, by what each of them costs.
-const MOST_WORK: u64 = 1 << 40;
 /// The cost of a byte for a simple rule. That of a regular expression is its own length once it is compiled, up to a bound: most
 /// take far less than they could.
-const SIMPLE: u64 = 64;
+pub const SIMPLE: u64 = 64;
 const EXPRESSION: u64 = 128 << 10;
 /// The same for one test of a schema.
 const TEST: u64 = 256;
@@ -74,32 +74,6 @@ enum Test {
     Exists(String, Path),
     /// Its index sees to that.
     Unique,
-}
-
-/// What the rules for one command may still take, since all else waits meanwhile.
-#[derive(Debug)]
-pub struct Work(Option<u64>);
-
-impl Work {
-    /// As much as takes some seconds at worst.
-    pub fn bounded() -> Work {
-        Work(Some(MOST_WORK))
-    }
-
-    /// Whatever it takes.
-    pub fn unbounded() -> Work {
-        Work(None)
-    }
-
-    fn take(&mut self, bytes: usize, cost: u64) -> Result<()> {
-        let Some(left) = &mut self.0 else { return Ok(()) };
-        *left = left.checked_sub((bytes as u64).saturating_mul(cost)).ok_or_else(|| {
-            Error::too_large(
-                "the rules would go through too much for what is written at once: write fewer documents together, or make the rules simpler",
-            )
-        })?;
-        Ok(())
-    }
 }
 
 /// An index that a rule needs.
@@ -348,7 +322,7 @@ impl Rule {
             Test::NotNull => {
                 let found = self.path.values(document);
                 // Of several places each counts.
-                let lacks_one = work.0.is_some() && self.path.is_missing_somewhere(document);
+                let lacks_one = work.has(feature::RULES_HOLD) && self.path.is_missing_somewhere(document);
                 if lacks_one || found.is_empty() || found.iter().any(|value| *value == b"null") {
                     return wrong("cannot be null".to_owned());
                 }
@@ -373,6 +347,8 @@ impl Rule {
                 }
             }
             Test::Within(min, max) => {
+                let digits: usize = min.iter().chain(max).map(|bound| bound.len()).sum();
+                work.take_too(document.len(), digits as u64 * SIMPLE)?;
                 let is_outside = |number: &[u8]| {
                     min.as_ref().is_some_and(|min| value::compare(number, min.as_bytes()).is_lt())
                         || max.as_ref().is_some_and(|max| value::compare(number, max.as_bytes()).is_gt())
@@ -400,8 +376,8 @@ impl Rule {
             }
             Test::Schema(schema) => {
                 work.take(document.len(), schema.tests.saturating_mul(TEST))?;
-                // What was told before levels stays what is told.
-                return schema.check(document, work.0.is_none());
+                work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION))?;
+                return schema.check(document, work);
             }
             Test::Exists(..) | Test::Unique => {}
         }

@@ -8,7 +8,10 @@ use jsonschema::{Draft, PatternOptions};
 use serde_json::Value;
 
 use super::filter::{Place, regex};
+use super::json::check_for_tree;
+use super::work::Work;
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// Bytes of the longest schema.
 pub const LONGEST: usize = 64 << 10;
@@ -16,10 +19,16 @@ pub const LONGEST: usize = 64 << 10;
 const PATTERN: usize = 1 << 20;
 /// Errors of a schema's alternatives that are looked through for what to say of a document.
 const MOST_TOLD: u64 = 10_000;
+/// The same for all values of a document together, and what `unevaluatedProperties` or `unevaluatedItems` may have to gather.
+const MOST_HELD: u64 = 200_000;
 /// Bytes of stack that the library takes at most for each part that it passes through about one value; and for each part of a schema while it
 /// compiles or drops it. References make chains of thousands, which begin anew at each level of a document.
 const STACK_A_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
 const STACK_A_PART: usize = 16 * STACK_A_LINK;
+
+/// By these a part of a schema hands its value on to others.
+const LINKS: [&str; 9] =
+    ["$ref", "$dynamicRef", "allOf", "anyOf", "oneOf", "not", "if", "dependentSchemas", "dependencies"];
 
 /// Runs `work` with so many bytes of stack. What is not used of them takes no memory.
 fn with_stack<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
@@ -47,6 +56,11 @@ pub struct Schema {
     pub tests: u64,
     /// Whether it can be said what is wrong with a document: of alternatives that lead to others, that would have no end.
     tells: bool,
+    has_alternatives: bool,
+    /// Whether nobody knows how much memory it takes to hold a document to it.
+    is_boundless: bool,
+    /// Bytes of its largest expression, compiled.
+    pub pattern_bytes: u64,
 }
 
 impl Schema {
@@ -58,15 +72,22 @@ impl Schema {
         if json.len() > LONGEST {
             return Err(Error::too_large(format!("a schema has {} KiB at most", LONGEST >> 10)));
         }
-        let json = serde_json::from_slice(json).map_err(|e| Error::bad_request(format!("the schema: {e}")))?;
-        check_patterns(&json, place)?;
-        let stack = parts(&json) as usize * STACK_A_PART;
-        with_stack(stack, || Schema::compile(&json, stack))
+        // Where it hides further JSON, each two bytes may be a level.
+        let hidden = if check_for_tree(json).is_err() { json.len() / 2 } else { 0 };
+        with_stack(hidden * STACK_A_PART, || {
+            let json = serde_json::from_slice(json).map_err(|e| Error::bad_request(format!("the schema: {e}")))?;
+            let stack = parts(&json) as usize * STACK_A_PART;
+            let schema = with_stack(stack, || Schema::compile(&json, place, stack))?;
+            Ok(Schema { is_boundless: schema.is_boundless || hidden > 0, ..schema })
+        })
     }
 
-    fn compile(json: &Value, stack: usize) -> Result<Schema> {
+    fn compile(json: &Value, place: &Place, stack: usize) -> Result<Schema> {
+        let pattern_bytes = largest_pattern(json, place)? as u64;
         let mut look = Tests::new(json);
         let tests = look.of(json);
+        // For these the library follows each reference as often as it is led there.
+        let is_boundless = tests > MOST_HELD && having(json, &["unevaluatedProperties", "unevaluatedItems"]) > 0;
         let tells = !look.has_alternatives || (!look.leads_back && tests < MOST_TOLD);
         // What references lead to is tested once for a value, however often they lead there.
         let tests = if look.turn_anywhere(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
@@ -77,22 +98,37 @@ impl Schema {
         let built = options.build(json);
         let built = built.map(|schema| Arc::new(Compiled(Some(schema), stack)));
         // Some more for the schema of schemas, to which it may refer.
-        let built = built.map(|compiled| Schema { compiled, links: links(json) + 8, tests, tells });
+        let (links, has_alternatives) = (having(json, &LINKS) + 8, look.has_alternatives);
+        let built = built.map(|compiled| Schema {
+            compiled,
+            links,
+            tests,
+            tells,
+            has_alternatives,
+            is_boundless,
+            pattern_bytes,
+        });
         built.map_err(|e| Error::bad_request(format!("the schema is none that is taken: {e}")))
     }
 
-    /// Holds a document to it. `tells_all`: what is wrong is said whatever that takes.
+    /// Holds a document to it.
     ///
     /// # Errors
-    /// `validation_failed`, with the place.
-    pub fn check(&self, document: &[u8], tells_all: bool) -> Result<()> {
+    /// `validation_failed`, with the place; `too_large`; `bad_request` for a document that the library would misread.
+    pub fn check(&self, document: &[u8], work: &mut Work) -> Result<()> {
+        work.hold(if self.is_boundless { usize::MAX } else { 0 })?;
+        if work.has(feature::FAN_OUT) {
+            check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
+        }
         let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
-        with_stack(self.links * depth(&document) * STACK_A_LINK, || self.validate(&document, tells_all))
+        with_stack(self.links * depth(&document) * STACK_A_LINK, || self.validate(&document, work))
     }
 
-    fn validate(&self, document: &Value, tells_all: bool) -> Result<()> {
+    fn validate(&self, document: &Value, work: &Work) -> Result<()> {
         let validator = self.compiled.0.as_ref().ok_or_else(|| Error::internal("a schema that was dropped"))?;
-        if !(self.tells || tells_all) {
+        // Of alternatives the library gathers every error. What was told at a lower level stays what is told there.
+        let are_many = || self.has_alternatives && self.tests.saturating_mul(parts(document)) > MOST_HELD;
+        if (work.has(feature::RULES_HOLD) && !self.tells) || (work.has(feature::FAN_OUT) && are_many()) {
             if validator.is_valid(document) {
                 return Ok(());
             }
@@ -101,7 +137,7 @@ impl Schema {
             return Err(Error::new(ErrorCode::ValidationFailed, message).with("pointer", ""));
         }
         let Err(wrong) = validator.validate(document) else { return Ok(()) };
-        let place = wrong.instance_path().to_string();
+        let place = work.told(&wrong.instance_path().to_string()).to_owned();
         let at = if place.is_empty() { "the document".to_owned() } else { place.clone() };
         let mut what: String = wrong.to_string().chars().take(500).collect();
         if what.is_empty() {
@@ -262,27 +298,28 @@ fn depth(value: &Value) -> usize {
     1 + inside(value).map(depth).max().unwrap_or(0)
 }
 
-/// How many parts of a schema hand their value on to others.
-fn links(schema: &Value) -> usize {
-    const LINKS: [&str; 9] =
-        ["$ref", "$dynamicRef", "allOf", "anyOf", "oneOf", "not", "if", "dependentSchemas", "dependencies"];
-    usize::from(LINKS.iter().any(|name| schema.get(name).is_some())) + inside(schema).map(links).sum::<usize>()
+/// How many parts of a schema have one of these keywords.
+fn having(schema: &Value, keywords: &[&str]) -> usize {
+    let within: usize = inside(schema).map(|part| having(part, keywords)).sum();
+    within + usize::from(keywords.iter().any(|name| schema.get(name).is_some()))
 }
 
-/// Whatever a schema says, its expressions are compiled here too, which sees to their bounds.
-fn check_patterns(schema: &Value, place: &Place) -> Result<()> {
-    match schema {
-        Value::Array(parts) => parts.iter().try_for_each(|part| check_patterns(part, place)),
-        Value::Object(members) => members.iter().try_for_each(|(name, value)| {
-            match (name.as_str(), value) {
-                ("pattern", Value::String(pattern)) => drop(regex(pattern, "", place)?),
-                ("patternProperties", Value::Object(patterns)) => {
-                    patterns.keys().try_for_each(|pattern| regex(pattern, "", place).map(drop))?;
-                }
-                _ => {}
-            }
-            check_patterns(value, place)
-        }),
-        _ => Ok(()),
+/// Whatever a schema says, its expressions are compiled here too, which sees to their bounds. Gives the bytes of the largest.
+fn largest_pattern(schema: &Value, place: &Place) -> Result<usize> {
+    let Value::Object(members) = schema else {
+        return inside(schema).try_fold(0, |largest, part| Ok(largest_pattern(part, place)?.max(largest)));
+    };
+    let mut largest = 0;
+    for (name, value) in members {
+        let patterns = match (name.as_str(), value) {
+            ("pattern", Value::String(pattern)) => vec![pattern],
+            ("patternProperties", Value::Object(patterns)) => patterns.keys().collect(),
+            _ => Vec::new(),
+        };
+        for pattern in patterns {
+            largest = largest.max(regex(pattern, "", place)?.bytes);
+        }
+        largest = largest.max(largest_pattern(value, place)?);
     }
+    Ok(largest)
 }

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use super::JsonError;
-use super::text::unescape;
+use super::text::{unescape, unquote};
 
 /// The fields of an object or the elements of an array, in order, as they are written.
 pub(crate) struct Fields<'a> {
@@ -128,6 +128,22 @@ impl<'a> Iterator for Fields<'a> {
         }
         Some(field)
     }
+}
+
+/// Refuses text that must not be read into a `serde_json::Value`. Under one key serde_json takes a string for further JSON, and begins to
+/// count its depth anew: it would see another value than there is, or run out of stack.
+pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
+    const KEY: &str = "$serde_json::private::RawValue";
+    let mut at = 0;
+    while let Some(start) = json[at..].iter().position(|byte| *byte == b'"').map(|quote| at + quote) {
+        let Some(end) = skip_string(json, start) else { break };
+        let is_key = end - start > KEY.len() && json[end..].trim_ascii_start().starts_with(b":");
+        if is_key && unquote(&json[start..end]).is_some_and(|key| key == KEY) {
+            return Err(JsonError::new(format!("give another name to the reserved key {KEY:?}"), start));
+        }
+        at = end;
+    }
+    Ok(())
 }
 
 /// Whether a checked value is an object.

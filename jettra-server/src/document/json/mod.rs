@@ -8,7 +8,7 @@ mod fields;
 mod scan;
 mod text;
 
-pub(crate) use fields::{Fields, is_object, parse_u64};
+pub(crate) use fields::{Fields, check_for_tree, is_object, parse_u64};
 pub(crate) use scan::{MAX_DEPTH, compact};
 pub(crate) use text::{push_string, unquote};
 

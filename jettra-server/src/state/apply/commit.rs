@@ -6,7 +6,7 @@
 //!
 //! What decides is the same on every replica: revisions, digests, and changes that are kept by the settings.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use super::documents::writes;
@@ -168,12 +168,15 @@ fn meets(
     }
     let Some(document) = stage.live(collection, id)?.filter(|document| document.rev > since) else { return Ok(false) };
     let body = document.body().map_or(&[][..], |body| body);
+    let mut by_index: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     for (number, (from, to)) in &seen.keys {
         let Some(index) = stage.core.catalog.index(collection, CollectionId(*number)) else { return Ok(true) };
-        // What cannot be in the index is not there.
-        let keys = index.definition.keys_of(body).unwrap_or_default();
-        let keys = keys.iter().map(|key| crate::random::to_hex(key));
-        if keys.into_iter().any(|key| is_in(key.as_str(), from, to.as_deref())) {
+        let keys = by_index.entry(*number).or_insert_with(|| {
+            // What cannot be in the index is not there.
+            let keys = index.definition.keys_of(body).unwrap_or_default();
+            keys.iter().map(|key| crate::random::to_hex(key)).collect()
+        });
+        if keys.iter().any(|key| is_in(key.as_str(), from, to.as_deref())) {
             return Ok(true);
         }
     }

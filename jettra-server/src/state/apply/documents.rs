@@ -64,9 +64,10 @@ pub(super) fn delete(
     (db, col, collection): (&str, &str, CollectionId),
     id: &str,
     is_expired: bool,
+    claims: &mut Claims,
 ) -> Result<Option<usize>, AnswerOrHalt> {
     let Some(old) = stage.live(collection, id)? else { return Ok(None) };
-    indexes::keep(stage, collection, id, (old.body().map(|body| &body[..]), None), 0, &mut Claims::default())?;
+    indexes::keep(stage, collection, id, (old.body().map(|body| &body[..]), None), 0, claims)?;
     stage.remove(collection, id)?;
     let id = id.to_owned();
     let change = if is_expired { Change::Expired { id } } else { Change::Deleted { id } };
@@ -144,7 +145,7 @@ fn one(
             if write.col.as_str() == RULES {
                 rules::change(stage, &write.db, collection, id.as_str(), None)?;
             }
-            delete(stage, (place.0, place.1, collection), id.as_str(), false)?;
+            delete(stage, (place.0, place.1, collection), id.as_str(), false, claims)?;
             return Ok(written);
         }
         (Action::Delete { .. }, _) => {

@@ -135,9 +135,18 @@ fn set(stage: &mut Stage<'_>, index: Index) -> Result<()> {
     Ok(())
 }
 
+/// Bytes of entries that one command may make or take away: arrays and indexes multiply what it brings. And what an entry takes beside
+/// its key and id, about.
+const ENTRIES_BYTES: usize = 256 << 20;
+const ENTRY_BYTES: usize = 144;
+
 /// Documents that took a key of a unique index: whether they are alone there is known once all is written.
 #[derive(Default)]
-pub(super) struct Claims(Vec<Claim>);
+pub(super) struct Claims {
+    all: Vec<Claim>,
+    /// Bytes of the entries that the command has made or taken away so far.
+    entry_bytes: usize,
+}
 
 struct Claim {
     index: Arc<Index>,
@@ -157,6 +166,8 @@ pub(super) fn keep(
     write: usize,
     claims: &mut Claims,
 ) -> Result<()> {
+    // Of what is taken away, only that of earlier documents counts: one alone can always be deleted.
+    claims.check_bytes(stage)?;
     let indexes = stage.core.catalog.indexes(collection);
     for index in indexes.iter().filter(|index| index.is_kept()) {
         let keys = |document: Option<&[u8]>| -> std::result::Result<Vec<Vec<u8>>, Error> {
@@ -166,12 +177,15 @@ pub(super) fn keep(
         let (before, after) = (keys(old).unwrap_or_default(), keys(new)?);
         note_multikey(stage, index, after.len())?;
         for key in before.iter().filter(|key| after.binary_search(key).is_err()) {
+            claims.entry_bytes += ENTRY_BYTES + key.len() + id.len();
             stage.leave(index.id, key, id)?;
         }
         for key in after.iter().filter(|key| before.binary_search(key).is_err()) {
+            claims.entry_bytes += ENTRY_BYTES + key.len() + id.len();
+            claims.check_bytes(stage)?;
             stage.enter(index.id, key, id)?;
             if index.definition.unique {
-                claims.0.push(Claim { index: Arc::clone(index), key: key.clone(), id: id.to_owned(), write });
+                claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), id: id.to_owned(), write });
             }
         }
         if let Some(due) = index.due {
@@ -198,9 +212,20 @@ fn note_multikey(stage: &mut Stage<'_>, index: &Arc<Index>, keys: usize) -> Resu
 }
 
 impl Claims {
+    fn check_bytes(&self, stage: &Stage<'_>) -> Result<()> {
+        if self.entry_bytes <= ENTRIES_BYTES || stage.core.feature_level < feature::FAN_OUT {
+            return Ok(());
+        }
+        let message = format!(
+            "these writes change more than {} MiB of index entries: send fewer at once, or index fewer elements of arrays",
+            ENTRIES_BYTES >> 20
+        );
+        Err(Error::too_large(message).into())
+    }
+
     /// Refuses the command where a unique key has two documents; an index that is being built fails instead.
     pub fn check(self, stage: &mut Stage<'_>, is_batch: bool) -> Result<()> {
-        for Claim { index, key, id, write } in self.0 {
+        for Claim { index, key, id, write } in self.all {
             let Some(now) = stage.core.catalog.index(index.collection, index.id).cloned() else { continue };
             if !now.is_kept() || !is_there(stage, &now, &key, &id)? {
                 continue;
@@ -355,7 +380,9 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer> {
                 }
                 let id = keys::entry_id(place, lives.id_length);
                 let id = id.ok_or_else(|| Halt::damage("the id of an index entry"))?;
-                let size = delete(stage, (db.as_str(), col.as_str(), collection), id, true)?;
+                let mut claims = Claims::default();
+                let size = delete(stage, (db.as_str(), col.as_str(), collection), id, true, &mut claims)?;
+                bytes += if stage.core.feature_level >= feature::FAN_OUT { claims.entry_bytes } else { 0 };
                 deleted += usize::from(size.is_some());
                 bytes += size.filter(|_| is_fair).unwrap_or(0);
                 if deleted == EXPIRED || bytes >= EXPIRED_BYTES {

@@ -10,7 +10,7 @@ use super::indexes;
 use crate::document::names::shown;
 use crate::document::order_key;
 use crate::document::path::Path;
-use crate::document::rule::{Rules, Work, document_with};
+use crate::document::rule::{Rules, SIMPLE, Work, document_with};
 use crate::document::value::{self, Kind};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -260,31 +260,25 @@ pub(super) fn keep(
                 rule.check(new, &mut references.work)?;
                 let Some((target, path, values)) = rule.refers(new) else { continue };
                 let to = |value: &[u8]| (target.to_owned(), path.text().to_owned(), value.to_vec());
-                let made = values.into_iter().map(|value| Reference {
-                    db: db.to_owned(),
-                    write,
-                    of: of(),
-                    to: to(value),
-                    from: None,
-                });
-                references.all.extend(made);
+                for value in values {
+                    references.add(Reference { db: db.to_owned(), write, of: of(), to: to(value), from: None })?;
+                }
             }
         }
         let Some(old) = old else { continue };
         for (source, rule) in rules.all() {
             let Some((_, path)) = rule.target().filter(|(target, _)| *target == col) else { continue };
+            references.work.take_too(old.len() + new.map_or(0, <[u8]>::len), SIMPLE)?;
             let left: BTreeSet<_> = new.iter().flat_map(|new| each(path, new)).map(order_key::of).collect();
             // What is null refers to nothing.
             let is_one = |value: &&[u8]| **value != *b"null" || stage.core.feature_level < feature::RULES_HOLD;
             let gone = each(path, old).into_iter().filter(is_one);
             let gone = gone.filter(|value| !left.contains(&order_key::of(value)));
-            references.all.extend(gone.map(|value| Reference {
-                db: db.to_owned(),
-                write,
-                of: of(),
-                to: (col.to_owned(), path.text().to_owned(), value.to_vec()),
-                from: Some((source.to_owned(), rule.sources())),
-            }));
+            for value in gone {
+                let to = (col.to_owned(), path.text().to_owned(), value.to_vec());
+                let from = Some((source.to_owned(), rule.sources()));
+                references.add(Reference { db: db.to_owned(), write, of: of(), to, from })?;
+            }
         }
     }
     Ok(())
@@ -306,12 +300,16 @@ fn each<'a>(path: &Path, document: &'a [u8]) -> Vec<&'a [u8]> {
 impl References {
     /// None yet.
     pub fn new(stage: &Stage<'_>) -> References {
-        let is_bounded = stage.core.feature_level >= feature::RULES_HOLD;
-        References {
-            all: Vec::new(),
-            last: HashMap::new(),
-            work: if is_bounded { Work::bounded() } else { Work::unbounded() },
-        }
+        References { all: Vec::new(), last: HashMap::new(), work: Work::at_level(stage.core.feature_level) }
+    }
+
+    fn add(&mut self, reference: Reference) -> Result<()> {
+        /// What one takes beside its texts, about; the same on every machine.
+        const OWN: usize = 256;
+        let Reference { db, of: (col, id), to: (target, path, value), .. } = &reference;
+        self.work.hold(OWN + value.len() + [db, col, id, target, path].map(String::len).iter().sum::<usize>())?;
+        self.all.push(reference);
+        Ok(())
     }
 
     /// Refuses the command where a document refers to none.
@@ -329,6 +327,7 @@ impl References {
                     } else {
                         String::from_utf8_lossy(&value)
                     };
+                    let value = self.work.told(&value);
                     let message = format!("Referential Integrity Error: {target} with {path}={value} does not exist.");
                     return Err(placed(Error::new(ErrorCode::ValidationFailed, message)).into());
                 }

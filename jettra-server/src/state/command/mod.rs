@@ -617,11 +617,9 @@ impl Command {
     /// # Errors
     /// `bad_request`.
     pub fn check_readable(&self, encoded: &Bytes) -> Result<(), Error> {
-        match &self.op {
-            // Nothing but names and documents, which were checked where they came in.
-            Op::Write(_) | Op::Batch(_) | Op::Load { .. } => return Ok(()),
-            Op::CreateIndex { definition, .. } => definition.check_storable()?,
-            _ => {}
+        // Nothing but names and documents, which were checked where they came in.
+        if matches!(self.op, Op::Write(_) | Op::Batch(_) | Op::Load { .. }) {
+            return Ok(());
         }
         Command::decode(encoded)
             .map(drop)

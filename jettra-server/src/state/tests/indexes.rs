@@ -330,3 +330,21 @@ fn builds_and_expiries_do_not_depend_on_how_a_log_is_applied() {
     assert_eq!(totals(&one), totals(&other));
     drop((pin, later));
 }
+
+#[test]
+fn one_command_makes_a_bounded_amount_of_entries() {
+    let mut replica = Replica::at_level(feature::FAN_OUT);
+    let definition = Box::new(IndexDefinition::parse(br#"{"field":"a"}"#).unwrap());
+    replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
+    let body = serde_json::json!({ "a": (0..9_000).collect::<Vec<_>>() }).to_string();
+    let writes = |count| Op::Batch((0..count).map(|n| write("db", "c", save(&format!("{n:0500}"), &body))).collect());
+    assert!(replica.run(writes(60)).unwrap_err().message().contains("MiB of index entries"));
+    replica.run(writes(2)).unwrap();
+}
+
+#[test]
+fn a_filter_is_the_same_after_each_start() {
+    let asked = IndexDefinition::parse(br#"{"field":"a","filter":{"$and":[{"$and":[{"$and":[{"a":1}]}]}]}}"#);
+    let stored = asked.unwrap().settled().unwrap().to_json();
+    assert_eq!(IndexDefinition::parse(&stored).unwrap().to_json(), stored);
+}
