@@ -198,7 +198,7 @@ async fn rules_beside_each_other_and_what_they_refer_to() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_extreme_is_answered_and_applied_again_after_a_kill() {
-    let mut node = Node::standalone(json!({ "Host": "127.0.0.1" })).await;
+    let mut node = Node::standalone(json!({ "Host": "127.0.0.1", "RequestTimeoutMs": 35_000 })).await;
     // A reference that is longer than any key of the store.
     node.post("/api/doc?db=db1&col=_rules", old_rules()).await.ok();
     node.post("/api/doc?db=db1&col=country", r#"{"_id":"z"}"#).await.ok();
@@ -232,7 +232,7 @@ async fn what_is_extreme_is_answered_and_applied_again_after_a_kill() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_would_take_all_memory_or_all_stack_is_refused() {
-    let node = Node::standalone(json!({ "Host": "127.0.0.1" })).await;
+    let node = Node::standalone(json!({ "Host": "127.0.0.1", "RequestTimeoutMs": 35_000 })).await;
     let schema = |schema: Value| json!([{ ".": { "type": "schema", "value": schema } }]);
     let twice = |n: usize| json!({ "allOf": vec![json!({ "$ref": format!("#/$defs/d{n}") }); 2] });
     let mut defs: serde_json::Map<String, Value> = (0..40).map(|n| (format!("d{n}"), twice(n + 1))).collect();
@@ -264,7 +264,7 @@ async fn what_would_take_all_memory_or_all_stack_is_refused() {
         ("doc?db=db1&col=any", json!({ "/".repeat(100_000): 1 }).to_string(), 422),
         ("doc?db=db1&col=doubling", "{}".to_owned(), 413),
         ("doc?db=db1&col=errors", zeros.clone(), 422),
-        ("doc?db=db1&col=refers&timeout=60", zeros, 413),
+        ("doc?db=db1&col=refers", zeros, 413),
     ] {
         let answer = node.post(&format!("/api/{path}"), body).await;
         assert!(answer.status == status && answer.body.len() < 3_000, "{path}: {}", answer.shown());

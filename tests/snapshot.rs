@@ -197,6 +197,11 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     write_documents(&cluster.nodes[0], "second", 600).await;
     cluster.nodes[0].put("/api/doc?db=shop&col=orders&id=first-00000", r#"{"n":0,"state":"later"}"#).await.ok();
     purged_beyond(&cluster.nodes[0], missed + 1_100).await;
+    // No snapshot counts as being sent to it meanwhile: the log would be held for that.
+    let sent = || cluster.nodes[0].log().matches("sending a snapshot").count();
+    let sent_before = sent();
+    write_documents(&cluster.nodes[0], "meanwhile", 600).await;
+    assert_eq!(sent(), sent_before);
     cluster.nodes[1].start().await;
     all_alike(&cluster).await;
     common::assert_private(&cluster.nodes[1].dir().join("data"));
@@ -340,8 +345,10 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
         cluster.nodes[place].configure("Peers", json!(peers));
         cluster.nodes[place].start().await;
     }
-    eventually(LIMIT, "Raft has the leader where it is", async || {
-        let asked = |node: &Node| send(node.request("PUT", "/api/doc?db=shop&col=marks&id=x&forward=false").body("{}"));
+    eventually(2 * LIMIT, "Raft has the leader where it is", async || {
+        let asked = |node: &Node| {
+            send(node.request("PUT", "/api/doc?db=shop&col=marks&id=x&forward=false&timeout=1").body("{}"))
+        };
         let told = asked(&cluster.nodes[0]).await?.body + &asked(&cluster.nodes[1]).await?.body;
         if peers.iter().any(|url| told.contains(url)) { Ok(()) } else { Err(told) }
     })

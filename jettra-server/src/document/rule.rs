@@ -376,7 +376,8 @@ impl Rule {
             }
             Test::Schema(schema) => {
                 work.take(document.len(), schema.tests.saturating_mul(TEST))?;
-                work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION))?;
+                // Less than for a rule of its own: few bytes of a document are looked through, and the largest one is to pass.
+                work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION / 4))?;
                 return schema.check(document, work);
             }
             Test::Exists(..) | Test::Unique => {}

@@ -76,7 +76,7 @@ impl Schema {
         let hidden = if check_for_tree(json).is_err() { json.len() / 2 } else { 0 };
         with_stack(hidden * STACK_A_PART, || {
             let json = serde_json::from_slice(json).map_err(|e| Error::bad_request(format!("the schema: {e}")))?;
-            let stack = parts(&json) as usize * STACK_A_PART;
+            let stack = brackets(&json) * STACK_A_PART;
             let schema = with_stack(stack, || Schema::compile(&json, place, stack))?;
             Ok(Schema { is_boundless: schema.is_boundless || hidden > 0, ..schema })
         })
@@ -115,9 +115,14 @@ impl Schema {
     ///
     /// # Errors
     /// `validation_failed`, with the place; `too_large`; `bad_request` for a document that the library would misread.
-    pub fn check(&self, document: &[u8], work: &mut Work) -> Result<()> {
-        work.hold(if self.is_boundless { usize::MAX } else { 0 })?;
+    pub fn check(&self, document: &[u8], work: &Work) -> Result<()> {
         if work.has(feature::FAN_OUT) {
+            if self.is_boundless {
+                return Err(Error::too_large(
+                    "the schema of this collection could take all memory: give it fewer references beside unevaluatedProperties or \
+                     unevaluatedItems, and no reserved key",
+                ));
+            }
             check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
         }
         let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
@@ -291,6 +296,11 @@ fn inside(value: &Value) -> impl Iterator<Item = &Value> {
 /// How many values there are in one, itself among them.
 fn parts(value: &Value) -> u64 {
     1 + inside(value).map(parts).sum::<u64>()
+}
+
+/// How many of them have others inside.
+fn brackets(value: &Value) -> usize {
+    usize::from(inside(value).next().is_some()) + inside(value).map(brackets).sum::<usize>()
 }
 
 /// How many of them stand one inside the other.

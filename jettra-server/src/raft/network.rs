@@ -1,7 +1,7 @@
 //! openraft's outgoing calls, over [`crate::peers`].
 
 use std::future::Future;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -207,9 +207,14 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         };
         let head = self.envelope(snapshot::Head::new(vote, snapshot.meta));
         let head = serde_json::to_vec(&head).map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
-        let (sender, receiver) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
-        tracing::info!(to = self.to, "sending a snapshot");
-        let (began, _sending) = (Instant::now(), self.sending.begin());
+        let (sender, mut receiver) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
+        // It counts from when somebody takes it: to a node that is down it is tried twice a second, and the log would be held for as long.
+        let (began, counted) = (Instant::now(), Arc::new(OnceLock::new()));
+        let (to, sending, count) = (self.to, self.sending.clone(), Arc::clone(&counted));
+        let begin = move || {
+            tracing::info!(to, "sending a snapshot");
+            sending.begin()
+        };
         let mut pace = Pace::new(self.sending.clone(), self.applied.clone());
         let peer = self.peer();
         let sent = peer.stream("/raft/rpc/snapshot", &head, |sealed_head, key| {
@@ -233,8 +238,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
                     tracing::error!(error = %e, "reading the snapshot's view failed");
                 }
             });
-            let stream = futures_util::stream::unfold(receiver, |mut receiver| async move {
-                receiver.recv().await.map(|chunk| (chunk, receiver))
+            let stream = futures_util::stream::poll_fn(move |context| {
+                count.get_or_init(&begin);
+                receiver.poll_recv(context)
             });
             reqwest::Body::wrap_stream(stream)
         });
