@@ -22,7 +22,8 @@ const LONG: &str = "0.1000000000000000055511151231257827";
 
 /// Three nodes, and a browser at one that follows; where there is no browser, nothing.
 async fn three_and_a_browser() -> Option<(Cluster, usize, Browser)> {
-    let cluster = Cluster::start(3).await;
+    // A debug build on a busy machine takes longer for a document of 12 MiB than a write may by default.
+    let cluster = Cluster::start_with(3, json!({ "RequestTimeoutMs": 30_000 })).await;
     let follower = cluster.followers().await[0];
     let browser = Browser::open(&cluster.nodes[follower].url()).await?;
     Some((cluster, follower, browser))

@@ -182,32 +182,62 @@ impl fmt::Display for Name {
 }
 
 /// A transaction: what it has read, what it has written, and what became of it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transacted {
     /// The number that its writes carry.
     pub tag: u64,
     pub start: u64,
     pub end: u64,
+    /// The revision of its beginning.
+    pub since: u64,
     pub reads: Vec<Read>,
-    /// Documents, and whether each was saved or deleted.
-    pub writes: Vec<(String, bool)>,
+    /// Documents by id; `None`: deleted.
+    pub writes: Vec<(String, Option<Row>)>,
     pub outcome: End,
+    pub receipt: Receipt,
 }
 
-/// What a transaction has read: whose writes were there.
+/// A document of transactions.
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Row {
+    pub group: usize,
+    /// The transaction that wrote it.
+    pub by: u64,
+    pub money: i64,
+    pub list: Vec<u64>,
+}
+
+/// Such documents by id.
+pub type Rows = BTreeMap<String, Row>;
+
+/// The group of those between which money is moved.
+pub const ACCOUNTS: usize = 3;
+
+/// What a transaction has read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Read {
-    One(String, Option<u64>),
-    Group(String, BTreeMap<String, u64>),
-    All(BTreeMap<String, u64>),
+    One(String, Option<Row>),
+    /// A group, or all.
+    Many(Option<usize>, Rows),
 }
 
-/// What became of a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// What became of a transaction, as far as its client knows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum End {
     Committed(u64),
     /// Surely nothing was written.
+    #[default]
     Not,
+    Unknown,
+}
+
+/// The document that a transaction writes beside its others, as it is found in the end.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Receipt {
+    /// Written at this revision.
+    At(u64),
+    Absent,
+    #[default]
     Unknown,
 }
 

@@ -207,6 +207,7 @@ impl Running {
         tokio::time::sleep(clients::LIMIT_TIME).await;
         let last = clients::last_write(&self.work).await;
         let feeds = self.watchers.stop(last).await;
+        clients::find_receipts(&self.work, &mut transactions).await;
         let names = self.work.board.lock().unwrap().names.clone();
         let database = self.work.options.database.clone();
         History { database, names, calls, repeats, transactions, feeds, last, dishonest: Vec::new() }

@@ -20,7 +20,7 @@ use std::fmt;
 use self::timeline::Timeline;
 
 use crate::ending::Final;
-use crate::history::{History, Outcome};
+use crate::history::{End, History, Outcome, Receipt};
 
 /// Whether something holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,6 +40,11 @@ pub struct Report {
     pub unknown: usize,
     pub refused: usize,
     pub changes: usize,
+    pub transactions: usize,
+    /// Transactions that have written.
+    pub committed: usize,
+    /// Those of them whose clients never learned it.
+    pub unanswered: usize,
 }
 
 impl Report {
@@ -58,6 +63,8 @@ impl fmt::Display for Report {
             "{} operations, of which {} ({unknown:.2} %) unknown and {} ({refused:.2} %) refused; {} changes told",
             self.operations, self.unknown, self.refused, self.changes
         )?;
+        let Report { transactions, committed, unanswered, .. } = self;
+        writeln!(f, "{transactions} transactions, of which {committed} have written, {unanswered} without an answer")?;
         for (name, verdict) in &self.checks {
             match verdict {
                 Verdict::True => writeln!(f, "  true     {name}")?,
@@ -74,6 +81,7 @@ pub fn check(history: &History, end: &Final) -> Report {
     let timeline = Timeline::of(history);
     let (linearizable, lease) = linearizable::linearizable(history);
     let count = |is: fn(&Outcome) -> bool| history.calls.iter().filter(|call| is(&call.outcome)).count();
+    let committed = history.transactions.iter().filter(|done| matches!(done.receipt, Receipt::At(_)));
     Report {
         checks: vec![
             ("each document is linearizable", linearizable),
@@ -94,5 +102,8 @@ pub fn check(history: &History, end: &Final) -> Report {
         unknown: count(|outcome| matches!(outcome, Outcome::Unknown(_))),
         refused: count(|outcome| matches!(outcome, Outcome::Refused(_))),
         changes: timeline.changes.len(),
+        transactions: history.transactions.len(),
+        committed: committed.clone().count(),
+        unanswered: committed.filter(|done| done.outcome == End::Unknown).count(),
     }
 }

@@ -1,113 +1,137 @@
 //! Transactions are as if one had come after the other, in the order of their revisions: each has read what those before it have
-//! left.
-
-use std::collections::BTreeMap;
+//! left. Nothing is guessed: receipts tell which have happened, and where.
 
 use super::Verdict;
-use crate::history::{End, History, Read, Transacted};
+use crate::history::{ACCOUNTS, End, History, Read, Receipt, Rows, Transacted};
 
-/// Whose write each document has.
-type State = BTreeMap<String, u64>;
+/// Where a transaction's reads must be true. At one revision, the commit comes before those who begin there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Moment {
+    Commit,
+    /// Of all, also of those that lose or are given up.
+    Beginning,
+}
 
 pub fn serializable(history: &History) -> Verdict {
-    // Those that have only read stand at the revision of their beginning, behind what was written there.
-    let mut known: Vec<(u64, bool, &Transacted)> = Vec::new();
-    let mut unknown: BTreeMap<u64, &Transacted> = BTreeMap::new();
+    let mut moments = Vec::new();
     for done in &history.transactions {
-        match done.outcome {
-            End::Committed(rev) => known.push((rev, done.writes.is_empty(), done)),
-            End::Unknown if !done.writes.is_empty() => drop(unknown.insert(done.tag, done)),
-            End::Unknown | End::Not => {}
+        moments.push((done.since, Moment::Beginning, done));
+        match (done.outcome, done.receipt) {
+            (End::Committed(rev), _) if done.writes.is_empty() && rev != done.since => {
+                return Verdict::False(format!("it has only read, and does not stand at its beginning: {done:?}"));
+            }
+            _ if done.writes.is_empty() => {}
+            (_, Receipt::Unknown) => return Verdict::Unknown("no node told of the receipts in the end".to_owned()),
+            (End::Not | End::Unknown, Receipt::Absent) => {}
+            (told, Receipt::At(rev)) if told == End::Unknown || told == End::Committed(rev) => {
+                moments.push((rev, Moment::Commit, done));
+            }
+            _ => return Verdict::False(format!("its client was not told what has happened: {done:?}")),
         }
     }
-    known.sort_by_key(|(rev, only_read, _)| (*rev, *only_read));
-    let mut state = State::new();
-    for (rev, _, done) in known {
-        // What nobody knew of has happened once somebody has read it.
-        while let Some(tag) = news(done, &state).into_iter().find(|tag| unknown.contains_key(tag)) {
-            let Some(found) = unknown.remove(&tag) else { break };
-            if !agrees(found, &state) {
-                return Verdict::False(story(found, 0, &state));
+    moments.sort_by_key(|(rev, moment, _)| (*rev, *moment));
+    let mut rows = Rows::new();
+    for (rev, moment, done) in moments {
+        if !done.reads.iter().all(|read| agrees(read, &rows)) {
+            return Verdict::False(format!("{moment:?} at revision {rev} of {done:?}\nthere was {rows:?}"));
+        }
+        if moment == Moment::Commit {
+            carry_out(done, &mut rows);
+            let sum: i64 = rows.values().filter(|row| row.group == ACCOUNTS).map(|row| row.money).sum();
+            if sum != 0 {
+                return Verdict::False(format!("the accounts add up to {sum} after {done:?}"));
             }
-            carry_out(found, &mut state);
         }
-        // One that has only deleted shows by what is missing.
-        if !agrees(done, &state)
-            && let Some(tag) = unknown
-                .iter()
-                .find(|(_, one)| {
-                    let mut after = state.clone();
-                    carry_out(one, &mut after);
-                    agrees(one, &state) && agrees(done, &after)
-                })
-                .map(|(tag, _)| *tag)
-            && let Some(found) = unknown.remove(&tag)
-        {
-            carry_out(found, &mut state);
-        }
-        if !agrees(done, &state) {
-            if !unknown.is_empty() {
-                return Verdict::Unknown(format!("{} transactions may or may not have happened", unknown.len()));
-            }
-            return Verdict::False(story(done, rev, &state));
-        }
-        carry_out(done, &mut state);
     }
     Verdict::True
 }
 
-/// The numbers of transactions whose writes it has read, and that `state` does not have.
-fn news(done: &Transacted, state: &State) -> Vec<u64> {
-    let read = done.reads.iter().flat_map(|read| match read {
-        Read::One(id, tag) => tag.iter().map(|tag| (id.clone(), *tag)).collect::<Vec<_>>(),
-        Read::Group(_, found) | Read::All(found) => found.iter().map(|(id, tag)| (id.clone(), *tag)).collect(),
-    });
-    read.filter(|(id, tag)| state.get(id) != Some(tag)).map(|(_, tag)| tag).collect()
-}
-
-fn agrees(done: &Transacted, state: &State) -> bool {
-    done.reads.iter().all(|read| match read {
-        Read::One(id, tag) => state.get(id) == tag.as_ref(),
-        Read::All(found) => found == state,
-        Read::Group(group, found) => {
-            let is_in = |id: &String| id.starts_with(&format!("{group}-"));
-            let there: State = state.iter().filter(|(id, _)| is_in(id)).map(|(id, tag)| (id.clone(), *tag)).collect();
-            *found == there
-        }
-    })
-}
-
-fn carry_out(done: &Transacted, state: &mut State) {
-    for (id, is_saved) in &done.writes {
-        if *is_saved {
-            state.insert(id.clone(), done.tag);
-        } else {
-            state.remove(id);
+fn agrees(read: &Read, rows: &Rows) -> bool {
+    match read {
+        Read::One(id, row) => rows.get(id) == row.as_ref(),
+        Read::Many(group, found) => {
+            rows.iter().filter(|(_, row)| group.is_none_or(|group| row.group == group)).eq(found)
         }
     }
 }
 
-fn story(done: &Transacted, rev: u64, state: &State) -> String {
-    format!("transaction {} at revision {rev} has read {:?}, and there was {state:?}", done.tag, done.reads)
+fn carry_out(done: &Transacted, rows: &mut Rows) {
+    for (id, row) in &done.writes {
+        match row {
+            Some(row) => rows.insert(id.clone(), row.clone()),
+            None => rows.remove(id),
+        };
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::history::Row;
 
-    fn done(tag: u64, outcome: End, read: Option<u64>, writes: &[&str]) -> Transacted {
-        let writes = writes.iter().map(|id| ((*id).to_owned(), true)).collect();
-        Transacted { tag, start: 0, end: 0, reads: vec![Read::One("0-a".into(), read)], writes, outcome }
+    fn row(by: u64) -> Row {
+        Row { by, ..Row::default() }
+    }
+
+    /// It began at `since`, read whose writes some documents had, and was committed at `rev`, which is its number too.
+    fn done(since: u64, rev: u64, reads: &[(&str, Option<u64>)], writes: &[&str]) -> Transacted {
+        Transacted {
+            tag: rev,
+            since,
+            reads: reads.iter().map(|(id, by)| Read::One((*id).to_owned(), by.map(row))).collect(),
+            writes: writes.iter().map(|id| ((*id).to_owned(), Some(row(rev)))).collect(),
+            outcome: End::Committed(rev),
+            receipt: Receipt::At(rev),
+            ..Transacted::default()
+        }
+    }
+
+    fn holds(transactions: &[&Transacted]) -> bool {
+        let transactions = transactions.iter().copied().cloned().collect();
+        match serializable(&History { transactions, ..History::empty() }) {
+            Verdict::Unknown(why) => panic!("{why}"),
+            verdict => verdict == Verdict::True,
+        }
     }
 
     #[test]
-    fn what_was_read_is_what_those_before_have_left() {
-        let verdict = |transactions| serializable(&History { transactions, ..History::empty() });
-        let first = done(1, End::Committed(5), None, &["0-a"]);
-        assert_eq!(verdict(vec![done(2, End::Committed(7), Some(1), &["0-a"]), first.clone()]), Verdict::True);
-        assert!(matches!(verdict(vec![done(2, End::Committed(7), None, &["0-b"]), first.clone()]), Verdict::False(_)));
-        let lost = done(3, End::Unknown, Some(1), &["0-a"]);
-        assert_eq!(verdict(vec![first.clone(), lost.clone(), done(4, End::Committed(9), Some(3), &[])]), Verdict::True);
-        assert_eq!(verdict(vec![first, lost, done(4, End::Committed(9), Some(1), &[])]), Verdict::True);
+    fn write_skew_and_phantoms_are_found_also_beside_an_unknown_outcome() {
+        let first = done(1, 5, &[("b", None)], &["a"]);
+        let never = Transacted { outcome: End::Unknown, receipt: Receipt::Absent, ..done(1, 3, &[], &["a"]) };
+        assert!(holds(&[&done(5, 7, &[("a", Some(5))], &["b"]), &first, &never]));
+        assert!(!holds(&[&done(1, 7, &[("a", None)], &["b"]), &first, &never]));
+        let found_none =
+            |group| Transacted { reads: vec![Read::Many(Some(group), Rows::new())], ..done(1, 7, &[], &["b"]) };
+        assert!(holds(&[&first, &found_none(1)]));
+        assert!(!holds(&[&first, &found_none(0)]));
+    }
+
+    #[test]
+    fn an_unanswered_commit_stands_where_its_receipt_is_and_not_where_it_is_first_read() {
+        let unanswered = Transacted { outcome: End::Unknown, ..done(1, 3, &[], &["a", "b"]) };
+        let over_half_of_it = done(1, 5, &[], &["a"]);
+        assert!(holds(&[&unanswered, &over_half_of_it, &done(5, 5, &[("a", Some(5)), ("b", Some(3))], &[])]));
+        assert!(!holds(&[&unanswered, &over_half_of_it, &done(5, 5, &[("a", Some(3)), ("b", Some(3))], &[])]));
+    }
+
+    #[test]
+    fn what_a_client_is_told_has_happened() {
+        let first = done(1, 5, &[], &["a"]);
+        assert!(!holds(&[&Transacted { outcome: End::Not, ..first.clone() }]));
+        assert!(!holds(&[&Transacted { receipt: Receipt::Absent, ..first.clone() }]));
+        assert!(!holds(&[&Transacted { receipt: Receipt::At(6), ..first }]));
+    }
+
+    #[test]
+    fn one_that_loses_has_read_a_state_that_there_was() {
+        let lost = |by| Transacted { outcome: End::Not, receipt: Receipt::Absent, ..done(1, 7, &[("a", by)], &["b"]) };
+        assert!(holds(&[&done(1, 5, &[], &["a"]), &lost(None)]));
+        assert!(!holds(&[&done(1, 5, &[], &["a"]), &lost(Some(5))]));
+    }
+
+    #[test]
+    fn money_comes_from_somewhere() {
+        let writes = vec![("a".to_owned(), Some(Row { group: ACCOUNTS, money: 1, ..row(5) }))];
+        assert!(!holds(&[&Transacted { writes, ..done(1, 5, &[], &[]) }]));
     }
 }

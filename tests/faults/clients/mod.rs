@@ -22,6 +22,7 @@ use serde_json::json;
 use tokio::task::JoinHandle;
 
 pub use groups::{MEMBERS, member_id};
+pub use transactions::find_receipts;
 pub use wire::{Http, LIMIT_TIME, Sent, body, document, send};
 
 use crate::directory::Target;
@@ -29,7 +30,7 @@ use crate::history::{Call, Fresh, Key, Name, Op, Outcome, Repeat, Transacted, Wa
 use crate::seed::Seed;
 use crate::workload::Work;
 
-/// Clients with transactions.
+/// Clients with quick transactions, and as many with slow ones.
 const TRANSACTIONS: usize = 4;
 
 /// Somebody who makes calls.
@@ -211,7 +212,8 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
     tasks.push(spawn(work, seed, next(), session::Session::on_cold()));
     tasks.push(spawn(work, seed, next(), readers::Reader::of_cold()));
     for _ in 0..TRANSACTIONS {
-        tasks.push(spawn(work, seed, next(), transactions::Transactions::new()));
+        tasks.push(spawn(work, seed, next(), transactions::Transactions::quick()));
+        tasks.push(spawn(work, seed, next(), transactions::Transactions::slow()));
     }
     tasks.push(local::start(work, seed));
     tasks
