@@ -17,7 +17,9 @@ use crate::tree::Op;
 /// How long a sync takes on the recorded disk: long enough that an answer before its end is seen.
 const SYNC: Duration = Duration::from_millis(2);
 /// More than a file of the log holds.
-const ROTATION_MIB: usize = 34;
+const ROTATION_MIB: usize = 9;
+/// Operations from the making or removal of a file of the log until all of that is on disk, about.
+const AROUND: usize = 10;
 
 /// What was done and what was told.
 pub struct Run {
@@ -148,6 +150,19 @@ async fn after_a_power_cut(engine: &str) {
     let mut chosen = seed.fork("moments");
     let every = run.recording.len() / 25;
     run.look(&seed, 1, 20, |_| chosen.below(every) == 0).none();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_is_whole_after_a_power_cut_while_a_file_of_it_is_begun_or_removed() {
+    let seed = cuts::seed(Some(1));
+    let Some(run) = record(&seed, Plan { lives: 1, writes: 4, lies: Lies::None, rotates: true }).await else { return };
+    let is_of_log = |op: &Op| match op {
+        Op::Create { name, .. } | Op::Remove { name, .. } => name.as_encoded_bytes().ends_with(b".wal"),
+        _ => false,
+    };
+    let changes: Vec<usize> = (0..run.recording.len()).filter(|n| is_of_log(&run.recording[*n])).collect();
+    assert!(changes.len() >= 2, "no second file was begun");
+    run.look(&seed, 1, 40, |at| changes[1..].iter().any(|n| (n + 1..=n + AROUND).contains(&at))).none();
 }
 
 /// All moments, or each `POWER_EVERY`th:

@@ -11,7 +11,7 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader, StorageError};
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-use super::log::{Entry, LogId, LogStore, Proposal, Vote};
+use super::log::{Entry, LogId, LogStore, Proposal, Survey, Vote};
 use super::log_storage::LogStorage;
 use super::machine::{Machine, SnapshotData, SnapshotOf, Start};
 use super::store::StateStore;
@@ -148,10 +148,68 @@ async fn reads_are_bounded_by_bytes_and_never_empty() {
     assert_eq!(log.limited_get_log_entries(20, 21).await.unwrap().len(), 1);
 }
 
-/// The newest chunk of the log in `dir`.
-fn last_chunk(dir: &std::path::Path) -> std::path::PathBuf {
+/// The chunks of the log in `dir` that hold something, oldest first.
+fn chunks(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
     let files = std::fs::read_dir(dir).unwrap().map(|f| f.unwrap().path());
-    files.filter(|f| f.to_str().unwrap().ends_with(".wal") && f.metadata().unwrap().len() > 0).max().unwrap()
+    let mut chunks: Vec<_> =
+        files.filter(|f| f.to_str().unwrap().ends_with(".wal") && f.metadata().unwrap().len() > 0).collect();
+    chunks.sort();
+    chunks
+}
+
+fn last_chunk(dir: &std::path::Path) -> std::path::PathBuf {
+    chunks(dir).pop().unwrap()
+}
+
+/// An entry that fills a chunk.
+fn filling(index: u64) -> Entry {
+    entry(1, index, *super::log::CHUNK_BYTES.start() as usize)
+}
+
+#[tokio::test]
+async fn chunks_that_have_their_names_before_the_one_before_them_has_its_end_are_no_damage() {
+    for is_acknowledged in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
+        let mut log = open(&path);
+        append(&mut log, vec![entry(1, 0, 100)]).await;
+        log.0.write_mark().unwrap();
+        let synced = last_chunk(&path).metadata().unwrap().len();
+        append(&mut log, vec![filling(1), filling(2)]).await;
+        if is_acknowledged {
+            log.0.write_mark().unwrap();
+        }
+        drop(log);
+        let chunks = chunks(&path);
+        assert_eq!(chunks.len(), 3);
+        for (chunk, length) in chunks.iter().zip([synced, 0, 0]) {
+            std::fs::File::options().write(true).open(chunk).unwrap().set_len(length).unwrap();
+        }
+        assert_eq!(Survey::of(&path, false).unwrap().damage().is_some(), is_acknowledged);
+        let opened = LogStore::open(&path).map(|log| log.bounds()).ok();
+        assert_eq!(opened, (!is_acknowledged).then_some((0, 1)));
+    }
+}
+
+#[tokio::test]
+async fn a_gap_between_chunks_is_damage_unless_all_before_it_was_purged() {
+    for (purged, is_damage) in [(0, true), (1, false)] {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
+        let mut log = open(&path);
+        append(&mut log, vec![filling(0), filling(1), entry(1, 2, 100)]).await;
+        log.0.write_mark().unwrap();
+        let before = chunks(&path);
+        let first = std::fs::read(&before[0]).unwrap();
+        log.purge(LogId::new_term_index(1, purged)).await.unwrap();
+        drop(log);
+        // Of two removals only the second one has reached the disk.
+        std::fs::write(&before[0], first).unwrap();
+        std::fs::remove_file(&before[1]).ok();
+        assert_eq!(Survey::of(&path, false).unwrap().damage().is_some(), is_damage);
+        let opened = LogStore::open(&path).map(|log| log.bounds()).ok();
+        assert_eq!((opened, before[0].exists()), ((!is_damage).then_some((2, 3)), is_damage));
+    }
 }
 
 #[tokio::test]

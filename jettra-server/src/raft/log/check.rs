@@ -48,8 +48,17 @@ const NO_KIND: usize = 4;
 /// Where a flipped bit may hide a record's length or kind: the bytes before its content.
 const HEAD: usize = 64;
 
-/// The log's files in `dir`, oldest first, with the position at which each begins; none where there is no `dir`.
-pub(super) fn chunks(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+/// A file of the log.
+pub(super) struct Chunk {
+    /// The position in the log at which it begins.
+    offset: u64,
+    length: u64,
+    pub path: PathBuf,
+}
+
+/// The log's files in `dir`, oldest first; none where there is no `dir`. Left out are the empty ones at the end: a file
+/// has its name before the one before it has its end, and its first record only after that.
+pub(super) fn chunks(dir: &Path) -> io::Result<Vec<Chunk>> {
     let mut chunks = Vec::new();
     let files = match std::fs::read_dir(dir) {
         Ok(files) => files,
@@ -57,23 +66,45 @@ pub(super) fn chunks(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
         Err(e) => return Err(e),
     };
     for file in files {
-        let name = file?.file_name();
-        if let Ok(offset) = WalConfig::parse_chunk_file_name(&name.to_string_lossy()) {
-            chunks.push((offset, dir.join(&name)));
+        let file = file?;
+        if let Ok(offset) = WalConfig::parse_chunk_file_name(&file.file_name().to_string_lossy()) {
+            chunks.push(Chunk { offset, length: file.metadata()?.len(), path: file.path() });
         }
     }
-    chunks.sort();
+    chunks.sort_by_key(|chunk| chunk.offset);
+    chunks.truncate(chunks.iter().rposition(|chunk| chunk.length > 0).map_or(0, |last| last + 1));
     Ok(chunks)
+}
+
+/// The first of the `chunks`, where a purge has left them before a gap: it removes several and then syncs the directory,
+/// so that after a power cut any of them may be there.
+pub(super) fn left_by_purge(chunks: &[Chunk]) -> io::Result<&[Chunk]> {
+    let gap = chunks.windows(2).rposition(|two| two[0].offset + two[0].length != two[1].offset);
+    let Some((before, behind)) = gap.map(|gap| chunks.split_at(gap + 1)) else { return Ok(&[]) };
+    let (mut last_before, mut purged) = (None, None);
+    walk_over(behind, |_, record| match record {
+        WALRecord::Checkpoint(state) => {
+            last_before.get_or_insert(state.last().map(|id| id.0));
+            purged = state.purged().map(|id| id.0);
+        }
+        WALRecord::Action(RaftLogAction::PurgeUpto(id)) => purged = Some(id.0),
+        WALRecord::Action(_) => {}
+    })?;
+    Ok(if purged.is_some() && last_before.is_some_and(|last| last <= purged) { before } else { &[] })
 }
 
 /// Reads all records in order until the end or the first one that cannot be read.
 ///
 /// # Errors
 /// I/O errors only.
-pub(super) fn walk(dir: &Path, mut visit: impl FnMut(ChunkId, Record)) -> io::Result<End> {
+pub(super) fn walk(dir: &Path, visit: impl FnMut(ChunkId, Record)) -> io::Result<End> {
     let chunks = chunks(dir)?;
+    walk_over(&chunks[left_by_purge(&chunks)?.len()..], visit)
+}
+
+fn walk_over(chunks: &[Chunk], mut visit: impl FnMut(ChunkId, Record)) -> io::Result<End> {
     let mut expected = None;
-    for (n, (offset, path)) in chunks.iter().enumerate() {
+    for (n, Chunk { offset, path, .. }) in chunks.iter().enumerate() {
         if let Some(expected) = expected
             && expected != *offset
         {
@@ -89,11 +120,7 @@ pub(super) fn walk(dir: &Path, mut visit: impl FnMut(ChunkId, Record)) -> io::Re
                     visit(ChunkId(*offset), record);
                     at = bytes.len() - rest.len();
                 }
-                Err(e) => {
-                    // A file is begun before the one before it is finished: an empty successor may follow a torn tail.
-                    let is_last = chunks[n + 1..].iter().all(|(_, later)| begins_with_nothing(later).unwrap_or(false));
-                    return Ok(unreadable(path, &bytes, at, is_last, &e));
-                }
+                Err(e) => return Ok(unreadable(path, &bytes, at, n + 1 == chunks.len(), &e)),
             }
         }
         expected = Some(offset + bytes.len() as u64);
@@ -102,20 +129,11 @@ pub(super) fn walk(dir: &Path, mut visit: impl FnMut(ChunkId, Record)) -> io::Re
 }
 
 /// Whether the last file's first record can be read; the crate removes a file whose first record is cut short.
-pub(super) fn last_file_begins_whole(dir: &Path) -> io::Result<bool> {
-    let Some((_, path)) = chunks(dir)?.pop() else { return Ok(true) };
+pub(super) fn last_begins_whole(chunks: &[Chunk]) -> io::Result<bool> {
+    let Some(Chunk { path, .. }) = chunks.last() else { return Ok(true) };
     let mut head = Vec::new();
     io::Read::read_to_end(&mut io::Read::take(std::fs::File::open(path)?, 64 << 10), &mut head)?;
     Ok(Record::decode(&mut &head[..]).is_ok())
-}
-
-fn begins_with_nothing(path: &Path) -> io::Result<bool> {
-    let bytes = std::fs::read(path)?;
-    let why = match Record::decode(&mut &bytes[..]) {
-        Ok(_) => return Ok(false),
-        Err(e) => e,
-    };
-    Ok(matches!(unreadable(path, &bytes, 0, true, &why), End::Torn { .. }))
 }
 
 /// What a record is that cannot be read at `at` of a file's `bytes`.

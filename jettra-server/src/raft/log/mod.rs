@@ -176,11 +176,14 @@ impl LogStore {
         crate::files::keep_name(dir)?;
         let mark = Mark::open(&mark_path(dir))?;
         crate::files::keep_name(dir)?;
-        if !check::last_file_begins_whole(dir)?
+        let chunks = check::chunks(dir)?;
+        let purged = check::left_by_purge(&chunks)?;
+        if !(purged.is_empty() && check::last_begins_whole(&chunks)?)
             && let Some(found) = check::walk(dir, |_, _| {})?.damage()
         {
             return Err(damaged(&found, mark.get()));
         }
+        purged.iter().try_for_each(|chunk| std::fs::remove_file(&chunk.path))?;
         let log = match open_unlocked(config(false)) {
             Ok(log) => log,
             Err(e) if matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::AddrInUse) => return Err(e),
@@ -204,8 +207,8 @@ impl LogStore {
                 RaftLog::open(config(true)).map_err(|e| damaged(&format!("{}: {e}", dir.display()), mark.get()))?
             }
         };
-        if let Some((_, newest)) = check::chunks(dir)?.pop() {
-            write_anew(&newest)?;
+        if let Some(newest) = check::chunks(dir)?.pop() {
+            write_anew(&newest.path)?;
         }
         // What this process can read may still be in the page cache only.
         for file in std::fs::read_dir(dir)? {
