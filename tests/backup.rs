@@ -69,7 +69,7 @@ async fn a_database_comes_back_as_it_was_on_any_node_and_in_one_step() {
 
     // Under another name beside the first, and then in its place.
     let restored = two.post("/api/restore", json!({ "file": file, "db": "copy" })).await.ok();
-    assert_eq!(restored, json!({ "status": "restored", "documents": 3_002 }));
+    assert_eq!(restored, json!({ "status": "restored", "documents": 3_002, "versions": "left out" }));
     assert_eq!(all(three, "copy").await, before);
     one.post("/api/docs?db=db1&col=c", r#"[{"_id":"later"},{"_id":"0003","n":null}]"#).await.ok();
     one.delete("/api/cols?database=db1&collection=names").await.ok();
@@ -132,6 +132,8 @@ async fn a_backup_of_all_becomes_a_new_cluster() {
     let rev = node.get("/api/doc?db=db1&col=c&id=0001").await.header("etag");
     let made = node.send(node.request("POST", "/api/backup").timeout(LIMIT)).await.ok();
     let file = node.dir().join("data/backups").join(made["file"].as_str().unwrap());
+    let bytes = std::fs::read(&file).unwrap();
+    assert_eq!(made["digest"], *String::from_utf8_lossy(&bytes[bytes.len() - 64..]));
     let file = file.to_str().unwrap();
 
     let dir = tempfile::tempdir().unwrap();
@@ -239,7 +241,7 @@ async fn one_collection_comes_back_beside_the_others() {
 
     let wanted = json!({ "file": file, "db": "db1", "col": "c", "as": "c_before" });
     let restored = two.post("/api/restore", &wanted).await.ok();
-    assert_eq!(restored, json!({ "status": "restored", "documents": 2_999 }));
+    assert_eq!(restored, json!({ "status": "restored", "documents": 2_999, "versions": "left out" }));
     assert_eq!(two.get(&shown("db1", "c_before")).await.body, before);
     assert_eq!(two.get("/api/count?db=db1&col=c").await.ok()["count"], 0);
     assert_eq!(two.get("/api/index?db=db1&col=c_before").await.ok()[0]["name"], "of,n");
@@ -494,4 +496,31 @@ async fn a_backup_that_was_taken_beside_an_index_that_will_fail_is_restored() {
     let (_, made) = tokio::join!(building, taking);
     let restored = node.post("/api/restore", json!({ "file": made["file"], "db": "copy" })).await.ok();
     assert_eq!(restored["documents"], 40_001);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_collection_keeps_its_indexes_where_a_rule_needs_one_of_the_same_name() {
+    let node = Node::standalone(json!({ "distributed": false })).await;
+    let refers = |field: &str| json!({ field: { "type": "referenced", "collectionreferenced": "users" } });
+    node.post("/api/docs?db=shop&col=users", r#"[{"_id":"ann"},{"_id":"bob"}]"#).await.ok();
+    let index = |mut index: Value| {
+        (index["database"], index["collection"]) = ("shop".into(), "profiles".into());
+        node.post("/api/index", index)
+    };
+    index(json!({ "field": "user", "unique": true })).await.ok();
+    index(json!({ "field": "boss", "unique": true, "filter": { "n": 1 } })).await.ok();
+    node.post("/api/doc?db=shop&col=_rules", json!({ "profiles": [refers("user"), refers("boss")] })).await.ok();
+    node.post("/api/doc?db=shop&col=profiles", r#"{"user":"ann","boss":"bob","n":1}"#).await.ok();
+    let file = node.post("/api/backup?db=shop", "").await.ok()["file"].take();
+    node.delete("/api/cols?database=shop&collection=profiles").await.ok();
+
+    node.post("/api/restore", json!({ "file": file, "db": "shop", "col": "profiles" })).await.ok();
+    for (document, code) in [
+        (r#"{"user":"ann"}"#, "conflict"),
+        (r#"{"user":"bob","boss":"bob","n":1}"#, "conflict"),
+        (r#"{"user":"bob","boss":"eve"}"#, "validation_failed"),
+    ] {
+        node.post("/api/doc?db=shop&col=profiles", document).await.error(code);
+    }
+    node.post("/api/doc?db=shop&col=profiles", r#"{"user":"bob","boss":"bob"}"#).await.ok();
 }

@@ -5,7 +5,7 @@ mod common;
 
 use std::path::PathBuf;
 
-use common::{Acknowledged, Cluster, LIMIT, Node, Writers, eventually, member_config, run_to_end, send};
+use common::{Acknowledged, Cluster, LIMIT, Node, Writers, eventually, member_config, program, run_to_end, send};
 use serde_json::{Value, json};
 
 /// Enough for a restore in several steps.
@@ -138,4 +138,42 @@ async fn a_restore_that_is_killed_leaves_the_old_database_or_the_new_one() {
         left => Err(left.to_string()),
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_node_starts_on_a_restore_that_was_killed_and_the_next_one_finishes_it() {
+    let old = filled_node().await;
+    let file = shelf(&old).join(back_up(&old).await.0);
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("data");
+    let (workshop, identity) = (data.join(".restoring"), data.join("node.json"));
+    let restore = ["restore", file.to_str().unwrap(), "--data-dir", "data", "--node-id", "new"];
+    let goes_on = async || {
+        let refused = run_to_end(dir.path(), &["--data-dir", "data"]).await;
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("is not finished"), "{refused:?}");
+        let told = run_to_end(dir.path(), &restore).await;
+        assert!(told.status.success() && !workshop.exists(), "{told:?}");
+    };
+
+    // While it writes the documents.
+    eventually(LIMIT, "it is killed in its middle", async || {
+        std::fs::remove_dir_all(&data).ok();
+        let mut restoring = std::process::Command::new(program()).current_dir(&dir).args(restore).spawn().unwrap();
+        while !workshop.join("state/1").exists() && restoring.try_wait().unwrap().is_none() {
+            tokio::task::yield_now().await;
+        }
+        restoring.kill().and_then(|()| restoring.wait()).unwrap();
+        if identity.exists() { Err("it was done before".to_owned()) } else { Ok(()) }
+    })
+    .await;
+    goes_on().await;
+    // While it moves them to their place, where who the node is comes last.
+    for left in [&["node.json"][..], &["node.json", "state"], &["node.json", "log"]] {
+        std::fs::create_dir(&workshop).unwrap();
+        left.iter().for_each(|name| std::fs::rename(data.join(name), workshop.join(name)).unwrap());
+        goes_on().await;
+    }
+    let mut new = Node::new(dir.path(), "new", json!({ "distributed": false, "DataDir": data }));
+    new.start().await;
+    assert_eq!(count(&new, "shop", "c").await, DOCUMENTS);
 }

@@ -140,6 +140,10 @@ async fn an_old_data_directory_comes_over_whole_and_what_does_not_is_named() {
     // The old product did not look at what was there before a rule.
     let rules = json!({ "users": [{ "name": { "type": "notnull" } }, { "x": { "type": "min_value", "value": 2 } }] });
     std::fs::write(old.join("shop/_rules/r.jdb"), basic(rules)).unwrap();
+    std::fs::create_dir_all(old.join("shop/empty/_versions/gone")).unwrap();
+    std::fs::write(old.join("shop/empty/_versions/gone/1.jdb"), basic(json!({}))).unwrap();
+    std::fs::write(old.join("shop/users/notes.txt"), "").unwrap();
+    std::fs::write(old.join("shop/_rules/odd.jdb"), basic(json!({ "users": [{ "x": { "type": "odd" } }] }))).unwrap();
     let old = old.to_str().unwrap();
     let mut node = Node::standalone(json!({ "distributed": false })).await;
     let url = node.url();
@@ -152,6 +156,9 @@ async fn an_old_data_directory_comes_over_whole_and_what_does_not_is_named() {
     };
     let (code, told) = import(&["--dry-run"]).await;
     assert!(code == Some(1) && told.contains("would come over: 4 documents") && told.contains("broken.jdb"), "{told}");
+    for named in ["notes.txt", "odd.jdb", "user kim", "empty/_versions: the older states of 1"] {
+        assert!(told.contains(named), "{named}: {told}");
+    }
     assert!(!node.get("/api/dbs").await.body.contains("shop"));
 
     let (code, told) = import(&[]).await;
@@ -168,6 +175,7 @@ async fn an_old_data_directory_comes_over_whole_and_what_does_not_is_named() {
     assert_eq!(node.get("/api/versions?db=shop&col=users&id=u1").await.ok().as_array().unwrap().len(), 2);
     assert_eq!(node.get("/api/index?db=shop&col=users").await.ok()[0]["field"], "mail");
     assert!(node.get("/api/dbs").await.body.contains("JettraEngineStore"));
+    assert!(node.get("/api/dbs/shop/cols").await.body.contains("empty"));
     node.post("/api/doc?db=shop&col=users", "{}").await.error("validation_failed");
     let eva = node.anonymous("GET", "/api/dbs").header("authorization", "Basic ZXZhOmV2YXMgc2VjcmV0");
     assert_eq!(node.send(eva).await.ok().as_array().unwrap().len(), 1);
@@ -197,16 +205,48 @@ async fn an_old_data_directory_becomes_that_of_a_new_node() {
     assert_eq!(node.get("/api/count?db=shop&col=users").await.ok()["count"], 3);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_backup_of_the_old_product_is_restored() {
+/// A backup of the database `shop` among these files.
+fn zipped(files: Vec<(&str, Vec<u8>)>) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
-    for (name, bytes) in files() {
+    for (name, bytes) in files {
         if let Some(name) = name.strip_prefix("shop/") {
             zip.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
             zip.write_all(&bytes).unwrap();
         }
     }
-    let zip = zip.finish().unwrap().into_inner();
+    zip.finish().unwrap().into_inner()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn whatever_is_wrong_in_a_backup_of_the_old_product_is_named_and_the_rest_comes_over() {
+    let wrong = vec![
+        ("shop/_engine/cut.jdb", vec![0xb9]),
+        ("shop/_rules/cut.jdb", vec![0xb9]),
+        ("shop/_rules/odd.jdb", basic(json!({ "users": [{ "x": { "type": "odd" } }] }))),
+        ("shop/items/_indexes.jdb", vec![0x99]),
+        ("shop/items/number.jdb", basic(json!({ "_id": 5 }))),
+        ("shop/items/notes.txt", Vec::new()),
+        ("shop/mails/second.jdb", basic(json!({ "mail": "a@x" }))),
+    ];
+    let right = vec![
+        ("shop/items/i.jdb", basic(json!({}))),
+        ("shop/mails/_indexes.jdb", basic(json!([{ "fields": ["mail"], "unique": true }]))),
+        ("shop/mails/first.jdb", basic(json!({ "mail": "a@x" }))),
+    ];
+    let node = Node::standalone(json!({ "distributed": false })).await;
+    let zip = zipped([files(), wrong.clone(), right].concat());
+    let told = node.send(node.request("POST", "/api/restore/upload?db=shop").body(zip).timeout(LIMIT)).await.ok();
+    assert_eq!((&told["documents"], &told["failed"]), (&json!(6), &json!(wrong.len() + 1)), "{told}");
+    for (name, _) in wrong {
+        assert!(told["errors"].to_string().contains(&name["shop/".len()..]), "{name}: {told}");
+    }
+    node.post("/api/doc?db=shop&col=users", "{}").await.error("validation_failed");
+    node.post("/api/doc?db=shop&col=mails", r#"{"mail":"a@x"}"#).await.error("conflict");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_the_old_product_is_restored() {
+    let zip = zipped(files());
     let node = Node::standalone(json!({ "distributed": false })).await;
     let sent = node.request("POST", "/api/restore/upload?db=shop").body(zip.clone()).timeout(LIMIT);
     let told = node.send(sent).await.ok();

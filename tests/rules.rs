@@ -151,6 +151,32 @@ async fn rules_make_the_indexes_that_they_need_whichever_way_they_come() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn rules_of_a_transaction_leave_no_index_unless_it_is_committed() {
+    let node = Node::standalone(json!({ "distributed": false })).await;
+    node.post("/api/doc?db=db1&col=full", r#"{"a":1}"#).await.ok();
+    let begin = async || node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
+    let unique = async |tx: &str, col: &str| {
+        node.post(&format!("/api/doc?db=db1&col=_rules&tx={tx}"), json!({ col: [{ "a": { "type": "unique" } }] })).await
+    };
+    let indexes = async |col: &str| node.get(&format!("/api/index?db=db1&col={col}")).await.ok();
+
+    let tx = begin().await;
+    unique(&tx, "full").await.ok();
+    node.post(&format!("/api/doc?db=db1&col=_rules&tx={tx}"), r#"{"c":[{"a":{"type":"?"}}]}"#)
+        .await
+        .error("bad_request");
+    let refused = node.post(&format!("/api/tx/commit?txID={tx}"), "").await.error("conflict");
+    assert!(message(&refused).contains("make it first"), "{refused}");
+    unique(&tx, "full").await.error("not_found");
+    assert_eq!(indexes("full").await, json!([]));
+
+    let tx = begin().await;
+    unique(&tx, "empty").await.ok();
+    node.post(&format!("/api/tx/commit?txID={tx}"), "").await.ok();
+    assert_eq!(indexes("empty").await[0]["unique"], true);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rules_beside_each_other_and_what_they_refer_to() {
     let node = Node::standalone(json!({})).await;
     node.post("/api/docs?db=s&col=products", json!([{ "_id": "p1", "code": null }, { "_id": "p2", "code": "a" }]))

@@ -190,3 +190,32 @@ async fn each_document_is_written_once_though_the_leader_dies() {
         assert_eq!(count.await["count"], DOCUMENTS);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_that_each_refer_to_the_next_are_refused_in_few_steps() {
+    let node = Node::standalone(json!({ "distributed": false })).await;
+    let rule = r#"{"chain":[{"next":{"type":"referenced","collectionreferenced":"chain"}}]}"#;
+    let before = node.post("/api/doc?db=t&col=_rules", rule).await.ok()["rev"].as_u64().unwrap();
+    let rows = |count: u32| -> String { (1..=count).map(|n| format!("{n},{}\n", n + 1)).collect() };
+    let table = |rows: String| format!("_id,next\n{rows}");
+    let stopped = import(&node, "col=chain&format=csv&types=next:string", table(rows(5_000))).await;
+    assert_eq!(stopped.error("validation_failed")["line"], 2);
+    let steps = node.post("/api/doc?db=t&col=c", "{}").await.ok()["rev"].as_u64().unwrap() - before;
+    assert!(steps < 50, "{steps}");
+
+    // Those that are written together may, also where one behind them is wrong.
+    let whole = table(rows(3_000) + "3001,\nx,nowhere\n");
+    let told = import(&node, "col=chain&format=csv&types=next:string&on_error=skip", whole).await.ok();
+    assert_eq!((&told["count"], &told["failed"]), (&json!(3_001), &json!(1)), "{told}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_has_the_columns_of_large_documents_too() {
+    let node = Node::standalone(json!({ "distributed": false })).await;
+    for n in 0..5 {
+        node.post("/api/doc?db=t&col=c", json!({ "_id": n.to_string(), "text": "x".repeat(4 << 20) })).await.ok();
+    }
+    node.post("/api/doc?db=t&col=c", r#"{"_id":"last","hosts":{"example.com":1}}"#).await.ok();
+    let table = node.send(node.request("GET", "/api/export?db=t&col=c&format=csv").timeout(60 * SECOND)).await.body;
+    assert!(table.starts_with("_id,text,hosts.example.com\n") && table.ends_with("\nlast,,1\n"));
+}

@@ -56,6 +56,21 @@ async fn work(with_pictures: bool) {
     browser.press("dialog", "Remove it").await;
     browser.shows("#backups tbody", "no backups yet").await;
 
+    // Of a backup of the old product one file is an empty document, and one is cut short.
+    let old = node.dir().join("old_20251214220000.zip");
+    let mut zip = zip::ZipWriter::new(std::fs::File::create(&old).unwrap());
+    for (name, byte) in [("users/whole.jdb", 0xa0), ("users/broken.jdb", 0xa1)] {
+        zip.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
+        std::io::Write::write_all(&mut zip, &[byte]).unwrap();
+    }
+    zip.finish().unwrap();
+    browser.fill_file("#backups input[type=file]", &old).await;
+    browser.press("dialog", "Restore it").await;
+    browser.shows("#backups .callout.warn li", "users/broken.jdb").await;
+    if with_pictures {
+        browser.pictures("backups-old", false).await;
+    }
+
     browser.run("location.hash = '#/users'").await;
     browser.press("#users", "New user").await;
     browser.fill("#user-name", "eva").await;

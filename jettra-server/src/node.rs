@@ -21,6 +21,7 @@ use crate::limits;
 use crate::machine::Machine;
 use crate::peers::{Secret, Secrets};
 use crate::raft::Settings;
+use crate::recover;
 use crate::remedy::{Fault, Kind};
 use crate::state::{Command, Op};
 use crate::storage;
@@ -177,7 +178,7 @@ struct Prepared {
 async fn prepare(config: &Config) -> Result<Prepared, String> {
     let dir = config.data_dir.clone();
     let lock = tokio::task::spawn_blocking(move || lock(&dir)).await.map_err(|e| e.to_string())??;
-    if let Some(why) = crate::recover::unfinished(&config.data_dir) {
+    if let Some(why) = recover::unfinished(&config.data_dir).or_else(|| recover::backup::unfinished(&config.data_dir)) {
         return Err(why);
     }
     if !identity::path(&config.data_dir).exists() && config.data_dir.join("log").is_dir() {

@@ -43,6 +43,9 @@ pub struct BackupMade {
     pub bytes: u64,
     /// Documents in it.
     pub documents: u64,
+    /// BLAKE3 of the file but for its last 64 bytes, which are these hexadecimal digits.
+    #[serde(default)]
+    pub digest: String,
 }
 
 /// A backup that was read to its end, and is whole.
@@ -108,7 +111,7 @@ pub struct Restored {
     /// Documents that were written.
     #[serde(default)]
     pub documents: u64,
-    /// Files of a backup of JettraDBVM that could not be read, and did not come over.
+    /// Files of a backup of JettraDBVM that did not come over: broken, unknown, or refused by an index.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<u64>,
     /// The first of them, with what is wrong.

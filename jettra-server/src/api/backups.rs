@@ -455,6 +455,7 @@ async fn restored(
         answer["file"] = file.into();
     }
     answer["documents"] = restored.documents.into();
+    answer["versions"] = "left out".into();
     if restored.failed > 0 {
         answer["failed"] = restored.failed.into();
         answer["errors"] = restored.errors.into();

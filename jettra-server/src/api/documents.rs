@@ -71,26 +71,25 @@ pub(super) struct Written {
 
 /// Carries out a write, or a batch; where the request is within a transaction, only there.
 pub(super) async fn write(app: &Arc<App>, request: &Request, op: Op) -> Result<Written> {
-    let made = match &op {
-        Op::Write(write) => rules::make_indexes_anew(app, &request.call, std::slice::from_ref(write)).await?,
-        Op::Batch(writes) => rules::make_indexes_anew(app, &request.call, writes).await?,
-        _ => Vec::new(),
-    };
     let mistaken = || internal("a write was answered as something else: this is a fault of this version");
+    let writes = match &op {
+        Op::Write(write) => std::slice::from_ref(write),
+        Op::Batch(writes) => writes,
+        _ => return Err(mistaken()),
+    };
     if let Some(entered) = request.transaction(app).await? {
-        let writes = match op {
-            Op::Write(write) => vec![write],
-            Op::Batch(writes) => writes,
-            _ => return Err(mistaken()),
-        };
+        // No index is made for its rules: that would stay, whatever becomes of the transaction.
+        rules::check_anew(app, writes)?;
+        let writes = writes.to_vec();
         let index = entered.pin.index().unwrap_or(0);
         let key = request.key()?;
         let written = tokio::task::spawn_blocking(move || {
             let session = entered.session();
             session.once(key.as_ref(), || Ok((0, session.write(&writes)?)))
         });
-        return Ok(Written { results: written.await.map_err(internal)??.1, rev: 0, index, made });
+        return Ok(Written { results: written.await.map_err(internal)??.1, rev: 0, index, made: Vec::new() });
     }
+    let made = rules::make_indexes_anew(app, &request.call, writes).await?;
     let command = Command { request: request.key()?, op };
     let done = app.cluster.write(&request.call, &command).await?;
     let rev = done.outcome.rev;

@@ -15,6 +15,7 @@
 //! - `meter`: what is counted of it
 //! - `gate`: the one layer that every request passes: Host and Origin, principal, role, headers
 //! - `cluster`, `federated`, `health`, `databases`, `documents`, `queries`, `indexes`, `rules`, `commands`, `transactions`, `transfer`, `backups`, `users`, `sessions`, `system`, `watch`: the areas
+//! - `loader`: many documents into a collection, in batches
 //! - `restore`: a database out of a backup
 //! - `relay`: requests that another node has to answer
 //! - `kept`: views that queries go on with
@@ -44,6 +45,7 @@ mod kept;
 mod lanes;
 mod listener;
 mod live;
+mod loader;
 mod meter;
 mod openapi;
 mod places;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
 
 use super::answer::Answer;
@@ -29,37 +29,43 @@ pub(super) const ROUTES: &[Route] = &[
 /// Documents that are named.
 const NAMED: usize = 100;
 
-/// The same, of what somebody writes now.
+/// The document of rules that a write makes, if it does.
+fn rules_in(app: &App, write: &Write) -> Result<Option<Bytes>> {
+    match &write.action {
+        _ if write.col.as_str() != RULES => Ok(None),
+        Action::Save(document) => Ok(Some(document.json.clone())),
+        Action::Update { id, patch } => {
+            let known = app.cluster.state()?.get(&write.db, &write.col, id);
+            let Some(known) = known.map_err(|e| Error::internal(e.to_string()))? else { return Ok(None) };
+            Ok(Some(patch.merged_into(&known.body).map_err(|e| Error::bad_request(e.to_string()))?.into()))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Refuses rules that somebody writes now and that cannot be kept. What comes from elsewhere is not asked so much: it may have what
+/// the old product took, and did nothing with.
+pub(super) fn check_anew(app: &App, writes: &[Write]) -> Result<()> {
+    for write in writes {
+        let Some(json) = rules_in(app, write)? else { continue };
+        Rules::check_new(&json)?;
+        Rules::parse(&json)?;
+    }
+    Ok(())
+}
+
+/// [`check_anew`], then [`make_indexes`].
 pub(super) async fn make_indexes_anew(app: &Arc<App>, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
-    indexes_of(app, call, writes, Rules::check_new).await
+    check_anew(app, writes)?;
+    make_indexes(app, call, writes).await
 }
 
 /// Makes the indexes that new rules need and that are not there yet; gives their places. Rules are refused where they are not
 /// ready.
 pub(super) async fn make_indexes(app: &Arc<App>, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
-    // What comes from elsewhere may have what the old product took, and did nothing with.
-    indexes_of(app, call, writes, |_| Ok(())).await
-}
-
-async fn indexes_of(
-    app: &Arc<App>,
-    call: &Call,
-    writes: &[Write],
-    check: fn(&[u8]) -> Result<()>,
-) -> Result<Vec<String>> {
     let mut made = Vec::new();
-    for write in writes.iter().filter(|write| write.col.as_str() == RULES) {
-        let json = match &write.action {
-            Action::Save(document) => document.json.clone(),
-            Action::Update { id, patch } => {
-                let known = app.cluster.state()?.get(&write.db, &write.col, id);
-                let Some(known) = known.map_err(|e| Error::internal(e.to_string()))? else { continue };
-                let merged = patch.merged_into(&known.body);
-                merged.map_err(|e| Error::bad_request(e.to_string()))?.into()
-            }
-            _ => continue,
-        };
-        check(&json)?;
+    for write in writes {
+        let Some(json) = rules_in(app, write)? else { continue };
         for needed in Rules::parse(&json)?.needed_in_turn() {
             let col = CollectionName::parse(&needed.collection)?;
             let known = app.cluster.state()?.indexes(&write.db, &col);

@@ -19,7 +19,7 @@ mod users;
 
 pub use origin::{FarEnd, Origin};
 pub use page::{check_host, check_one_host, check_page, host_of};
-pub use password::hash;
+pub use password::{check_fitness, hash};
 pub use users::UserChange;
 
 pub use crate::state::UserRole as Role;
@@ -31,7 +31,7 @@ use std::time::Duration;
 use base64::Engine as _;
 
 use self::often::Often;
-use self::password::{Verifier, check_fitness};
+use self::password::Verifier;
 use self::token::Renewals;
 use crate::cluster::{Call, Cluster, Consistency};
 use crate::error::{Error, Result};

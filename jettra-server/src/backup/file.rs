@@ -87,7 +87,7 @@ fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> String + '_ {
 }
 
 /// Writes a backup of the database `db`, or of all, to `path`; on disk when it returns. `go_on` is asked now and then, with the
-/// number of records so far. Blocks.
+/// number of records so far. Gives also the hash that the file ends with. Blocks.
 ///
 /// # Errors
 /// I/O errors, and what `go_on` says.
@@ -98,7 +98,7 @@ pub fn write(
     cluster: &str,
     db: Option<&DatabaseName>,
     mut go_on: impl FnMut(u64) -> Result<()>,
-) -> Result<Manifest> {
+) -> Result<(Manifest, String)> {
     let failed = failed(path);
     let file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;
     let mut zip = ZipWriter::new(BufWriter::with_capacity(1 << 20, file));
@@ -152,7 +152,7 @@ pub fn write(
     let hash = hash(&mut file).map_err(&failed)?;
     let sealed = file.seek(SeekFrom::End(-(HASH as i64))).and_then(|_| file.write_all(hash.as_bytes()));
     sealed.and_then(|()| file.sync_all()).map_err(&failed)?;
-    Ok(manifest)
+    Ok((manifest, hash))
 }
 
 fn manifest(state: &State, pin: &Pin, cluster: &str, db: Option<&DatabaseName>) -> Manifest {

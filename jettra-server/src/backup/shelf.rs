@@ -157,10 +157,10 @@ impl Shelf {
                 }
             };
             let written = file::write(&part, &state, &pin, &cluster, db.as_ref(), go_on);
-            let written = written.map_err(|why| Error::new(ErrorCode::Internal, why)).and_then(|manifest| {
+            let written = written.map_err(|why| Error::new(ErrorCode::Internal, why)).and_then(|(manifest, digest)| {
                 let replaced = crate::files::replace(&part, &path).and_then(|()| std::fs::metadata(&path));
                 let bytes = replaced.map_err(|e| failed(&path, &e))?.len();
-                Ok(BackupMade { file, rev: manifest.rev, bytes, documents: manifest.documents })
+                Ok(BackupMade { file, rev: manifest.rev, bytes, documents: manifest.documents, digest })
             });
             if written.is_err() {
                 std::fs::remove_file(&part).ok();

@@ -3,22 +3,22 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::{Map, Value, json};
 
 use super::walk::{self, OldCollection};
 use crate::config::{Config, FileText, Flags};
+use crate::document::rule::Rules;
 use crate::node;
+use crate::state::RULES;
 
 /// Documents and bytes in one request.
 const BATCH: usize = 500;
 const BATCH_BYTES: usize = 4 << 20;
-/// Problems that are named.
-const NAMED: usize = 50;
-/// The rules of a database come last: what they refer to is there then.
-const RULES: &str = "_rules";
+/// Between two lines that say how far a collection is.
+const PROGRESS: Duration = Duration::from_secs(2);
 /// The database in which the old product kept its users.
 const SYSTEM: &str = "_system";
 
@@ -180,10 +180,7 @@ fn tell(args: &ImportArgs, report: &Report) -> u8 {
         return 0;
     }
     crate::output::say!("{} things did not:", report.problems.len());
-    report.problems.iter().take(NAMED).for_each(|problem| crate::output::say!("  {problem}"));
-    if report.problems.len() > NAMED {
-        crate::output::say!("  and {} more", report.problems.len() - NAMED);
-    }
+    report.problems.iter().for_each(|problem| crate::output::say!("  {problem}"));
     1
 }
 
@@ -225,17 +222,34 @@ impl Importer<'_> {
             self.report.problem(db, why);
             return Ok(());
         }
+        // The rules come last: what they refer to is there then.
         let last = collections.iter().filter(|(col, _)| *col == RULES);
         for (col, collection) in
-            collections.iter().filter(|(col, _)| !matches!(col.as_str(), "_engine" | "_info" | RULES)).chain(last)
+            collections.iter().filter(|(col, _)| !matches!(col.as_str(), "_engine" | RULES)).chain(last)
         {
-            self.indexes(db, col, collection).await;
-            self.documents(db, col, collection).await;
+            self.collection(db, col, collection).await;
         }
         if collections.contains_key(RULES) && !self.args.dry_run {
             self.check_rules(db).await;
         }
         Ok(())
+    }
+
+    async fn collection(&mut self, db: &str, col: &str, collection: &OldCollection) {
+        if collection.documents.is_empty() {
+            let new = json!({ "database": db, "collection": col });
+            if let Err(why) = self.change("POST", "/api/cols", new.to_string().into_bytes()).await {
+                self.report.problem(format!("{db}/{col}"), why);
+            }
+        }
+        self.indexes(db, col, collection).await;
+        self.documents(db, col, collection).await;
+        collection.unknown.iter().for_each(|path| self.report.problem(path.display(), walk::UNKNOWN));
+        let deleted = collection.versions.keys().filter(|id| !collection.documents.contains_key(*id)).count();
+        if deleted > 0 {
+            let why = format!("the older states of {deleted} documents that were deleted stay behind");
+            self.report.problem(format!("{db}/{col}/_versions"), why);
+        }
     }
 
     /// Tells of documents that have come over although they break a rule: their next write will have to mend that.
@@ -262,9 +276,8 @@ impl Importer<'_> {
         };
         for index in defined {
             let field = index.fields.join(",");
-            let body = json!({
-                "database": db, "collection": col, "field": field, "unique": index.unique, "sequential": index.sequential,
-            });
+            let mut body = index.definition();
+            (body["database"], body["collection"]) = (db.into(), col.into());
             match self.change("POST", "/api/index", body.to_string().into_bytes()).await {
                 Ok(_) => self.report.indexes += 1,
                 Err(why) => self.report.problem(format!("{place} on {field}"), why),
@@ -274,7 +287,12 @@ impl Importer<'_> {
 
     async fn documents(&mut self, db: &str, col: &str, collection: &OldCollection) {
         let all: Vec<_> = collection.documents.iter().collect();
-        for chunk in all.chunks(BATCH) {
+        let mut told = Instant::now();
+        for (n, chunk) in all.chunks(BATCH).enumerate() {
+            if told.elapsed() >= PROGRESS {
+                crate::output::say!("  {col}: {} of {} documents", n * BATCH, all.len());
+                told = Instant::now();
+            }
             let ids: Vec<&str> = chunk.iter().map(|(id, _)| id.as_str()).collect();
             let known = match self.known(db, col, &ids).await {
                 Ok(known) => known,
@@ -286,7 +304,7 @@ impl Importer<'_> {
             let mut now = Vec::new();
             let mut older: Vec<Vec<Vec<u8>>> = Vec::new();
             for (id, path) in chunk {
-                let document = match self.document(id, path) {
+                let document = match read_document(col, id, path) {
                     Ok(document) => document,
                     Err(why) => {
                         self.report.problem(path.display(), why);
@@ -303,7 +321,7 @@ impl Importer<'_> {
                     // What a run that broke off has left is an older state of it; else somebody has changed it here.
                     Some(there) => {
                         let is_there =
-                            |path: &&PathBuf| self.document(id, path).is_ok_and(|version| same(there, &version));
+                            |path: &&PathBuf| read_document(col, id, path).is_ok_and(|version| same(there, &version));
                         let same: Vec<usize> = (0..versions.len()).filter(|n| is_there(&versions[*n])).collect();
                         // Where it was so more than once, the states that are there already say which it is.
                         let written = if same.len() > 1 { self.states(db, col, id).await } else { 0 };
@@ -319,7 +337,7 @@ impl Importer<'_> {
                     None => &versions[..],
                 };
                 for (n, path) in missing.iter().enumerate() {
-                    match self.document(id, path) {
+                    match read_document(col, id, path) {
                         Ok(version) => {
                             older.resize_with(older.len().max(n + 1), Vec::new);
                             older[n].push(version);
@@ -334,14 +352,6 @@ impl Importer<'_> {
             }
             self.report.documents += self.write(db, col, now).await;
         }
-    }
-
-    fn document(&self, id: &str, path: &Path) -> Result<Vec<u8>, String> {
-        let json = walk::read(path)?;
-        let document =
-            crate::document::Document::parse(&json.into(), usize::MAX).map_err(|e| e.message().to_owned())?;
-        let id = crate::document::DocumentId::parse(id).map_err(|e| e.message().to_owned())?;
-        Ok(document.with_id(id).map_err(|e| e.message().to_owned())?.json.to_vec())
     }
 
     /// How many older states of a document are there.
@@ -410,6 +420,10 @@ impl Importer<'_> {
             if is_known(name) {
                 continue;
             }
+            if let Err(e) = crate::auth::check_fitness("password", user["password"].as_str().unwrap_or_default()) {
+                self.report.problem(format!("user {name}"), e.message());
+                continue;
+            }
             let mut body = Map::from_iter([("username".to_owned(), name.into())]);
             for field in ["password", "role", "allowed_dbs"] {
                 if let Some(value) = user.get(field).filter(|value| !value.is_null()) {
@@ -429,6 +443,17 @@ impl Importer<'_> {
         }
         Ok(())
     }
+}
+
+/// The document in a file. Rules are looked at here, so that a dry run finds what is wrong with them too.
+fn read_document(col: &str, id: &str, path: &Path) -> Result<Vec<u8>, String> {
+    let document = walk::document(id, walk::read(path)?).and_then(|document| {
+        if col == RULES {
+            Rules::parse(&document.json)?;
+        }
+        Ok(document.json.to_vec())
+    });
+    document.map_err(|e| e.message().to_owned())
 }
 
 fn same(there: &Value, document: &[u8]) -> bool {

@@ -9,11 +9,14 @@ use serde::Deserialize;
 use zip::ZipArchive;
 
 use super::decode;
+use crate::document::{Document, DocumentId, IdentifiedDocument};
 
 /// Bytes of a document's file.
 const LONGEST: u64 = 64 << 20;
 /// The ending of a document's file.
 const ENDING: &str = "jdb";
+/// What is said of any other file.
+pub const UNKNOWN: &str = "is no file of a document, and was not read";
 
 /// An index as the old product defined it.
 #[derive(Debug, Clone, Deserialize)]
@@ -28,6 +31,13 @@ pub struct OldIndex {
     pub sequential: bool,
 }
 
+impl OldIndex {
+    /// As `POST /api/index` takes it.
+    pub fn definition(&self) -> serde_json::Value {
+        serde_json::json!({ "field": self.fields.join(","), "unique": self.unique, "sequential": self.sequential })
+    }
+}
+
 /// A collection's files by document, and those of older states, oldest first.
 #[derive(Debug, Default)]
 pub struct OldCollection {
@@ -37,6 +47,8 @@ pub struct OldCollection {
     pub versions: BTreeMap<String, Vec<PathBuf>>,
     /// Where its indexes are defined.
     pub indexes: Option<PathBuf>,
+    /// Files that are none of these.
+    pub unknown: Vec<PathBuf>,
 }
 
 /// The databases in `dir`, with their collections.
@@ -48,12 +60,10 @@ pub fn databases(dir: &Path) -> std::io::Result<BTreeMap<String, BTreeMap<String
     for (db, path) in folders(dir)? {
         let mut collections = BTreeMap::new();
         for (col, path) in folders(&path)? {
-            let collection = collection(&path)?;
-            if !collection.documents.is_empty() || collection.indexes.is_some() {
-                collections.insert(col, collection);
-            }
+            collections.insert(col, collection(&path)?);
         }
-        if !collections.is_empty() {
+        // Other folders may lie beside the databases.
+        if collections.values().any(|collection| !collection.documents.is_empty() || collection.indexes.is_some()) {
             databases.insert(db, collections);
         }
     }
@@ -90,6 +100,8 @@ fn collection(dir: &Path) -> std::io::Result<OldCollection> {
                 collection.indexes = Some(path);
             } else if let Some(id) = id_of(dir, &path) {
                 collection.documents.insert(id, path);
+            } else {
+                collection.unknown.push(path);
             }
         }
     }
@@ -105,7 +117,7 @@ fn versions(dir: &Path, collection: &mut OldCollection) -> std::io::Result<()> {
             match path.is_dir() {
                 true => left.push(path),
                 false if path.extension().is_some_and(|ending| ending == ENDING) => own.push(path),
-                false => {}
+                false => collection.unknown.push(path),
             }
         }
         own.sort_by_key(|path| {
@@ -143,12 +155,42 @@ pub fn read(path: &Path) -> Result<Vec<u8>, String> {
     decode::json(&bytes)
 }
 
+/// The document that a file's value is; the file's name is its id.
+///
+/// # Errors
+/// `bad_request` where it is none, or has another id.
+pub fn document(id: &str, json: Vec<u8>) -> crate::error::Result<IdentifiedDocument> {
+    Document::parse(&json.into(), usize::MAX)?.with_id(DocumentId::parse(id)?)
+}
+
 /// The indexes that a file defines.
 ///
 /// # Errors
 /// What is wrong with it.
 pub fn indexes(json: &[u8]) -> Result<Vec<OldIndex>, String> {
     serde_json::from_slice(json).map_err(|e| e.to_string())
+}
+
+/// A file in a backup.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OldFile {
+    /// Its collection.
+    pub col: String,
+    /// What is in it.
+    pub holds: Holds,
+    /// Its path.
+    pub name: String,
+}
+
+/// What is in a file.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Holds {
+    /// The definitions of its collection's indexes.
+    Indexes,
+    /// The document with this id.
+    Document(String),
+    /// Nothing that the old product wrote.
+    Unknown,
 }
 
 /// What a backup of one database holds: by the path in it, `<collection>/<id>.jdb`.
@@ -164,23 +206,27 @@ impl OldBackup {
         let zip =
             ZipArchive::new(BufReader::new(file)).map_err(|e| format!("{} is no whole ZIP: {e}", path.display()))?;
         let backup = OldBackup(zip);
-        let has_any = backup.names().iter().any(|(_, _, name)| name.ends_with(ENDING));
+        let has_any = backup.files().iter().any(|file| file.holds != Holds::Unknown);
         Ok(has_any.then_some(backup))
     }
 
-    /// Collection, id, and name in the file, of what is no older state.
-    pub fn names(&self) -> Vec<(String, String, String)> {
+    /// Its files but for older states, by collection.
+    pub fn files(&self) -> Vec<OldFile> {
         let names = self.0.file_names().filter_map(|name| name.ok().map(std::borrow::Cow::into_owned));
-        let mut names: Vec<_> = names
+        let mut files: Vec<_> = names
             .filter_map(|name| {
-                let (col, rest) = name.trim_start_matches('/').split_once('/')?;
-                let id = rest.strip_suffix(&format!(".{ENDING}"))?;
-                let is_document = !rest.starts_with("_versions/");
-                is_document.then(|| (col.to_owned(), id.to_owned(), name.clone()))
+                let (col, rest) = name.trim_start_matches('/').split_once('/').unwrap_or_default();
+                let holds = match rest.strip_suffix(&format!(".{ENDING}")) {
+                    _ if name.ends_with('/') || rest.starts_with("_versions/") => return None,
+                    Some("_indexes") => Holds::Indexes,
+                    Some(id) => Holds::Document(id.to_owned()),
+                    None => Holds::Unknown,
+                };
+                Some(OldFile { col: col.to_owned(), holds, name })
             })
             .collect();
-        names.sort();
-        names
+        files.sort();
+        files
     }
 
     /// A value in it as JSON.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use comfy_table::Table;
 
+use super::switch::NAMES;
 use super::{NewCluster, begin_in};
 use crate::backup::file::{Backup, Manifest, moment};
 use crate::cluster::identity::Identity;
@@ -15,11 +16,9 @@ use crate::storage::{Options, Store};
 
 /// Where a state is restored, in the data directory that it is for.
 const WORKSHOP: &str = ".restoring";
-/// What an empty directory may have: the rest of a restore that was cut off, and what a file system makes itself.
-const PASSED_OVER: [&str; 2] = [WORKSHOP, "lost+found"];
-
-/// What is moved into the data directory before `node.json`.
-const MOVED_FIRST: [&str; 4] = ["log", "members.json", "secret", "state"];
+/// What an empty directory may have: the rest of a restore that was cut off, what a node has left that did not start on it,
+/// and what a file system makes itself.
+const PASSED_OVER: [&str; 3] = [WORKSHOP, "lock", "lost+found"];
 
 /// Memory for writing a state, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
@@ -124,10 +123,18 @@ fn show(manifest: &Manifest) {
     crate::output::say!("{table}");
 }
 
+/// Why no node may start on `dir`: a restore into it was begun and is not finished.
+pub fn unfinished(dir: &Path) -> Option<String> {
+    (dir.join(WORKSHOP).exists() && !dir.join("node.json").exists()).then(|| {
+        let dir = dir.display();
+        format!("a restore into {dir} is not finished: run jettra-server restore again; to begin without it, empty that directory")
+    })
+}
+
 /// Removes what the last run had moved to its place when it was cut off there.
 fn move_back(workshop: &Path, dir: &Path) -> std::io::Result<()> {
     let was_moving = workshop.join("node.json").exists() && !dir.join("node.json").exists();
-    for path in MOVED_FIRST.iter().map(|name| dir.join(name)).filter(|path| was_moving && path.exists()) {
+    for path in NAMES.iter().map(|name| dir.join(name)).filter(|path| was_moving && path.exists()) {
         if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) }?;
     }
     Ok(())

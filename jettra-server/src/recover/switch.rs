@@ -15,7 +15,7 @@ use crate::remedy;
 use crate::sealed;
 
 /// What is switched, in this order.
-const NAMES: [&str; 6] = ["state", "log", "log.acked", "secret", "members.json", "node.json"];
+pub(super) const NAMES: [&str; 6] = ["state", "log", "log.acked", "secret", "members.json", "node.json"];
 
 /// The note that the switch has begun.
 #[derive(Serialize, Deserialize)]

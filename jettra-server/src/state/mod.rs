@@ -59,8 +59,8 @@ mod view;
 
 pub use apply::{RESTORING, RULES};
 pub use command::{
-    Action, By, Command, Condition, IndexBy, NewUser, NodeChange, Op, Reads, RequestKey, Search, Seen, Version, Write,
-    stamp,
+    Action, By, Command, Condition, IndexBy, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version,
+    Write, stamp,
 };
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;

@@ -8,7 +8,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::Entered;
 use super::source::Within;
-use super::work::{Place, Work};
+use super::work::{Place, Read, Work};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::query::Pinned;
@@ -56,7 +56,7 @@ impl Session {
         let found = view.document_with_rev(id).map_err(failed)?;
         if !place.0.is_system() {
             let rev = found.as_ref().map_or(0, |(rev, _)| *rev);
-            self.work.borrow_mut().read_document(place, || view.mark(), id, rev)?;
+            self.work.borrow_mut().read(place, || view.mark(), Read::Document(id.to_owned(), rev))?;
         }
         Ok(found)
     }

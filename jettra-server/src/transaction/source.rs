@@ -9,13 +9,13 @@ use std::rc::Rc;
 use bytes::Bytes;
 
 use super::session::{Session, failed};
-use super::work::Place;
+use super::work::{Place, Read};
 use crate::error::Result;
 use crate::query::Pinned;
 use crate::query::source::{Entry, Found, Index, Items, Source};
-use crate::state::{CollectionView, Seen};
+use crate::random::to_hex;
+use crate::state::CollectionView;
 use crate::storage::Order;
-use crate::storage::keys::CollectionId;
 
 /// A collection within a transaction.
 pub(super) struct Within {
@@ -33,12 +33,12 @@ struct Noting {
 }
 
 impl Noting {
-    fn note(&self, note: impl FnOnce(&mut Seen)) -> Result<()> {
-        self.session.work.borrow_mut().read(&self.place, || self.mark.clone(), note)
+    fn note(&self, read: Read) -> Result<()> {
+        self.session.work.borrow_mut().read(&self.place, || self.mark.clone(), read)
     }
 
     fn document(&self, id: &str, rev: u64) -> Result<()> {
-        self.session.work.borrow_mut().read_document(&self.place, || self.mark.clone(), id, rev)
+        self.note(Read::Document(id.to_owned(), rev))
     }
 }
 
@@ -62,7 +62,7 @@ impl Source for Within {
 
     fn count(&self) -> u64 {
         // Where there is no room left for it, committing fails.
-        self.noting.note(|seen| add(&mut seen.ids, (String::new(), None))).ok();
+        self.noting.note(Read::Ids((String::new(), None))).ok();
         let stored = |id: &String| self.stored.document(id).is_ok_and(|document| document.is_some());
         let (mut more, mut fewer) = (0, 0);
         for (id, body) in &self.own {
@@ -103,7 +103,7 @@ impl Source for Within {
                 (Some(last), Order::Ascending) => (range.0.clone(), Some(format!("{last}\0"))),
                 (Some(last), Order::Descending) => (last, range.1.clone()),
             };
-            noting.note(|seen| add(&mut seen.ids, range))
+            noting.note(Read::Ids(range))
         };
         let stored = Looked::new(self.stored.documents(from, to, order), note);
         let hidden: HashSet<String> = self.own.keys().cloned().collect();
@@ -130,7 +130,7 @@ impl Source for Within {
                 Order::Ascending => to = behind.as_deref().or(to),
                 Order::Descending => from = last.map_or(from, |entry| &entry.key[..]),
             }
-            noting.note(|seen| seen.add_keys(CollectionId(index), from, to))
+            noting.note(Read::Keys(index, (to_hex(from), to.map(to_hex))))
         };
         let stored = Looked::new(self.stored.entries(index, from, to, order), note);
         let hidden: HashSet<String> = self.own.keys().cloned().collect();
@@ -159,12 +159,6 @@ fn from_is_behind(from: Bound<&str>, to: Bound<&str>) -> bool {
     };
     let is_open = matches!((from, to), (Bound::Excluded(_), _) | (_, Bound::Excluded(_)));
     text(from).zip(text(to)).is_some_and(|(from, to)| from > to || (from == to && is_open))
-}
-
-fn add(ranges: &mut Vec<(String, Option<String>)>, range: (String, Option<String>)) {
-    if !ranges.contains(&range) {
-        ranges.push(range);
-    }
 }
 
 /// The first id of a range.

@@ -200,6 +200,20 @@ fn what_a_refused_batch_has_read_counts() {
 }
 
 #[test]
+fn what_is_read_counts_once_and_by_its_bytes_too() {
+    let (runtime, log, transactions) = (runtime(), Log::new(), Transactions::default());
+    let transaction = transactions.begin(log.state.clone(), None, 1).unwrap();
+    let session = runtime.block_on(transaction.enter()).session();
+    session.write(&[save("f", 1, 1)]).unwrap();
+    (0..=work::READS).for_each(|_| drop(session.document(&place(), "a").unwrap()));
+    let long = "x".repeat(60_000);
+    let refused = (0..1_000).position(|n| session.document(&place(), &format!("{n}{long}")).is_err());
+    assert!(refused.is_some_and(|n| n > 500), "{refused:?}");
+    drop(session);
+    assert!(runtime.block_on(transaction.commit()).is_err());
+}
+
+#[test]
 fn what_was_ended_elsewhere_is_not_committed_by_what_comes_late() {
     let (runtime, mut log, transactions) = (runtime(), Log::new(), Transactions::default());
     for comes_late in [true, false] {

@@ -1,6 +1,6 @@
 //! What a transaction has read and written.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
-use crate::state::{Action, By, Command, Op, Reads, RequestKey, Seen, Write, WriteResult};
+use crate::state::{Action, By, Command, Op, Range, Reads, RequestKey, Seen, Write, WriteResult};
 
 /// Documents that one may write.
 pub const WRITES: usize = 10_000;
@@ -16,6 +16,8 @@ pub const WRITES: usize = 10_000;
 pub const WRITE_BYTES: usize = 16 << 20;
 /// Documents and ranges that it may read.
 pub const READS: usize = 100_000;
+/// Bytes that their ids and bounds may have together.
+const READ_BYTES: usize = 32 << 20;
 
 /// What it takes to know a document, beside its bytes.
 const ENTRY: usize = 200;
@@ -35,7 +37,8 @@ pub(super) struct Work {
     order: Vec<(Place, String)>,
     bytes: usize,
     read: BTreeMap<Place, Known>,
-    reads: usize,
+    /// How many things were read, and their bytes.
+    reads: (usize, usize),
     /// What all of it takes, about.
     size: Arc<AtomicUsize>,
     /// What it is committed with.
@@ -48,11 +51,46 @@ pub(super) struct Work {
     answered: usize,
 }
 
+/// Something that was read of a collection.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Read {
+    /// A document with its revision; 0: it was not there.
+    Document(String, u64),
+    /// A range of ids.
+    Ids(Range<String>),
+    /// A range of an index, by its number. The keys are hexadecimal.
+    Keys(u64, Range<String>),
+}
+
+impl Read {
+    fn bytes(&self) -> usize {
+        match self {
+            Read::Document(id, _) => id.len(),
+            Read::Ids((from, to)) | Read::Keys(_, (from, to)) => from.len() + to.as_ref().map_or(0, String::len),
+        }
+    }
+}
+
 /// What was read of a collection.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 struct Known {
-    documents: BTreeMap<String, u64>,
-    seen: Seen,
+    /// See [`Seen::mark`].
+    mark: String,
+    reads: BTreeSet<Read>,
+}
+
+impl From<Known> for Seen {
+    fn from(known: Known) -> Seen {
+        let mut seen = Seen { mark: known.mark, ..Seen::default() };
+        for read in known.reads {
+            match read {
+                Read::Document(id, rev) => seen.documents.push((id, rev)),
+                Read::Ids(range) => seen.ids.push(range),
+                Read::Keys(index, range) => seen.keys.push((index, range)),
+            }
+        }
+        seen
+    }
 }
 
 impl Work {
@@ -62,8 +100,8 @@ impl Work {
     }
 
     fn measure(&self) {
-        let entries = self.reads + self.order.len() + self.answers.len();
-        self.size.store(self.bytes + self.answered + entries * ENTRY, Ordering::Relaxed);
+        let entries = self.reads.0 + self.order.len() + self.answers.len();
+        self.size.store(self.bytes + self.reads.1 + self.answered + entries * ENTRY, Ordering::Relaxed);
     }
 
     /// Whether somebody has asked to commit it.
@@ -137,34 +175,30 @@ impl Work {
         Ok(())
     }
 
-    fn known(&mut self, place: &Place, mark: impl FnOnce() -> String) -> Result<&mut Known> {
-        self.reads += 1;
-        self.measure();
-        self.check_reads()?;
-        Ok(self
-            .read
-            .entry(place.clone())
-            .or_insert_with(|| Known { documents: BTreeMap::new(), seen: Seen { mark: mark(), ..Seen::default() } }))
-    }
-
     fn check_reads(&self) -> Result<()> {
-        if self.reads <= READS {
+        if self.reads.0 <= READS && self.reads.1 <= READ_BYTES {
             return Ok(());
         }
-        let message = format!("a transaction reads {READS} documents and ranges at most: narrow its queries");
+        let message = format!(
+            "a transaction reads {READS} documents and ranges at most, whose ids and bounds have {} MiB: narrow its queries",
+            READ_BYTES >> 20
+        );
         Err(Error::too_large(message).with("limit", READS as u64))
     }
 
-    /// Notes a document that was read; `rev` is 0 where it was not there. `mark` is that of its collection.
-    pub fn read_document(&mut self, place: &Place, mark: impl FnOnce() -> String, id: &str, rev: u64) -> Result<()> {
-        self.known(place, mark)?.documents.insert(id.to_owned(), rev);
-        Ok(())
-    }
-
-    /// Notes what else was read.
-    pub fn read(&mut self, place: &Place, mark: impl FnOnce() -> String, note: impl FnOnce(&mut Seen)) -> Result<()> {
-        note(&mut self.known(place, mark)?.seen);
-        Ok(())
+    /// Notes what was read; it counts once, however often that is. `mark` is that of its collection.
+    ///
+    /// # Errors
+    /// `too_large`, and then it cannot be committed either.
+    pub fn read(&mut self, place: &Place, mark: impl FnOnce() -> String, read: Read) -> Result<()> {
+        self.check_reads()?;
+        let known = self.read.entry(place.clone()).or_insert_with(|| Known { mark: mark(), reads: BTreeSet::new() });
+        let bytes = read.bytes();
+        if known.reads.insert(read) {
+            self.reads = (self.reads.0 + 1, self.reads.1 + bytes);
+            self.measure();
+        }
+        self.check_reads()
     }
 
     /// The command that commits it; none where it has written nothing.
@@ -202,11 +236,7 @@ impl Work {
         }
         writes.reverse();
         let reads = std::mem::take(&mut self.read).into_iter();
-        let reads = reads.map(|((db, col), Known { documents, seen })| Reads {
-            db,
-            col,
-            seen: Seen { documents: documents.into_iter().collect(), ..seen },
-        });
+        let reads = reads.map(|((db, col), known)| Reads { db, col, seen: known.into() });
         Op::Commit { since, reads: reads.collect(), writes }
     }
 }

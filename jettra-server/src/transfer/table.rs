@@ -153,7 +153,10 @@ fn push_cell(text: &str, kind: Type, out: &mut Vec<u8>) -> Result<(), &'static s
 }
 
 /// The columns that documents have, in the order in which they appear: the paths of all values that are no objects.
-pub fn columns_of<'d>(documents: impl Iterator<Item = &'d [u8]>) -> Vec<String> {
+///
+/// # Errors
+/// The first that comes in the place of a document.
+pub fn columns_of(documents: impl Iterator<Item = Result<impl AsRef<[u8]>>>) -> Result<Vec<String>> {
     fn look(value: &[u8], path: &str, known: &mut HashMap<String, ()>, columns: &mut Vec<String>) {
         for (name, member) in value::members(value) {
             let path = if path.is_empty() { name.into_owned() } else { format!("{path}.{name}") };
@@ -166,14 +169,26 @@ pub fn columns_of<'d>(documents: impl Iterator<Item = &'d [u8]>) -> Vec<String> 
         }
     }
     let (mut known, mut columns) = (HashMap::new(), Vec::new());
-    documents.for_each(|document| look(document, "", &mut known, &mut columns));
-    columns
+    for document in documents {
+        look(document?.as_ref(), "", &mut known, &mut columns);
+    }
+    Ok(columns)
 }
 
 /// Which of these columns have others for members of what stands there.
 pub fn are_parted(columns: &[String]) -> Vec<bool> {
     let is_below = |name: &str, other: &String| other.strip_prefix(name).is_some_and(|rest| rest.starts_with('.'));
     columns.iter().map(|name| columns.iter().any(|other| is_below(name, other))).collect()
+}
+
+/// What stands in a column. A name may have dots of its own, however deep it lies.
+fn at<'d>(value: &'d [u8], column: &str) -> Option<&'d [u8]> {
+    value::member(value, column).or_else(|| {
+        let inside = |(name, member): (std::borrow::Cow<'_, str>, _)| {
+            at(member, column.strip_prefix(&*name)?.strip_prefix('.')?)
+        };
+        value::members(value).find_map(inside)
+    })
 }
 
 /// The cell of a document in a column. Where others have all that stands there, it is empty.
@@ -186,10 +201,7 @@ pub fn cell(document: &[u8], column: &str, columns: &[String], is_parted: bool) 
                 columns.contains(&path) || is_elsewhere(member, &path, columns)
             })
     }
-    // A name may have a dot of its own.
-    let found = value::member(document, column)
-        .or_else(|| column.split('.').try_fold(document, |value, name| value::member(value, name)));
-    match found {
+    match at(document, column) {
         None => String::new(),
         Some(value) if is_parted && is_elsewhere(value, column, columns) => String::new(),
         Some(value) if value::kind(value) == Kind::String => value::text(value).into_owned(),
@@ -241,7 +253,7 @@ mod tests {
         let documents: [&[u8]; 2] =
             [r#"{"_id":"a","n":1.50,"at":{"x":"ü,\"q\""}}"#, r#"{"_id":"b","tags":[1,"x"],"at":{}}"#]
                 .map(str::as_bytes);
-        let columns = columns_of(documents.into_iter());
+        let columns = columns_of(documents.into_iter().map(Ok)).unwrap();
         assert_eq!(columns, ["_id", "n", "at.x", "tags", "at"]);
         assert_eq!(are_parted(&columns), [false, false, false, false, true]);
         let cells: Vec<String> = columns.iter().map(|column| cell(documents[1], column, &columns, false)).collect();
@@ -249,6 +261,7 @@ mod tests {
         assert_eq!(cell(documents[0], "at.x", &columns, false), "ü,\"q\"");
         assert_eq!(cell(documents[0], "at", &columns, true), "");
         assert_eq!(cell(documents[0], "at", &[], false), r#"{"x":"ü,\"q\""}"#);
+        assert_eq!(cell(br#"{"hosts":{"example":0,"example.com":{"n":1}}}"#, "hosts.example.com.n", &[], false), "1");
         // What no other column has is not lost.
         assert_eq!(cell(br#"{"at":{"x":1,"y":2}}"#, "at", &columns, true), r#"{"x":1,"y":2}"#);
     }

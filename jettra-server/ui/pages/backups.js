@@ -57,7 +57,7 @@ export function backupsPage(main) {
       h("td", { "data-label": "" }, isWritten ? h("div", { class: "row" }, action("Check", verify), action("Download", download), action("Restore", restore), action("Remove", remove)) : null));
   }
 
-  // Says what is being done, then what came of it. What takes a signal can be stopped.
+  // Says what is being done, then what came of it: a sentence, and behind it what went wrong. What takes a signal can be stopped.
   async function doing(text, work) {
     const [stopping, far] = [new AbortController(), h("span")];
     const stop = work.length ? button("Stop", () => stopping.abort("stopped"), "small") : null;
@@ -72,8 +72,11 @@ export function backupsPage(main) {
     }, REFRESH_MS);
     try {
       const done = await work(stopping.signal);
-      fill(box, h("p", { class: "callout good" }, done));
-      say(done);
+      const [said, ...wrong] = [done].flat();
+      fill(box, wrong.length
+        ? h("div", { class: "callout warn" }, h("p", null, said), h("ul", null, wrong.map((line) => h("li", null, line))))
+        : h("p", { class: "callout good" }, said));
+      say(said);
     } catch (error) {
       fill(box, stopping.signal.aborted ? h("p", { class: "callout" }, "Stopped: what was there is as it was.") : failure(error));
     } finally {
@@ -148,9 +151,13 @@ export function backupsPage(main) {
     return from && { db: other || from, from };
   };
 
+  const restored = (db, { documents, failed, errors = [] }) => [
+    `${db} is restored: ${count(documents)} documents.${failed ? ` ${count(failed)} of its files did not come over:` : ""}`,
+    ...errors, ...failed > errors.length ? [`and ${count(failed - errors.length)} more`] : []];
+
   async function restore(name) {
     const wanted = await target(name);
-    if (wanted) doing(`${wanted.db} is being restored`, async (signal) => `${wanted.db} is restored: ${count((await ask("POST", "/api/restore", { body: { file: name, ...wanted }, signal })).documents)} documents.`);
+    if (wanted) doing(`${wanted.db} is being restored`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore", { body: { file: name, ...wanted }, signal })));
   }
 
   async function remove(name) {
@@ -165,7 +172,7 @@ export function backupsPage(main) {
     const [chosen] = file.files;
     file.value = "";
     const wanted = chosen && await target(chosen.name);
-    if (wanted) doing(`${chosen.name} is being sent and restored`, async (signal) => `${wanted.db} is restored: ${count((await ask("POST", "/api/restore/upload", { query: wanted, body: chosen, signal })).documents)} documents.`);
+    if (wanted) doing(`${chosen.name} is being sent and restored`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore/upload", { query: wanted, body: chosen, signal })));
   });
 
   refresh();

@@ -52,7 +52,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let mut said = format!("Restored {} with {}", text::plain(database), counted(done.documents, "document"));
     if let Some(failed) = done.failed {
-        said += &format!("\n{} could not be read:", counted(failed, "file"));
+        said += &format!("\n{} did not come over:", counted(failed, "file"));
         done.errors.iter().for_each(|error| said += &format!("\n  {}", text::plain(error)));
     }
     Ok(Report::Said(said, json!(done)))

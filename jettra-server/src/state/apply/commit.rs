@@ -14,7 +14,7 @@ use crate::document::names::shown;
 use crate::error::Error;
 use crate::feature;
 use crate::planted::{self, Bug};
-use crate::state::command::{Reads, Write, is_in};
+use crate::state::command::{Ranges, Reads, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Change, Changed, id_text, system};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
@@ -98,18 +98,24 @@ fn ranges(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOr
         let now = collection(stage, read).map(|collection| stage.stats(collection)).unwrap_or_default();
         has_ranges && now.mark() != read.seen.mark
     };
-    let changed: Vec<&Reads> = reads.iter().filter(is_changed).collect();
+    let changed: Vec<Covered<'_>> = reads.iter().filter(is_changed).map(Covered::of).collect();
     let Some(first) = changed.first() else { return Ok(()) };
+    let places: BTreeMap<_, _> =
+        changed.iter().enumerate().map(|(n, one)| ((one.read.db.as_str(), one.read.col.as_str()), n)).collect();
     let mut known = BTreeSet::new();
     let is_whole = look_back(stage, since, |rev, change| {
-        for read in &changed {
-            if meets(stage, read, since, change, &mut known)? {
-                return Err(lost(read, rev));
-            }
-        }
-        Ok(())
+        let here = places.get(&(&*change.db, &*change.col));
+        let met = match &change.change {
+            Change::Renamed { db, col } => here.into_iter().chain(places.get(&(&**db, &**col))).min(),
+            Change::Dropped => here,
+            Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => match here {
+                Some(n) if changed[*n].has(stage, since, id, &mut known)? => here,
+                _ => None,
+            },
+        };
+        met.map_or(Ok(()), |n| Err(lost(changed[*n].read, rev)))
     })?;
-    if is_whole { Ok(()) } else { Err(lost(first, stage.rev)) }
+    if is_whole { Ok(()) } else { Err(lost(first.read, stage.rev)) }
 }
 
 /// Gives all changes after revision `since` to `look`; `false` where they are too many, or no longer kept.
@@ -141,46 +147,49 @@ pub(super) fn look_back(
     }
 }
 
-/// Whether a change brought a document into a range, or took the whole collection away. `known` are documents that were
-/// looked at.
-fn meets(
-    stage: &Stage<'_>,
-    read: &Reads,
-    since: u64,
-    changed: &Changed,
-    known: &mut BTreeSet<(CollectionId, String)>,
-) -> Result<bool, AnswerOrHalt> {
-    let is_here = |db: &str, col: &str| db == read.db.as_str() && col == read.col.as_str();
-    let is_same = is_here(&changed.db, &changed.col);
-    let id = match &changed.change {
-        Change::Renamed { db, col } => return Ok(is_same || is_here(db, col)),
-        _ if !is_same => return Ok(false),
-        Change::Dropped => return Ok(true),
-        Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => id,
-    };
-    let seen = &read.seen;
-    if seen.ids.iter().any(|(from, to)| is_in(id.as_str(), from, to.as_deref())) {
-        return Ok(true);
+/// The ranges that were read of a collection.
+struct Covered<'a> {
+    read: &'a Reads,
+    ids: Ranges<'a>,
+    /// By the number of the index.
+    keys: BTreeMap<u64, Ranges<'a>>,
+}
+
+impl<'a> Covered<'a> {
+    fn of(read: &'a Reads) -> Self {
+        let mut keys: BTreeMap<u64, Vec<_>> = BTreeMap::new();
+        read.seen.keys.iter().for_each(|(index, range)| keys.entry(*index).or_default().push(range));
+        let keys = keys.into_iter().map(|(index, ranges)| (index, ranges.into_iter().collect())).collect();
+        Covered { read, ids: read.seen.ids.iter().collect(), keys }
     }
-    let Some(collection) = collection(stage, read).filter(|_| !seen.keys.is_empty()) else { return Ok(false) };
-    if !known.insert((collection, id.clone())) {
-        return Ok(false);
-    }
-    let Some(document) = stage.live(collection, id)?.filter(|document| document.rev > since) else { return Ok(false) };
-    let body = document.body().map_or(&[][..], |body| body);
-    let mut by_index: BTreeMap<u64, Vec<String>> = BTreeMap::new();
-    for (number, (from, to)) in &seen.keys {
-        let Some(index) = stage.core.catalog.index(collection, CollectionId(*number)) else { return Ok(true) };
-        let keys = by_index.entry(*number).or_insert_with(|| {
-            // What cannot be in the index is not there.
-            let keys = index.definition.keys_of(body).unwrap_or_default();
-            keys.iter().map(|key| crate::random::to_hex(key)).collect()
-        });
-        if keys.iter().any(|key| is_in(key.as_str(), from, to.as_deref())) {
+
+    /// Whether a document that has changed lies in one of them. `known` are documents that were looked at.
+    fn has(
+        &self,
+        stage: &Stage<'_>,
+        since: u64,
+        id: &str,
+        known: &mut BTreeSet<(CollectionId, String)>,
+    ) -> Result<bool, AnswerOrHalt> {
+        if self.ids.contains(id) {
             return Ok(true);
         }
+        let Some(collection) = collection(stage, self.read).filter(|_| !self.keys.is_empty()) else { return Ok(false) };
+        if !known.insert((collection, id.to_owned())) {
+            return Ok(false);
+        }
+        let Some(document) = stage.live(collection, id)?.filter(|document| document.rev > since) else {
+            return Ok(false);
+        };
+        let body = document.body().map_or(&[][..], |body| body);
+        Ok(self.keys.iter().any(|(number, ranges)| {
+            stage.core.catalog.index(collection, CollectionId(*number)).is_none_or(|index| {
+                // What cannot be in the index is not there.
+                let keys = index.definition.keys_of(body).unwrap_or_default();
+                keys.iter().any(|key| ranges.contains(&crate::random::to_hex(key)))
+            })
+        }))
     }
-    Ok(false)
 }
 
 fn lost(read: &Reads, rev: u64) -> AnswerOrHalt {

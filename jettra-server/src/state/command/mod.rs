@@ -36,7 +36,7 @@ use crate::storage::keys::CollectionId;
 
 pub use decode::CommandError;
 pub use encode::stamp;
-pub use reads::{Reads, Seen, is_in};
+pub use reads::{Range, Ranges, Reads, Seen};
 
 /// The format of commands that this version writes, and the only one it reads.
 pub const COMMAND_FORMAT: u64 = 1;

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use crate::document::{CollectionName, DatabaseName};
-use crate::storage::keys::CollectionId;
 
 /// What a transaction has read of one collection.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,17 +34,44 @@ pub struct Seen {
     pub keys: Vec<(u64, Range<String>)>,
 }
 
-impl Seen {
-    /// Notes a range of an index.
-    pub fn add_keys(&mut self, index: CollectionId, from: &[u8], to: Option<&[u8]>) {
-        let range = (crate::random::to_hex(from), to.map(crate::random::to_hex));
-        if !self.keys.iter().any(|(known, other)| *known == index.0 && *other == range) {
-            self.keys.push((index.0, range));
+/// Ranges, put together so that a value is found among any number of them in few steps.
+#[derive(Debug, Default)]
+pub struct Ranges<'a>(Vec<Range<&'a str>>);
+
+impl<'a> FromIterator<&'a Range<String>> for Ranges<'a> {
+    fn from_iter<I: IntoIterator<Item = &'a Range<String>>>(ranges: I) -> Self {
+        let mut ranges: Vec<_> = ranges.into_iter().map(|(from, to)| (from.as_str(), to.as_deref())).collect();
+        ranges.sort_unstable();
+        // Each ends where the longest of those ends that begin no later.
+        for n in 1..ranges.len() {
+            ranges[n].1 = ranges[n].1.zip(ranges[n - 1].1).map(|(own, before)| own.max(before));
         }
+        Ranges(ranges)
     }
 }
 
-/// Whether `value` lies in a range.
-pub fn is_in<T: PartialOrd + ?Sized>(value: &T, from: &T, to: Option<&T>) -> bool {
-    value >= from && to.is_none_or(|to| value < to)
+impl Ranges<'_> {
+    /// Whether `value` lies in one of them.
+    pub fn contains(&self, value: &str) -> bool {
+        let begun = &self.0[..self.0.partition_point(|(from, _)| *from <= value)];
+        begun.last().is_some_and(|(_, to)| to.is_none_or(|to| value < to))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn ranges_contain_what_one_of_them_does(
+            ranges in prop::collection::vec(("[a-f]{0,2}", prop::option::weighted(0.9, "[a-f]{0,2}")), 0..6),
+            value in "[a-f]{0,2}",
+        ) {
+            let is_in_one = ranges.iter().any(|(from, to)| value >= *from && to.as_ref().is_none_or(|to| value < *to));
+            prop_assert_eq!(ranges.iter().collect::<Ranges<'_>>().contains(&value), is_in_one);
+        }
+    }
 }
