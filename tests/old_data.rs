@@ -256,5 +256,7 @@ async fn a_backup_of_the_old_product_is_restored() {
     assert_eq!(node.get("/api/index?db=shop&col=users").await.ok()[0]["field"], "mail");
     let cut = node.request("POST", "/api/restore/upload?db=shop").body(zip[..zip.len() / 2].to_vec()).timeout(LIMIT);
     node.send(cut).await.error("bad_request");
+    let too_high = zipped(vec![("shop/shop/users/u1.jdb", basic(json!({ "_id": "u1" })))]);
+    node.send(node.request("POST", "/api/restore/upload?db=shop").body(too_high)).await.error("bad_request");
     assert_eq!(node.get("/api/count?db=shop&col=users").await.ok()["count"], 3);
 }

@@ -203,10 +203,11 @@ async fn rows_that_each_refer_to_the_next_are_refused_in_few_steps() {
     let steps = node.post("/api/doc?db=t&col=c", "{}").await.ok()["rev"].as_u64().unwrap() - before;
     assert!(steps < 50, "{steps}");
 
-    // Those that are written together may, also where one behind them is wrong.
-    let whole = table(rows(3_000) + "3001,\nx,nowhere\n");
+    // Those that are written together may, also where some behind them fail one after the other.
+    let wrong: String = (0..12).map(|n| format!("x{n},x{}\n", n + 1)).collect();
+    let whole = table(rows(300) + "301,\n" + &wrong);
     let told = import(&node, "col=chain&format=csv&types=next:string&on_error=skip", whole).await.ok();
-    assert_eq!((&told["count"], &told["failed"]), (&json!(3_001), &json!(1)), "{told}");
+    assert_eq!((&told["count"], &told["failed"]), (&json!(301), &json!(12)), "{told}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

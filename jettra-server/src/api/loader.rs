@@ -28,6 +28,8 @@ const BATCH: usize = 4_000;
 const BATCH_BYTES: usize = 2 << 20;
 /// The fewest that are written at once where some cannot be.
 const LEAST: usize = 16;
+/// Documents that may be sent in vain for one batch, until those before a wrong one are not kept together any more.
+const REFUSED: usize = 16 * BATCH;
 /// Documents that are shown of a file which is only tried, and bytes of the longest of them.
 const SAMPLED: usize = 3;
 const SAMPLED_BYTES: usize = 64 << 10;
@@ -364,7 +366,7 @@ impl Loader {
     /// Waits until the batch under way is written. What keeps it from that is told or passed over, and the rest written.
     fn settle(&mut self) -> Result<()> {
         let Some((mut batch, mut written)) = self.under_way.take() else { return Ok(()) };
-        let mut waiting = Waiting::new();
+        let (mut waiting, mut refused) = (Waiting::new(), 0);
         loop {
             let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
             let next = match done.and_then(|done| done.outcome.result.map(|_| done.index)) {
@@ -378,11 +380,12 @@ impl Loader {
                 }
                 Err(error) => {
                     self.piece = (self.piece / 2).max(LEAST);
+                    refused += batch.len();
                     match self.pass_over(batch, error, &mut waiting)? {
                         0 => self.piece,
                         // They may refer to each other. But where each refers to the next, one after the other would fail.
-                        before if self.piece > LEAST => before,
-                        before => before.min(LEAST),
+                        before if refused <= REFUSED => before,
+                        before => before.min(self.piece),
                     }
                 }
             };

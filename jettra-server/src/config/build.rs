@@ -73,7 +73,7 @@ pub(super) fn defaults() -> Config {
         max_in_flight_bytes: 64 * MIB,
         max_answer_bytes: 128 * MIB,
         storage_engine: EngineKind::Fjall,
-        cache_bytes: 64 * MIB,
+        cache_bytes: 24 * MIB,
         write_buffer_bytes: 64 * MIB,
         log_retain_entries: 100_000,
         log_retain_bytes: 256 << 20,

@@ -111,7 +111,7 @@ keys! {
     STORAGE_ENGINE = "StorageEngine", "JETTRA_STORAGE_ENGINE", Some("storage-engine"), Kind::Text,
         "What documents are stored with in a new data directory: fjall or sled; an existing one keeps its own [default: fjall]";
     CACHE_BYTES = "CacheBytes", "JETTRA_CACHE_BYTES", Some("cache-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Memory for cached documents [default: 67108864]";
+        "Memory for cached documents, beside what the system caches of their files [default: 25165824]";
     WRITE_BUFFER_BYTES = "WriteBufferBytes", "JETTRA_WRITE_BUFFER_BYTES", Some("write-buffer-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
         "Memory for documents that were written and are not in the store on disk yet [default: 67108864]";
     LOG_RETAIN_ENTRIES = "LogRetainEntries", "JETTRA_LOG_RETAIN_ENTRIES", Some("log-retain-entries"), Kind::Number(1..=100_000_000),

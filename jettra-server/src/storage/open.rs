@@ -54,7 +54,7 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Options { engine: EngineKind::Fjall, cache_bytes: 64 << 20, buffer_bytes: 64 << 20 }
+        Options { engine: EngineKind::Fjall, cache_bytes: 24 << 20, buffer_bytes: 64 << 20 }
     }
 }
 

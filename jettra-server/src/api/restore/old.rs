@@ -88,6 +88,7 @@ fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], restored: &
     target.index_for_rules_there()?;
     // Rules first: the old product kept them without indexes.
     let (rules, others): (Vec<_>, Vec<_>) = files.iter().enumerate().partition(|(_, file)| file.col == RULES);
+    let mut has_any = false;
     for (number, file) in rules.into_iter().chain(others) {
         let id = match &file.holds {
             Holds::Document(id) => id,
@@ -106,7 +107,14 @@ fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], restored: &
         });
         if let Some((col, document)) = restored.note(file, document)? {
             target.save(&col, number as u64, document)?;
+            has_any = true;
         }
     }
-    Ok(())
+    // It must not take the place of what is there.
+    match restored.errors.first().filter(|_| !has_any) {
+        Some(first) => Err(Error::bad_request(format!(
+            "no document of the backup can be read, and nothing was restored; its files are <collection>/<id>.jdb: {first}"
+        ))),
+        None => Ok(()),
+    }
 }

@@ -121,7 +121,8 @@ impl Target {
         if there.clone().any(|index| needed.is_served_by(index)) {
             return Ok(());
         }
-        let definition = needed.definition_beside(there)?;
+        let later = self.unbuilt.iter().filter(|(col, _)| self.place(col) == place).map(|(_, index)| &**index);
+        let definition = needed.definition_beside(there.chain(later))?;
         self.index(&place, &definition)
     }
 
