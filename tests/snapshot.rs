@@ -409,7 +409,7 @@ async fn a_sender_that_hangs_is_replaced_by_the_next_leader() {
 async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     let mut cluster = Cluster::unregistered(|number| {
         let mut config = common::member_config(&format!("node{number}"), number == 1);
-        config["LogRetainEntries"] = 1_000.into();
+        config["LogRetainEntries"] = RETAINED.into();
         config["LogRetainBytes"] = (8 << 20).into();
         (number <= 2).then_some(config)
     })
@@ -426,7 +426,7 @@ async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     receiving(&cluster.nodes[1]).await;
     cluster.nodes[1].pause();
     assert_eq!(generation(&cluster.nodes[1]), 1, "the snapshot was in before the receiver hung");
-    // While it hangs more is written than the log keeps else. The log is looked at before each durable point.
+    // While it hangs many times more is written than the log keeps else. The log is looked at before each durable point.
     let index: u64 = cluster.nodes[0].figure("jettra_raft_applied_index").await.unwrap();
     for (writes, durable) in [(2_200, index + 1_100), (1_100, index + 2_300)] {
         write_small(&cluster.nodes[0], writes).await;

@@ -239,8 +239,11 @@ impl RaftNetworkV2<TypeConfig> for Connection {
                 }
             });
             let stream = futures_util::stream::poll_fn(move |context| {
-                count.get_or_init(&begin);
-                receiver.poll_recv(context)
+                let guard = count.get_or_init(&begin);
+                receiver.poll_recv(context).map_ok(|chunk| {
+                    guard.add(chunk.len());
+                    chunk
+                })
             });
             reqwest::Body::wrap_stream(stream)
         });

@@ -4,7 +4,7 @@
 //! that is, the less the sender rests.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ const QUIET_AFTER: Duration = Duration::from_millis(250);
 /// The longest rest: the receiver gives up a stream that stands still.
 const LONGEST: Duration = Duration::from_millis(250);
 
-/// How long a receiver has for what came behind its snapshot.
+/// How long a receiver has for what came behind its snapshot, at least; else as long as that took.
 const CATCHES_UP: Duration = Duration::from_secs(5);
 
 /// The snapshots that this node is sending.
@@ -28,21 +28,31 @@ pub struct Sending {
     under_way: AtomicUsize,
     /// How full the log that is held for them is, in thousandths of what it may hold.
     held: AtomicU32,
-    /// When the last one was installed, or given up.
-    ended: Mutex<Option<Instant>>,
+    /// Bytes that were sent of the one that came furthest since the log is held.
+    sent: AtomicU64,
+    /// Until when the receivers of those that have ended may catch up.
+    until: Mutex<Option<Instant>>,
 }
 
 impl Sending {
     /// Counts a snapshot that is being sent, until the guard is dropped.
     pub fn begin(self: &Arc<Self>) -> Guard {
+        if !self.holds_log() {
+            self.sent.store(0, Ordering::Relaxed);
+        }
         self.under_way.fetch_add(1, Ordering::Relaxed);
-        Guard(Arc::clone(self))
+        Guard { sending: Arc::clone(self), began: Instant::now(), sent: AtomicU64::new(0) }
     }
 
     /// Whether what comes behind one in the log is held for its receiver: while it is sent, and until that has had the time to
     /// take it. Else it would need the next one at once, and so on.
     pub fn holds_log(&self) -> bool {
-        self.under_way.load(Ordering::Relaxed) > 0 || self.ended.lock().is_some_and(|at| at.elapsed() < CATCHES_UP)
+        self.under_way.load(Ordering::Relaxed) > 0 || self.until.lock().is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Bytes that were sent of the largest one for which the log is held.
+    pub fn sent(&self) -> u64 {
+        self.sent.load(Ordering::Relaxed)
     }
 
     /// Tells how full the log is that is held for the receivers, in thousandths of what it may hold.
@@ -52,12 +62,25 @@ impl Sending {
 }
 
 /// A snapshot that is being sent.
-pub struct Guard(Arc<Sending>);
+pub struct Guard {
+    sending: Arc<Sending>,
+    began: Instant,
+    sent: AtomicU64,
+}
+
+impl Guard {
+    /// So many more bytes of it are on their way.
+    pub fn add(&self, bytes: usize) {
+        let sent = self.sent.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64;
+        self.sending.sent.fetch_max(sent, Ordering::Relaxed);
+    }
+}
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        *self.0.ended.lock() = Some(Instant::now());
-        self.0.under_way.fetch_sub(1, Ordering::Relaxed);
+        let mut until = self.sending.until.lock();
+        *until = until.max(Some(Instant::now() + self.began.elapsed().max(CATCHES_UP)));
+        self.sending.under_way.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -122,11 +145,15 @@ mod tests {
         let sending = Arc::new(Sending::default());
         assert!(!sending.holds_log());
         let (one, other) = (sending.begin(), sending.begin());
+        [&one, &other, &other].iter().for_each(|guard| guard.add(10));
         drop(one);
         assert!(sending.holds_log());
         drop(other);
         assert!(sending.holds_log());
-        *sending.ended.lock() = Instant::now().checked_sub(CATCHES_UP);
+        assert_eq!(sending.sent(), 20);
+        *sending.until.lock() = Some(Instant::now());
         assert!(!sending.holds_log());
+        let _next = sending.begin();
+        assert_eq!(sending.sent(), 0);
     }
 }

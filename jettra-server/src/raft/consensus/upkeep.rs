@@ -9,6 +9,9 @@ const PURGE_BATCH: u64 = 1024;
 
 /// While a snapshot is being sent, the log may have so many times the entries and bytes that are retained else.
 const HELD: u64 = 4;
+/// And one more entry for each so many bytes of it that were sent. However large it is and however long it takes, what is written
+/// meanwhile must still be there in the end: else the next one follows, and so on for ever.
+const SENT_FOR_AN_ENTRY: u64 = 256;
 
 fn thousandths(part: u64, whole: u64) -> u64 {
     u64::try_from(u128::from(part) * 1000 / u128::from(whole.max(1))).unwrap_or(u64::MAX)
@@ -17,7 +20,7 @@ fn thousandths(part: u64, whole: u64) -> u64 {
 impl Consensus {
     /// Purges what a durable point covers of the log, which takes `disk` bytes, where it has more entries than are
     /// retained or takes more than `most` bytes. While a snapshot is being sent, what comes behind it is held for its
-    /// receiver, up to four times as much.
+    /// receiver: up to four times the bytes, and entries by the size of the snapshot.
     pub async fn bound_log(&self, disk: u64, most: u64) {
         let (first, next) = self.log.bounds();
         let entries = next - first;
@@ -28,6 +31,7 @@ impl Consensus {
             most_entries = self.retain_entries.saturating_mul(HELD);
             let fuller = thousandths(disk, most_bytes).max(thousandths(entries, most_entries));
             self.sending.set_held(fuller);
+            most_entries = most_entries.saturating_add(self.sending.sent() / SENT_FOR_AN_ENTRY);
         }
         let covered = self.picture().snapshot;
         let by_entries = covered.saturating_sub(most_entries);
