@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use common::{Cluster, Http, LIMIT, Node, SECOND, eventually, send};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -354,6 +356,48 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
     })
     .await;
     writes_meanwhile(&mut cluster.nodes[2]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_node_says_that_its_data_have_not_come_yet() {
+    let mut cluster = Cluster::unregistered(|number| {
+        let mut config = common::member_config(&format!("node{number}"), number == 1);
+        config["LogRetainEntries"] = RETAINED.into();
+        config["AdminPassword"] = "correct horse".into();
+        config["ClusterSecret"] = "a secret of both of these nodes".into();
+        (number <= 2).then_some(config)
+    })
+    .await;
+    for node in &mut cluster.nodes {
+        node.authorize(format!("Basic {}", BASE64.encode("admin:correct horse")));
+        node.start().await;
+    }
+    let (old, new) = (&cluster.nodes[0], &cluster.nodes[1]);
+    write_small(old, 1_500).await;
+    write_megabytes(old, "first", 24).await;
+    purged_beyond(old, 1_100).await;
+
+    let register = old.request("POST", "/api/cluster/register").body(json!({ "url": new.url() }).to_string());
+    let registering = tokio::spawn(register.send());
+    receiving(new).await;
+    old.pause();
+    assert_eq!(generation(new), 1, "the snapshot was in before the sender hung");
+    let refused = new.post("/api/doc?db=shop&col=marks", "{}").await;
+    refused.error("unavailable");
+    assert!(refused.body.contains("has not received the cluster's data yet"), "{}", refused.body);
+    // It answers local reads from the nothing that it has, unless they say how far behind it may be.
+    assert!(!new.get("/api/dbs?consistency=local").await.ok().to_string().contains("shop"));
+    new.get("/api/dbs?consistency=local&min_index=1&timeout=0.2").await.error("timeout");
+    let behind = new.get("/api/dbs?consistency=local&max_lag=1000").await;
+    behind.error("unavailable");
+    assert!(behind.body.contains("entries behind"), "{}", behind.body);
+
+    old.resume();
+    registering.await.unwrap().ok();
+    eventually(LIMIT, "it takes writes", async || {
+        send(new.request("POST", "/api/doc?db=shop&col=marks").body("{}")).await?.success()
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -149,7 +149,12 @@ impl Auth {
         let deadline = tokio::time::Instant::now() + BEING_SET;
         while self.is_being_set() {
             if tokio::time::Instant::now() >= deadline {
-                return Err(Error::unavailable("the administrator's password is being set: try again in a moment"));
+                let is_empty = self.cluster.running().is_some_and(|consensus| consensus.applied_index() == 0);
+                return Err(Error::unavailable(if is_empty {
+                    "this node has joined and has not received the cluster's data yet: ask another node, or try again"
+                } else {
+                    "the administrator's password is being set: try again in a moment"
+                }));
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }

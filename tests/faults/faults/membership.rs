@@ -103,12 +103,12 @@ pub async fn add(
 }
 
 /// Registers a node and waits until it has a state. The call is answered after 30 s, also where a large one is still on its way; and
-/// without one a node knows no user, so nobody can write there.
+/// without one a node knows no user, so nobody can write there. It answers local reads all the same, of nothing: hence `min_index`.
 async fn register(world: &World, machine: &Machine, voter: bool, seed: &mut Seed) -> Result<(), String> {
     told(world, seed, "register", json!({ "url": machine.peer_url(), "voter": voter }), |status| status == 200).await?;
     let began = Instant::now();
     while let Err(seen) =
-        machine.get("/api/dbs?consistency=local", seconds(2)).await.and_then(|answer| answer.success())
+        machine.get("/api/dbs?consistency=local&min_index=1", seconds(2)).await.and_then(|answer| answer.success())
     {
         if began.elapsed() > PATIENCE.mul_f64(world.starvation.factor()) {
             return Err(format!("{} is registered and gets no state: {seen}", machine.name));
