@@ -1,7 +1,7 @@
 // Each test file uses a part of this.
 #![allow(dead_code)]
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::common::{SECOND, eventually};
+use crate::common::{SECOND, eventually};
 
 /// Browsers take turns: one is as much as a small machine can feed beside a cluster.
 static TURN: Semaphore = Semaphore::const_new(1);
@@ -48,23 +48,12 @@ impl Drop for Driver {
 }
 
 impl Driver {
-    /// Nothing where this machine has no chromedriver; in CI (`CI=true`) it must have one.
-    fn start() -> Option<Driver> {
+    fn start() -> Driver {
         let dir = tempfile::tempdir().unwrap();
         let mut command = Command::new("chromedriver");
         command.arg("--port=0").process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         command.env("TMPDIR", dir.path()).env("HOME", dir.path());
-        let mut process = match command.spawn() {
-            Ok(process) => process,
-            Err(error) => {
-                let what = "the page was not tested in a browser: chromedriver is missing; \
-                            apt-get install --no-install-recommends chromium chromium-driver";
-                assert!(std::env::var("CI").as_deref() != Ok("true"), "{what}: {error}");
-                // Not with eprintln!, which is not seen of tests that pass.
-                std::io::stderr().write_all(format!("SKIPPED: {what}\n").as_bytes()).unwrap();
-                return None;
-            }
-        };
+        let mut process = command.spawn().expect("chromedriver is missing: install chromium and chromium-driver");
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let port = lines.find_map(|line| {
             line.unwrap().rsplit_once("successfully on port ").map(|(_, port)| port.trim_end_matches('.').to_owned())
@@ -72,15 +61,15 @@ impl Driver {
         // What it says later must not fill the pipe.
         std::thread::spawn(move || lines.for_each(drop));
         let url = format!("http://127.0.0.1:{}", port.expect("chromedriver says its port"));
-        Some(Driver { process, url, _dir: dir })
+        Driver { process, url, _dir: dir }
     }
 }
 
 impl Browser {
-    /// A browser at `url`; nothing on a developer's machine that has none, which is said.
-    pub async fn open(url: &str) -> Option<Browser> {
+    /// A browser at `url`.
+    pub async fn open(url: &str) -> Browser {
         let turn = TURN.acquire().await.unwrap();
-        let driver = Driver::start()?;
+        let driver = Driver::start();
         let arguments = [
             "--headless=new",
             "--no-sandbox",
@@ -107,7 +96,7 @@ impl Browser {
         let http = reqwest::Client::builder().no_proxy().build().unwrap();
         let browser = Browser { client, driver, http, session, _turn: turn };
         browser.goto(url).await;
-        Some(browser)
+        browser
     }
 
     /// fantoccini's client, for what is not here.

@@ -8,12 +8,10 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::node::{Node, member_config};
 use super::wait::{SECOND, eventually};
 
-/// Clusters take turns: three nodes, their clients and an election leave no room for a second one on
-/// a small machine.
-static TURN: Semaphore = Semaphore::const_new(WHOLE as usize);
+/// Limits the clusters that run at once, so that a small machine does not starve them.
+static TURN: Semaphore = Semaphore::const_new(MAX_CLUSTERS);
 
-/// What a cluster takes of the machine that wants it for itself.
-const WHOLE: u32 = 3;
+const MAX_CLUSTERS: usize = 3;
 
 /// How long anything that a healthy cluster does may take on a busy machine.
 pub const LIMIT: Duration = Duration::from_secs(30);
@@ -52,16 +50,7 @@ impl Cluster {
 
     /// Nodes that are not started yet. `config` gives the settings for number 1, 2, … until `None`.
     pub async fn unregistered(config: impl Fn(usize) -> Option<Value>) -> Self {
-        Self::unregistered_beside(WHOLE - 1, config).await
-    }
-
-    /// The same for a cluster that writes little, so that up to two others may run at once.
-    pub async fn unregistered_in_company(config: impl Fn(usize) -> Option<Value>) -> Self {
-        Self::unregistered_beside(0, config).await
-    }
-
-    async fn unregistered_beside(places_more: u32, config: impl Fn(usize) -> Option<Value>) -> Self {
-        let turn = TURN.acquire_many(1 + places_more).await.unwrap();
+        let turn = TURN.acquire().await.unwrap();
         let dir = tempfile::tempdir().unwrap();
         let nodes = (1..)
             .map_while(|number| config(number).map(|config| Node::new(dir.path(), &format!("node{number}"), config)))

@@ -4,6 +4,7 @@
 //!
 //! - `wait`: [`eventually`]: wait for a condition, never for a time
 //! - `http`: requests and answers, and what the contract says of every answer
+//! - `host`: small disks, wrong clocks and other facilities that need root or a package
 //! - `node`: one `jettra-server` process: start, kill, stop, freeze, restart
 //! - `cluster`: several of them, registered with one another
 //! - `writers`: clients that write without pause and remember what was acknowledged
@@ -15,12 +16,14 @@
 #![allow(dead_code, unused_imports, clippy::unwrap_used, clippy::expect_used)]
 
 mod cluster;
+mod host;
 mod http;
 mod node;
 mod wait;
 mod writers;
 
 pub use cluster::{Cluster, LIMIT};
+pub use host::{SmallDisk, faketime, require_root};
 pub use http::{Answer, Http, send};
 pub use node::{Node, Whereabouts, free_ports, member_config, program, run_to_end, signal};
 pub use wait::{SECOND, eventually};

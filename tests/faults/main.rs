@@ -94,8 +94,8 @@ fn short_run() {
 /// also where nothing is wrong.
 #[test]
 #[ignore = "takes as long as FAULTS_MINUTES says"]
-fn long_run() {
-    apart::run("long_run", async || {
+fn soak_run() {
+    apart::run("soak_run", async || {
         let minutes: f64 = setting("FAULTS_MINUTES", 5.0);
         let (seed, nodes) = (setting("FAULTS_SEED", fresh_seed()), setting("FAULTS_NODES", 3));
         let only = std::env::var("FAULTS_ONLY").unwrap_or_default();
@@ -108,7 +108,7 @@ fn long_run() {
 /// The table of all runs that wrote their figures into the file `FAULTS_FIGURES`.
 #[test]
 #[ignore = "prints what runs have left"]
-fn table_of_figures() {
+fn manual_table_of_figures() {
     let path = std::env::var_os("FAULTS_FIGURES").expect("FAULTS_FIGURES names the file that runs wrote to");
     println!("{}", Figures::read(path.as_ref()).unwrap());
 }

@@ -37,8 +37,8 @@ fn options(bug: Bug, seed: u64) -> Options {
 /// `FAULTS_SEED` is the first seed.
 #[test]
 #[ignore = "takes half an hour"]
-fn every_planted_bug_is_found() {
-    apart::run("planted::every_planted_bug_is_found", async || {
+fn soak_every_planted_bug_is_found() {
+    apart::run("planted::soak_every_planted_bug_is_found", async || {
         let chosen = std::env::var("FAULTS_BUG").ok();
         let bugs = Bug::ALL.into_iter().filter(|bug| !BELOW.contains(bug));
         let bugs = bugs.filter(|bug| chosen.as_ref().is_none_or(|name| bug.name() == name));

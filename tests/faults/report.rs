@@ -41,7 +41,7 @@ impl Verdict {
         let minutes = self.length.as_secs_f64() / 60.0;
         format!(
             "FAULTS_SEED={} FAULTS_MINUTES={minutes} FAULTS_NODES={} cargo test --release --test faults -- --ignored \
-             --nocapture long_run",
+             --nocapture soak_run",
             self.seed, self.nodes
         )
     }

@@ -39,13 +39,13 @@ pub struct Plan {
 }
 
 /// Records a node that takes writes, makes durable points, purges its log, is killed and goes on.
-async fn record(seed: &Seed, plan: Plan) -> Option<Run> {
+async fn record(seed: &Seed, plan: Plan) -> Run {
     record_with(seed, plan, |_| {}).await
 }
 
 /// The same with a node that is prepared before it starts.
-pub async fn record_with(seed: &Seed, plan: Plan, prepare: impl Fn(&mut Node)) -> Option<Run> {
-    let disk = Arc::new(Disk::mount(SYNC)?);
+pub async fn record_with(seed: &Seed, plan: Plan, prepare: impl Fn(&mut Node)) -> Run {
+    let disk = Arc::new(Disk::mount(SYNC));
     disk.lie(plan.lies);
     let dir = tempfile::tempdir().unwrap();
     let mut node = Node::new(dir.path(), "alone", settings(&disk.path().join("data")));
@@ -64,7 +64,7 @@ pub async fn record_with(seed: &Seed, plan: Plan, prepare: impl Fn(&mut Node)) -
         clients.stop().await;
     }
     let story = std::mem::take(&mut *story.lock().unwrap());
-    Some(Run { recording: disk.recording().into(), story })
+    Run { recording: disk.recording().into(), story }
 }
 
 /// With bounds so small that the log is purged all the time.
@@ -134,11 +134,13 @@ impl Run {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and /dev/fuse"]
 async fn what_a_node_acknowledged_is_there_after_a_power_cut() {
     after_a_power_cut("fjall").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and /dev/fuse"]
 async fn what_a_node_with_sled_acknowledged_is_there_after_a_power_cut() {
     after_a_power_cut("sled").await;
 }
@@ -146,16 +148,17 @@ async fn what_a_node_with_sled_acknowledged_is_there_after_a_power_cut() {
 async fn after_a_power_cut(engine: &str) {
     let seed = cuts::seed(Some(1));
     let plan = Plan { lives: 2, writes: 60, lies: Lies::None, rotates: false };
-    let Some(run) = record_with(&seed, plan, |node| node.configure("StorageEngine", engine)).await else { return };
+    let run = record_with(&seed, plan, |node| node.configure("StorageEngine", engine)).await;
     let mut chosen = seed.fork("moments");
     let every = run.recording.len() / 25;
     run.look(&seed, 1, 20, |_| chosen.below(every) == 0).none();
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and /dev/fuse"]
 async fn the_log_is_whole_after_a_power_cut_while_a_file_of_it_is_begun_or_removed() {
     let seed = cuts::seed(Some(1));
-    let Some(run) = record(&seed, Plan { lives: 1, writes: 4, lies: Lies::None, rotates: true }).await else { return };
+    let run = record(&seed, Plan { lives: 1, writes: 4, lies: Lies::None, rotates: true }).await;
     let is_of_log = |op: &Op| match op {
         Op::Create { name, .. } | Op::Remove { name, .. } => name.as_encoded_bytes().ends_with(b".wal"),
         _ => false,
@@ -169,19 +172,18 @@ async fn the_log_is_whole_after_a_power_cut_while_a_file_of_it_is_begun_or_remov
 /// `POWER_SEED=… cargo test --release --test power -- --ignored --nocapture every_point`
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes many minutes"]
-async fn every_point_of_a_long_run_of_a_node() {
+async fn soak_every_point_of_a_long_run_of_a_node() {
     let seed = cuts::seed(None);
-    let Some(run) = record(&seed, Plan { lives: 3, writes: 300, lies: Lies::None, rotates: true }).await else {
-        return;
-    };
+    let run = record(&seed, Plan { lives: 3, writes: 300, lies: Lies::None, rotates: true }).await;
     run.look(&seed, 2, 50, cuts::each_nth()).none();
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and /dev/fuse"]
 async fn a_disk_that_lies_is_found_out() {
     let seed = cuts::seed(Some(1));
     for lies in [Lies::Files, Lies::Names, Lies::All] {
-        let Some(run) = record(&seed, Plan { lives: 1, writes: 10, lies, rotates: false }).await else { return };
+        let run = record(&seed, Plan { lives: 1, writes: 10, lies, rotates: false }).await;
         let end = run.recording.len();
         assert!(run.look(&seed, 3, 1000, |at| at == end).count() > 0, "{lies:?}");
     }

@@ -38,13 +38,14 @@ fn sync_dir(path: &Path) {
     File::open(path).unwrap().sync_all().unwrap();
 }
 
-fn disk() -> Option<Disk> {
+fn disk() -> Disk {
     Disk::mount(Duration::ZERO)
 }
 
 #[test]
+#[ignore = "needs root and /dev/fuse"]
 fn it_is_a_file_system_as_any_other() {
-    let Some(disk) = disk() else { return };
+    let disk = disk();
     let root = disk.path();
     assert_eq!(disk.position(), 0);
     fs::create_dir_all(root.join("a/b")).unwrap();
@@ -84,8 +85,9 @@ fn it_is_a_file_system_as_any_other() {
 }
 
 #[test]
+#[ignore = "needs root and /dev/fuse"]
 fn who_forgets_to_sync_loses_and_who_syncs_does_not() {
-    let Some(disk) = disk() else { return };
+    let disk = disk();
     let path = disk.path().join("f");
     let mut file = File::create(&path).unwrap();
     file.write_all(b"synced").unwrap();
@@ -104,8 +106,9 @@ fn who_forgets_to_sync_loses_and_who_syncs_does_not() {
 }
 
 #[test]
+#[ignore = "needs root and /dev/fuse"]
 fn a_write_is_torn_between_sectors_and_never_within_one() {
-    let Some(disk) = disk() else { return };
+    let disk = disk();
     let file = File::create(disk.path().join("f")).unwrap();
     file.write_all_at(&[b'.'; 4 * 512], 0).unwrap();
     file.sync_all().unwrap();
@@ -129,8 +132,9 @@ fn a_write_is_torn_between_sectors_and_never_within_one() {
 }
 
 #[test]
+#[ignore = "needs root and /dev/fuse"]
 fn a_rename_leaves_the_old_file_or_the_new_one_and_does_not_sync_it() {
-    let Some(disk) = disk() else { return };
+    let disk = disk();
     let (path, fresh) = (disk.path().join("f"), disk.path().join("f.new"));
     fs::write(&path, "old").unwrap();
     File::open(&path).unwrap().sync_all().unwrap();
@@ -150,8 +154,9 @@ fn a_rename_leaves_the_old_file_or_the_new_one_and_does_not_sync_it() {
 }
 
 #[test]
+#[ignore = "needs root and /dev/fuse"]
 fn a_directory_whose_own_name_was_not_synced_goes_with_all_that_is_in_it() {
-    let Some(disk) = disk() else { return };
+    let disk = disk();
     let dir = disk.path().join("dir");
     fs::create_dir(&dir).unwrap();
     fs::write(dir.join("f"), "synced").unwrap();
@@ -187,11 +192,12 @@ fn a_sync_promises_nothing_of_what_is_written_after_it_was_asked_for() {
 }
 
 #[test]
+#[ignore = "needs root and /dev/fuse"]
 fn a_disk_that_lies_loses_what_it_said_it_has() {
     for (lies, name_is_there, is_there) in
         [(Lies::None, true, true), (Lies::Files, true, false), (Lies::Names, false, false), (Lies::All, false, false)]
     {
-        let Some(disk) = disk() else { return };
+        let disk = disk();
         disk.lie(lies);
         fs::write(disk.path().join("f"), "data").unwrap();
         File::open(disk.path().join("f")).unwrap().sync_all().unwrap();

@@ -70,8 +70,8 @@ struct Served {
 }
 
 impl Disk {
-    /// A new, empty disk, each of whose syncs takes so long. `None` where this machine has no FUSE, which is said.
-    pub fn mount(sync_takes: Duration) -> Option<Disk> {
+    /// A new, empty disk, each of whose syncs takes so long.
+    pub fn mount(sync_takes: Duration) -> Disk {
         unmount_left_behind();
         let dir = tempfile::Builder::new().prefix("jettra-power-").tempdir().unwrap();
         let mounted = dir.path().join("disk");
@@ -89,16 +89,9 @@ impl Disk {
         let mut config = fuser::Config::default();
         let source = format!("{SOURCE}{}", std::process::id());
         config.mount_options = vec![fuser::MountOption::FSName(source), fuser::MountOption::DefaultPermissions];
-        match fuser::spawn_mount(Served { shared: shared.clone(), flusher }, &mounted, &config) {
-            Ok(session) => Some(Disk { shared, session: Some(session), mounted, _dir: dir }),
-            Err(e) => {
-                eprintln!(
-                    "!!! NOT TESTED: what a power cut leaves. A FUSE file system cannot be mounted here: {e}. Run as root \
-                     with /dev/fuse, or install fuse3."
-                );
-                None
-            }
-        }
+        let session = fuser::spawn_mount(Served { shared: shared.clone(), flusher }, &mounted, &config)
+            .expect("cannot mount a FUSE file system: run as root with /dev/fuse, or install fuse3");
+        Disk { shared, session: Some(session), mounted, _dir: dir }
     }
 
     /// Where it is mounted.

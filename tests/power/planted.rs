@@ -14,12 +14,12 @@ async fn is_found(bug: Bug, by_trio: bool) {
     let set = |node: &mut crate::common::Node| node.set_env("JETTRA_PLANTED_BUG", bug.name());
     let mut chosen = seed.fork("moments");
     let findings = if by_trio {
-        let Some(mut run) = trio::record(&seed, 30, set).await else { return };
+        let mut run = trio::record(&seed, 30, set).await;
         let every = run.recording.len() / 20;
         run.look(&seed, 1, usize::MAX, |_| chosen.below(every) == 0)
     } else {
         let plan = Plan { lives: 1, writes: 400, lies: Lies::None, rotates: false };
-        let Some(run) = alone::record_with(&seed, plan, set).await else { return };
+        let run = alone::record_with(&seed, plan, set).await;
         let every = run.recording.len() / 40;
         run.look(&seed, 1, usize::MAX, |_| chosen.below(every) == 0)
     };

@@ -61,8 +61,8 @@ pub fn name(place: usize) -> String {
 
 /// Records a cluster that begins, takes writes, brings a node up by a snapshot, votes and loses its leader, until the
 /// power is cut while it acknowledges.
-pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> Option<Run> {
-    let disk = Arc::new(Disk::mount(SYNC)?);
+pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> Run {
+    let disk = Arc::new(Disk::mount(SYNC));
     let root = disk.path().to_owned();
     let mut cluster = Cluster::unregistered(|number| (number <= SIZE).then(|| config(number - 1, &root))).await;
     let mut promises = Vec::new();
@@ -127,7 +127,7 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
     let end = recording.len();
     promises.retain(|(at, _)| *at <= end);
     let story = std::mem::take(&mut *story.lock().unwrap());
-    Some(Run { cluster, recording, story, promises })
+    Run { cluster, recording, story, promises }
 }
 
 /// Speaks to the node at `place` as a candidate in a new term, for another member, until it grants its vote. Returns the
@@ -300,9 +300,10 @@ impl Run {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and /dev/fuse"]
 async fn what_three_nodes_acknowledged_is_there_after_a_power_cut_of_all() {
     let seed = cuts::seed(Some(1));
-    let Some(mut run) = record(&seed, 30, |_| {}).await else { return };
+    let mut run = record(&seed, 30, |_| {}).await;
     let (mut chosen, end) = (seed.fork("moments"), run.recording.len());
     run.look(&seed, 1, NEVER, |_| chosen.below(end / 10) == 0).none();
     // In the end they were cut off while they acknowledged.
@@ -313,8 +314,8 @@ async fn what_three_nodes_acknowledged_is_there_after_a_power_cut_of_all() {
 /// `POWER_SEED=… cargo test --release --test power -- --ignored --nocapture every_point`
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes hours"]
-async fn every_point_of_a_long_run_of_three_nodes() {
+async fn soak_every_point_of_a_long_run_of_three_nodes() {
     let seed = cuts::seed(None);
-    let Some(mut run) = record(&seed, 100, |_| {}).await else { return };
+    let mut run = record(&seed, 100, |_| {}).await;
     run.look(&seed, 2, 50, cuts::each_nth()).none();
 }

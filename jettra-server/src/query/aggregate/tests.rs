@@ -394,7 +394,7 @@ fn an_error_ends_the_answer() {
 /// `cargo test --release speed -- --ignored --nocapture`
 #[test]
 #[ignore = "a measurement"]
-fn speed() {
+fn manual_speed() {
     let document = |n: u64| {
         let (cents, city) = (n * 7_919 % 100_000, n.wrapping_mul(2_654_435_761) % 1_000);
         Bytes::from(format!(

@@ -1,0 +1,12 @@
+//! Tests of the `jettra-shell` program. `cluster` and `queries` use real nodes; the others use in-memory nodes.
+#![allow(clippy::unwrap_used, clippy::expect_used)]
+
+#[path = "../common/mod.rs"]
+mod common;
+
+mod bench;
+mod cluster;
+mod queries;
+mod query_requests;
+mod script;
+mod terminal;

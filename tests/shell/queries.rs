@@ -1,0 +1,191 @@
+//! Queries in the shell against real nodes, as people type them.
+
+use crate::common::{Cluster, Node, SECOND};
+use serde_json::json;
+
+/// Runs commands in the database `shop`. Gives the exit code, what was printed, and what was complained of.
+async fn run(node: &Node, commands: &str) -> (i32, String, String) {
+    let mut shell = tokio::process::Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+    shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").kill_on_drop(true);
+    let shell =
+        shell.args([&node.url(), "--format", "table", "--keep-going", "-c", &format!("use shop\n{commands}")]).output();
+    let output = tokio::time::timeout(60 * SECOND, shell).await.expect("the shell ends").unwrap();
+    let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("UTF-8");
+    let printed = text(output.stdout).strip_prefix("Using shop\n").unwrap().to_owned();
+    (output.status.code().unwrap(), printed, text(output.stderr))
+}
+
+/// What was printed, after checking that all commands succeeded.
+async fn printed(node: &Node, commands: &str) -> String {
+    let (code, printed, err) = run(node, commands).await;
+    assert_eq!((code, err.as_str()), (0, ""), "{commands}: {printed}");
+    printed
+}
+
+const FILL: &str = "
+    INSERT INTO users (_id, name, born) VALUES ('ada', 'Ada', 1815), ('mary', 'Mary', 1797)
+    db.orders.insertMany([{_id: 'o1', of: 'ada', total: 12.50}, {_id: 'o2', of: 'ada', total: 18}, {_id: 'o3', of: 'mary'}])
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_language_is_understood_on_every_node() {
+    let cluster = Cluster::start(3).await;
+    let filled = printed(&cluster.nodes[1], FILL).await;
+    assert!(
+        filled.starts_with("Saved 2 documents at revision ") && filled.contains("\nSaved 3 documents "),
+        "{filled}"
+    );
+    for node in &cluster.nodes {
+        let sql = "SELECT u.name, SUM(o.total) AS sum\nFROM orders o\n  JOIN users u ON o.of = u._id\nGROUP BY u.name\nORDER BY u.name;";
+        let wanted = "
+┌──────┬───────┐
+│ name ┆   sum │
+╞══════╪═══════╡
+│ Ada  ┆ 30.50 │
+│ Mary ┆  null │
+└──────┴───────┘
+(2 rows)
+";
+        assert_eq!(printed(node, sql).await, wanted.trim_start());
+        let ada = "{\"_id\":\"ada\",\"name\":\"Ada\",\"born\":1815}\n(1 document)\n";
+        for query in [
+            "FIND IN users WHERE name = \"Ada\"",
+            "db.users.find({born: {$gt: 1800}}).sort({born: 1})",
+            "find users {born: {$gt: 1800}} --sort born:desc --limit 1",
+            "find users {name: 'Ada'}",
+        ] {
+            assert_eq!(printed(node, query).await, ada, "{query}");
+        }
+        assert!(printed(node, "aggregate orders [{$sortByCount: '$of'}]").await.contains("│ ada  ┆     2 │"));
+        assert_eq!(
+            printed(node, "db.users.countDocuments({}); db.users.findOne({_id: 'x'})").await,
+            "2\n(no document)\n"
+        );
+    }
+    let changed = "UPDATE users SET born = born + 1 WHERE _id = 'ada'; db.orders.deleteMany({of: 'ada'}); count orders";
+    assert_eq!(printed(&cluster.nodes[2], changed).await, "1 document updated\n2 documents deleted\n1 document\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_wrong_is_pointed_at() {
+    let node = Node::standalone(json!({})).await;
+    for (typed, place) in [
+        ("SELECT * FORM users", "  SELECT * FORM users\n           ^\n"),
+        ("db.users.fnd({})", "  db.users.fnd({})\n           ^\n"),
+        ("find users {a: 1, born: {$gtt: 1}}", "  {\"a\": 1, \"born\": {\"$gtt\": 1}}\n                    ^\n"),
+        (
+            "aggregate users [{$match: {}}, {$grup: {}}]",
+            "  [{\"$match\": {}}, {\"$grup\": {}}]\n                    ^\n",
+        ),
+    ] {
+        let (code, _, err) = run(&node, typed).await;
+        assert!(code == 1 && err.ends_with(&format!("(bad_request)\n{place}")), "{typed}: {err}");
+    }
+    let (_, _, err) = run(&node, "DELETE FROM users").await;
+    assert!(err.contains("WHERE TRUE"), "{err}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn indexes_are_made_explained_and_dropped() {
+    let node = Node::standalone(json!({})).await;
+    printed(&node, FILL).await;
+    let made = "create index users born:desc,name --name age; CREATE INDEX ON orders (of); show indexes users";
+    let out = printed(&node, made).await;
+    assert!(out.starts_with("Created the index on born:desc,name\nIndex created on orders.of\n"), "{out}");
+    assert!(out.contains("│ age  ┆ born:desc,name ┆      ┆ 2       ┆ ready │"), "{out}");
+    for explain in [
+        "explain users {born: 1815}",
+        "find users {born: 1815} --explain",
+        "explain SELECT * FROM users WHERE born = 1815",
+        "explain db.users.find({born: 1815})",
+    ] {
+        let out = printed(&node, explain).await;
+        assert!(out.contains("index age ") && out.contains("= 1815\n") && out.contains("│ age   ┆ yes   ┆ "), "{out}");
+        assert!(out.lines().all(|line| line.chars().count() <= 80), "{out}");
+    }
+    let (code, _, err) = run(&node, "create index orders of --unique --name owner").await;
+    assert!(code == 1 && err.contains("\"o1\", \"o2\"") && err.contains("(conflict)"), "{err}");
+    let out =
+        printed(&node, "show indexes orders; drop index orders owner; drop index orders of; show indexes orders").await;
+    assert!(out.contains("owner failed: ") && out.contains("Deleted the index owner"), "{out}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_and_files_in_the_shell() {
+    let cluster = Cluster::start(3).await;
+    let node = &cluster.nodes[1];
+    let out = printed(node, "begin; insert users {_id: 'a', n: 1}; count users; commit; count users").await;
+    assert!(out.starts_with("Transaction begun at revision ") && out.contains("\n1 document\nCommitted at"), "{out}");
+    let out = printed(node, "begin; db.users.deleteMany({}); count users; rollback; count users").await;
+    assert!(out.ends_with("0 documents\nRolled back\n1 document\n"), "{out}");
+    let (code, _, err) = run(node, "commit").await;
+    assert!(code == 1 && err.contains("begin one with: begin"), "{err}");
+
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| format!("'{}'", dir.path().join(name).display());
+    std::fs::write(dir.path().join("in.csv"), "_id,n\nb,2\nc,x\n").unwrap();
+    let files = format!(
+        "import {} users; export users {} 'filter={{\"n\":1}}'; export users {}",
+        path("in.csv"),
+        path("one.ndjson"),
+        path("all.json")
+    );
+    assert!(printed(node, &files).await.starts_with("Imported 2 documents\n"));
+    assert_eq!(std::fs::read_to_string(dir.path().join("one.ndjson")).unwrap(), "{\"_id\":\"a\",\"n\":1}\n");
+    let out = printed(node, "backup shop").await;
+    let file = out.split(':').next().unwrap();
+    let more = format!(
+        "show backups; fetch backup {file} {0}; restore {0} copy; restore {file} shop; drop backup {file}",
+        path("b.zip")
+    );
+    let out = printed(node, &more).await;
+    assert!(
+        out.contains(file) && out.contains("Restored copy with 3 documents\nRestored shop with 3 documents\n"),
+        "{out}"
+    );
+    assert_eq!(node.get("/api/count?db=copy&col=users").await.ok()["count"], 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_of_mongoexport_comes_in_and_goes_out_packed() {
+    let node = &Node::standalone(serde_json::json!({})).await;
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    std::fs::write(path("in.json"), "{\"_id\":5}\n{\"n\":1,\"_id\":{\"$numberLong\":\"-6\"}}\n").unwrap();
+    printed(node, &format!("import '{}' old", path("in.json"))).await;
+    for (ending, magic) in [("gz", [0x1f, 0x8b]), ("zst", [0x28, 0xb5])] {
+        let file = path(&format!("out.ndjson.{ending}"));
+        printed(node, &format!("export old '{file}'; import '{file}' {ending}")).await;
+        assert_eq!(std::fs::read(file).unwrap()[..2], magic);
+        let back = node.get(&format!("/api/query?db=shop&col={ending}")).await;
+        assert_eq!(back.body, r#"[{"n":1,"_id":"-6"},{"_id":"5"}]"#);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_that_ends_in_a_transaction_has_failed() {
+    let node = &Node::standalone(serde_json::json!({})).await;
+    let (code, out, err) = run(node, "insert users {}; begin; insert users {_id: 'a'}").await;
+    assert!(out.ends_with("Saved a in the transaction\n"), "{out}");
+    assert!(code == 1 && err.contains("end it with: commit"), "{err}");
+    assert_eq!(printed(node, "count users").await, "1 document\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_server_is_copied_by_its_address() {
+    let old = Node::standalone(json!({})).await;
+    printed(&old, FILL).await;
+    printed(&old, "create index users name --unique; create db empty").await;
+    let new = Cluster::start(3).await;
+    let node = &new.nodes[1];
+    let (code, copied, told) = run(node, &format!("import --from-url {}", old.url())).await;
+    assert_eq!((code, &*copied), (0, "Copied 5 documents in 2 collections of 2 databases\n"), "{told}");
+    assert_eq!(told, "shop/orders: 3 documents\nshop/users: 2 documents\n");
+    for collection in ["users", "orders"] {
+        let all = format!("find {collection}");
+        assert_eq!(printed(node, &all).await, printed(&old, &all).await);
+    }
+    assert!(printed(node, "show indexes users").await.contains("name"));
+    let (code, _, err) = run(node, &format!("import --from-url {} shpo", old.url())).await;
+    assert!(code == 1 && err.contains("no database \"shpo\""), "{err}");
+}

@@ -1,0 +1,360 @@
+//! The shell as a person uses it: at a terminal.
+#![cfg(unix)]
+
+use std::process::Command;
+use std::time::Duration;
+
+use expectrl::session::OsSession;
+use expectrl::{ControlCode, Eof, Expect, Session};
+use jettra_client::testing::{FakeCluster, FakeNode};
+
+/// Long enough for a machine that does much else; no test waits it out.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A shell at a terminal of its own, with a history file of its own.
+struct Person {
+    session: OsSession,
+    directory: tempfile::TempDir,
+}
+
+impl Person {
+    fn sits_down(arguments: &[&str]) -> Person {
+        Person::sits_down_at(tempfile::tempdir().unwrap(), arguments)
+    }
+
+    /// The same with these variables.
+    fn with(arguments: &[&str], variables: &[(&str, &str)]) -> Person {
+        Person::begins(tempfile::tempdir().unwrap(), arguments, variables)
+    }
+
+    fn sits_down_at(directory: tempfile::TempDir, arguments: &[&str]) -> Person {
+        Person::begins(directory, arguments, &[])
+    }
+
+    fn begins(directory: tempfile::TempDir, arguments: &[&str], variables: &[(&str, &str)]) -> Person {
+        let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+        command.args(arguments).env("TERM", "xterm").env("JETTRA_HISTORY", directory.path().join("state/history"));
+        command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env_remove("NO_COLOR");
+        command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", "/nonexistent");
+        command.envs(variables.iter().copied());
+        let mut session = Session::spawn(command).unwrap();
+        session.set_expect_timeout(Some(PATIENCE));
+        Person { session, directory }
+    }
+
+    fn types(&mut self, text: &str) {
+        self.session.send(text).unwrap();
+    }
+
+    /// Waits until this is on the screen, and takes note of what came before.
+    fn sees(&mut self, text: &str) -> String {
+        let seen = self.session.expect(text).unwrap_or_else(|error| panic!("{text:?} was not seen: {error}"));
+        String::from_utf8_lossy(seen.before()).into_owned()
+    }
+
+    /// Presses Ctrl-D. The prompt must have been seen: before it is there, the terminal keeps that key for itself.
+    fn leaves(mut self) -> tempfile::TempDir {
+        self.session.send(ControlCode::EndOfTransmission).unwrap();
+        self.session.expect(Eof).unwrap();
+        self.directory
+    }
+}
+
+#[test]
+fn connecting_and_listing_the_nodes() {
+    let cluster = FakeCluster::start(3).unwrap();
+    let mut person = Person::sits_down(&[]);
+    person.sees("jettra> ");
+    person.types(&format!("connect {}\r", cluster.node(0).url()));
+    person.sees(&format!("Connected to {}\r\n", cluster.node(0).url()));
+    person.types("federated nodes\r");
+    person.sees("Node ID");
+    for node in ["node1", "node2", "node3"] {
+        person.sees(node);
+    }
+    person.sees("jettra> ");
+    person.types("exit\r");
+    person.session.expect(Eof).unwrap();
+}
+
+#[test]
+fn the_cluster_is_watched_until_ctrl_c_and_lines_of_before_are_offered() {
+    let cluster = FakeCluster::start(3).unwrap();
+    let mut person = Person::sits_down(&[&cluster.node(0).url()]);
+    person.sees("jettra> ");
+    person.types("cluster status --watch\r");
+    person.sees("Asked node1");
+    // In the same place again.
+    person.sees("\u{1b}[H");
+    person.sees("Asked node1");
+    person.session.send(ControlCode::EndOfText).unwrap();
+    person.sees("jettra> ");
+    person.types("clu");
+    person.sees("\u{1b}[2mster status --watch\u{1b}[0m");
+    // The right arrow takes it.
+    person.types("\u{1b}[C\r");
+    person.sees("Asked node1");
+    person.session.send(ControlCode::EndOfText).unwrap();
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn results_follow_the_width_of_the_terminal() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees("jettra> ");
+    person.types("use shop; insert c {_id: 'ada', note: 'an analytical engine of brass'}\r");
+    person.sees("Saved ada");
+    for (columns, shown) in [(100, "│ ada ┆"), (30, "── 1 ──"), (100, "│ ada ┆")] {
+        person.session.get_process_mut().set_window_size(columns, 24).unwrap();
+        person.types("SELECT * FROM c\r");
+        person.sees(shown);
+        person.sees("(1 row)");
+        person.sees("jettra node1:shop> ");
+    }
+    person.leaves();
+}
+
+#[test]
+fn an_editor_takes_the_line_before() {
+    let node = FakeNode::start().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let editor = directory.path().join("editor");
+    // It makes another database of the one that was typed.
+    std::fs::write(&editor, "#!/bin/sh\nsed -i 's/shop/store/' \"$1\"\n").unwrap();
+    std::fs::set_permissions(&editor, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
+    let program = format!("sh {}", editor.display());
+    let mut person = Person::with(&[&node.url()], &[("EDITOR", &program), ("VISUAL", "")]);
+    person.sees("jettra> ");
+    person.types("create db shop\r");
+    person.sees("Created database shop");
+    person.types("\\e\r");
+    person.sees("Created database store");
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn tab_completes_commands_databases_and_collections() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees(&format!("Connected to {}", node.url()));
+    person.types("create db shop; use shop\r");
+    person.sees("jettra node1:shop> ");
+    person.types("insert customers {\"_id\":\"ada\"}\r");
+    person.sees("Saved ada");
+    person.sees("jettra node1:shop> ");
+
+    person.types("fed\t");
+    person.sees("federated");
+    person.types("no\t\r");
+    person.sees("node1");
+    person.sees("jettra node1:shop> ");
+    // The name is asked for while the key is pressed, and not for long: pressed again if it was too long.
+    person.types("get c");
+    person.session.set_expect_timeout(Some(PATIENCE / 10));
+    let is_completed = (0..10).any(|_| {
+        person.types("\t");
+        person.session.expect("customers ").is_ok()
+    });
+    assert!(is_completed);
+    person.session.set_expect_timeout(Some(PATIENCE));
+    person.types(" ada\r");
+    person.sees("\"_id\": \"ada\"");
+    person.sees("jettra node1:shop> ");
+    person.leaves();
+}
+
+#[test]
+fn an_open_bracket_goes_on_to_the_next_line() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees("jettra> ");
+    person.types("use shop\r");
+    person.sees("jettra node1:shop> ");
+    person.types("insert users {\r\"_id\": \"ada;\"\r}\r");
+    person.sees("Saved ada;");
+    person.sees("jettra node1:shop> ");
+    person.leaves();
+}
+
+#[test]
+fn lines_that_come_all_at_once_are_all_run() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees("jettra> ");
+    person.types("use a\ruse b\rshow dbs\ruse c\r");
+    person.sees("Database");
+    person.sees("jettra node1:c> ");
+    person.types("use d\n");
+    person.sees("jettra node1:d> ");
+    person.leaves();
+}
+
+#[test]
+fn a_byte_that_is_no_text_does_not_end_the_shell() {
+    let mut person = Person::sits_down(&[]);
+    person.sees("jettra> ");
+    person.session.send(b"find caf\xe9 x\r").unwrap();
+    person.sees("not UTF-8");
+    person.sees("jettra> ");
+    person.types("use a\r");
+    person.sees("jettra:a> ");
+    person.leaves();
+}
+
+#[test]
+fn control_c_leaves_the_line_and_control_d_the_shell() {
+    let mut person = Person::sits_down(&[]);
+    person.sees("jettra> ");
+    person.types("find nothing");
+    person.sees("nothing");
+    person.session.send(ControlCode::EndOfText).unwrap();
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn control_c_cancels_a_command_that_waits() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url(), "--timeout", "3600"]);
+    person.sees("jettra> ");
+    let before = node.received().len();
+    node.next(jettra_client::testing::Mishap::Silence);
+    person.types("show dbs\r");
+    while node.received().len() == before {
+        std::thread::yield_now();
+    }
+    person.session.send(ControlCode::EndOfText).unwrap();
+    person.sees("cancelled");
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn the_history_is_kept_without_passwords() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees("jettra> ");
+    person.types("login admin password\r");
+    person.sees("Logged in as admin");
+    person.sees("jettra> ");
+    person.types("show dbs\r");
+    person.sees("Database");
+    person.sees("jettra> ");
+    let directory = person.leaves();
+    let history = std::fs::read_to_string(directory.path().join("state/history")).unwrap();
+    assert!(history.contains("show dbs") && !history.contains("password"), "{history}");
+
+    let mut person = Person::sits_down_at(directory, &[&node.url()]);
+    person.sees("jettra> ");
+    // The arrow up.
+    person.types("\x1b[A");
+    person.sees("dbs");
+    person.session.send(ControlCode::EndOfText).unwrap();
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn a_password_is_asked_for_and_not_shown() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees("jettra> ");
+    person.types("login admin\r");
+    person.sees("Password of admin: ");
+    person.types("password\r");
+    let shown = person.sees("Logged in as admin (admin)");
+    assert!(!shown.contains("password"), "{shown}");
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn a_query_that_is_pasted_over_lines_is_one() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees("jettra> ");
+    person.types("use shop\r");
+    person.sees("jettra node1:shop> ");
+    // As terminals mark what is pasted.
+    person.types("\u{1b}[200~SELECT *\nFROM users\n\u{1b}[201~\r");
+    person.sees("(0 rows)");
+    person.sees("jettra node1:shop> ");
+    let sent = node.received().into_iter().filter(|request| request.path == "/api/command");
+    assert_eq!(sent.map(|request| request.body).collect::<Vec<_>>(), [r#"{"command":"SELECT *\nFROM users"}"#]);
+    person.leaves();
+}
+
+#[test]
+fn tab_completes_operators_in_filters() {
+    let node = FakeNode::start().unwrap();
+    let mut person = Person::sits_down(&[&node.url()]);
+    person.sees("jettra> ");
+    person.types("use shop\r");
+    person.sees("jettra node1:shop> ");
+    person.types("count users {born: {$exi\t: true}}\r");
+    person.sees("$exists");
+    person.sees("error: ");
+    let sent = node.received().pop().unwrap().query;
+    assert!(sent.contains("%24exists%22%3A%20true"), "{sent}");
+    person.sees("jettra node1:shop> ");
+    person.leaves();
+}
+
+#[test]
+fn what_is_typed_has_colours_unless_they_are_not_wanted() {
+    let mut person = Person::sits_down(&[]);
+    person.sees("jettra> ");
+    person.types("find users {born: 1");
+    person.sees("\u{1b}[1mfind\u{1b}[0m users {\u{1b}[36mborn\u{1b}[0m: \u{1b}[33m1");
+    person.session.send(ControlCode::EndOfText).unwrap();
+    person.sees("jettra> ");
+    person.leaves();
+
+    let mut person = Person::with(&[], &[("NO_COLOR", "1")]);
+    person.sees("jettra> ");
+    person.types("find users {born: 1");
+    let seen = person.sees("born: 1");
+    assert!(!seen.contains("\u{1b}[1m"), "{seen:?}");
+    person.session.send(ControlCode::EndOfText).unwrap();
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn what_is_longer_than_the_terminal_goes_through_the_pager() {
+    let mut person = Person::with(&[], &[("PAGER", "sed 's/^/paged: /'")]);
+    person.sees("jettra> ");
+    person.types("help exit\r");
+    let short = person.sees("jettra> ");
+    assert!(!short.contains("paged: "), "{short}");
+    person.types("help\r");
+    person.sees("paged: ");
+    person.sees("jettra> ");
+    person.leaves();
+}
+
+#[test]
+fn a_person_is_asked_before_something_is_lost() {
+    let cluster = FakeCluster::start(3).unwrap();
+    let mut person = Person::sits_down(&[&cluster.node(0).url()]);
+    person.sees("jettra> ");
+    person.types("create db shop\r");
+    person.sees("Created");
+    person.types("drop db shop\r");
+    person.sees("[y/N] ");
+    person.types("\r");
+    person.sees("nothing was changed");
+    person.sees("jettra> ");
+    person.types("drop db shop\r");
+    person.sees("[y/N] ");
+    person.types("y\r");
+    person.sees("Deleted database shop");
+    person.types("create db shop; drop db shop --yes\r");
+    let seen = person.sees("Deleted database shop");
+    assert!(!seen.contains("[y/N]"), "{seen}");
+    person.sees("jettra> ");
+    person.leaves();
+}

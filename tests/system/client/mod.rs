@@ -1,0 +1,5 @@
+//! The Rust client against real nodes.
+
+mod calls;
+mod examples;
+mod queries;

@@ -1,0 +1,9 @@
+//! Replication, membership, failover and cluster status.
+
+mod failover;
+mod health;
+mod membership;
+mod product_example;
+mod recover;
+mod snapshot;
+mod status;

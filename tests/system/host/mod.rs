@@ -1,0 +1,4 @@
+//! A node on its machine: startup, disks, clocks and process limits.
+
+mod startup;
+mod surroundings;

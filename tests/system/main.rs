@@ -1,0 +1,24 @@
+//! System tests: real `jettra-server` processes, one module per area.
+//!
+//! They share one binary so that the helpers are compiled once and tests that wait can overlap.
+#![allow(clippy::unwrap_used, clippy::expect_used)]
+
+#[path = "../common/browser.rs"]
+mod browser;
+#[path = "../common/bucket.rs"]
+mod bucket;
+#[path = "../common/mod.rs"]
+mod common;
+#[path = "../common/peer.rs"]
+mod peer;
+#[path = "../common/table.rs"]
+mod table;
+
+mod api;
+mod client;
+mod cluster;
+mod compatibility;
+mod host;
+mod security;
+mod storage;
+mod ui;

@@ -1,0 +1,6 @@
+//! Authentication, authorization, TLS and calls between nodes.
+
+mod auth;
+mod peers;
+mod tls;
+mod users;

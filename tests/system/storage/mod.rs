@@ -1,0 +1,5 @@
+//! Corruption, backups and disaster recovery.
+
+mod backup;
+mod corruption;
+mod disaster_recovery;

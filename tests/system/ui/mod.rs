@@ -1,0 +1,6 @@
+//! The web UI in a real browser.
+
+mod admin;
+mod cluster;
+mod data;
+mod query;

@@ -1,0 +1,268 @@
+//! The Query page and the indexes of a collection, in a real browser against three nodes: what is asked in any language is
+//! answered, what is wrong is shown where it is, and what a plan advises helps.
+//!
+//! Without chromedriver a developer is told so and the tests pass unseen; with `CI=true` they fail.
+//! `cargo test -p jettra-server --test ui_query -- --ignored screenshots` makes pictures of this page.
+
+use crate::browser::Browser;
+use crate::common::{Cluster, Node, SECOND, eventually};
+use fantoccini::Locator;
+use serde_json::{Value, json};
+
+/// It does not fit into a double.
+const EXACT: &str = "9007199254740993";
+
+/// Keys: Control is held until the end of what is typed.
+const DOWN: char = '\u{e015}';
+const ENTER: char = '\u{e007}';
+const CONTROL: char = '\u{e009}';
+
+/// Three nodes with 250 orders, and a browser at one that follows.
+async fn orders_and_a_browser() -> (Cluster, usize, Browser) {
+    let cluster = Cluster::start(3).await;
+    let follower = cluster.followers().await[0];
+    let browser = Browser::open(&cluster.nodes[follower].url()).await;
+    fill_with_orders(&cluster.nodes[follower]).await;
+    cluster.nodes[follower].catch_up().await;
+    browser.run("location.hash = '#/query/shop/orders'").await;
+    eventually(20 * SECOND, "the collection is chosen", async || {
+        let chosen = browser.run("return document.querySelector('#query-col')?.value ?? null").await;
+        if chosen == "orders" { Ok(()) } else { Err(chosen.to_string()) }
+    })
+    .await;
+    (cluster, follower, browser)
+}
+
+async fn fill_with_orders(node: &Node) {
+    let names = ["Ana", "Luis", "Zoé", "Müller & Söhne"];
+    let lines: Vec<String> = (0..250)
+        .map(|n| {
+            let address = json!({ "city": (["Rome", "Quito"][n % 2]), "street": format!("Main street {n}") });
+            json!({ "_id": format!("order-{n:03}"), "customer": (names[n % 4]), "total": n * 7, "address": address })
+                .to_string()
+        })
+        .collect();
+    node.post("/api/docs?db=shop&col=orders", lines.join("\n")).await.ok();
+    node.post("/api/doc?db=shop&col=exact", format!("{{\"_id\":\"e\",\"n\":{EXACT}}}")).await.ok();
+}
+
+/// Types into the editor as it is.
+async fn keys(browser: &Browser, keys: &str) {
+    browser.client().find(Locator::Css("#query")).await.unwrap().send_keys(keys).await.unwrap();
+}
+
+/// Asks this in place of what is there, with the keyboard.
+async fn ask(browser: &Browser, text: &str) {
+    browser.fill("#query", text).await;
+    keys(browser, &format!("{CONTROL}{ENTER}")).await;
+}
+
+async fn value(browser: &Browser) -> String {
+    browser.run("return document.querySelector('#query').value").await.as_str().unwrap().to_owned()
+}
+
+/// Waits until so many rows are shown.
+async fn rows(browser: &Browser, count: usize) {
+    eventually(20 * SECOND, &format!("{count} rows are shown"), async || {
+        let shown = browser.run("return document.querySelectorAll('#result tbody tr').length").await;
+        if shown == count { Ok(()) } else { Err(shown.to_string()) }
+    })
+    .await;
+}
+
+async fn no_complaints(browser: &Browser) {
+    let complaints = browser.complaints().await;
+    assert!(complaints.is_empty(), "{complaints:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn each_language_is_completed_answered_and_remembered() {
+    let (cluster, follower, browser) = orders_and_a_browser().await;
+    let node = &cluster.nodes[follower];
+
+    // Names and operators are offered, and taken with Enter.
+    eventually(20 * SECOND, "fields are offered", async || {
+        browser.fill("#query", "{\"tot").await;
+        browser.text("#query-list").await
+    })
+    .await;
+    keys(&browser, &format!("{ENTER}{{\"$gt")).await;
+    browser.shows("#query-list", "$gte").await;
+    keys(&browser, &format!("{DOWN}{ENTER}700}}}}")).await;
+    assert_eq!(value(&browser).await, "{\"total\": {\"$gte\": 700}}");
+    keys(&browser, &format!("{CONTROL}{ENTER}")).await;
+
+    // A page at a time; a row leads to its document.
+    browser.shows("#result-title", "The first 100 rows").await;
+    browser.press("#result", "Read more").await;
+    rows(&browser, 150).await;
+    browser.shows("#result-title", "150 rows").await;
+    browser.shows("#result a[href='#/data/shop/orders/order-100']", "order-100").await;
+
+    // A file has the whole result, also what is not shown yet.
+    browser.run("window.files = []; const make = URL.createObjectURL; URL.createObjectURL = (blob) => { blob.text().then((text) => files.push(text)); return make(blob) }").await;
+    ask(&browser, "{}").await;
+    browser.shows("#result-title", "The first 100 rows").await;
+    for kind in ["JSON", "CSV"] {
+        browser.click(&format!("#result button[aria-label='Save as {kind}']")).await;
+    }
+    let files = eventually(20 * SECOND, "two files are made", async || {
+        let files = browser.run("return window.files").await;
+        if files.as_array().unwrap().len() == 2 { Ok(files) } else { Err("not yet".to_owned()) }
+    })
+    .await;
+    let saved: Value = serde_json::from_str(files[0].as_str().unwrap()).unwrap();
+    assert_eq!(saved.as_array().unwrap().len(), 250);
+    let csv: Vec<&str> = files[1].as_str().unwrap().lines().collect();
+    assert_eq!((csv.len(), csv[0]), (251, "_id,customer,total,address.city,address.street"));
+    assert_eq!(csv[4], "order-003,Müller & Söhne,21,Quito,Main street 3");
+
+    // The other languages; numbers stay the digits that were written.
+    ask(&browser, "SELECT customer, COUNT(*) AS n FROM orders WHERE address.city = 'Rome' GROUP BY customer").await;
+    browser.shows("#result", "63").await;
+    browser.shows("#query-kind", "SQL").await;
+    rows(&browser, 2).await;
+    ask(&browser, "db.exact.find({n: {$gt: 1}})").await;
+    browser.shows("#result", EXACT).await;
+    ask(&browser, "FIND IN orders WHERE total = 21").await;
+    browser.shows("#result", "order-003").await;
+    ask(&browser, "[{\"$group\": {\"_id\": \"$address.city\"}}]").await;
+    browser.shows("#result", "Quito").await;
+    rows(&browser, 2).await;
+    ask(&browser, "db.orders.countDocuments()").await;
+    browser.shows("#result", "250").await;
+    ask(&browser, "db.nothing.find()").await;
+    browser.shows("#result", "There is no collection nothing").await;
+
+    // What deletes asks first.
+    ask(&browser, "DELETE FROM exact WHERE TRUE").await;
+    browser.press("dialog", "Cancel").await;
+    node.get("/api/doc?db=shop&col=exact&id=e").await.ok();
+    keys(&browser, &format!("{CONTROL}{ENTER}")).await;
+    browser.press("dialog", "Run it").await;
+    browser.shows("#result", "1 document deleted").await;
+
+    // What is run within a transaction is seen by nobody else before it is committed.
+    let count = async || node.get("/api/count?db=shop&col=kept").await.ok()["count"].clone();
+    for (label, said, left) in [("Roll back", "It is rolled back", 0), ("Commit", "It is committed", 1)] {
+        browser.press("form", "Begin a transaction").await;
+        browser.shows("#query-transaction", "in a transaction").await;
+        ask(&browser, "INSERT INTO kept (_id) VALUES ('one')").await;
+        browser.shows("#result", "one").await;
+        ask(&browser, "SELECT _id AS found FROM kept").await;
+        browser.shows("#result th", "found").await;
+        assert_eq!(count().await, 0);
+        browser.press("form", label).await;
+        browser.shows("#result", said).await;
+        assert_eq!(count().await, left);
+    }
+
+    // An error is marked where it is.
+    for (text, place, marked) in [
+        ("{\"total\": {\"$gtt\": 1}}", "Line 1, column 12", "\"$gtt\""),
+        ("{\"total\": 1", "Line 1, column 12", "1"),
+        ("SELECT * FROM orders WHERE total = = 3", "Line 1, column 36", "="),
+        ("db.orders.find({total: {$gtt: 1}})", "Line 1, column 25", "$gtt"),
+    ] {
+        ask(&browser, text).await;
+        browser.shows("#query-wrong", place).await;
+        assert_eq!(browser.run("return document.querySelector('#main mark').textContent").await, marked, "{text}");
+    }
+
+    // A node that does not answer is not waited for longer than one wants to.
+    node.pause();
+    ask(&browser, "SELECT * FROM orders").await;
+    browser.press("form", "Stop").await;
+    browser.shows("#result", "Stopped").await;
+    node.resume();
+
+    // It is all there the next time.
+    browser.client().refresh().await.unwrap();
+    browser.shows("#query-history", "db.exact.find").await;
+    browser.run("[...document.querySelectorAll('#query-history button')].find((b) => b.innerText.includes('FIND IN')).click()").await;
+    assert_eq!(value(&browser).await, "FIND IN orders WHERE total = 21");
+    no_complaints(&browser).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn a_plan_says_what_is_costly_and_the_index_that_it_advises_helps() {
+    let (cluster, follower, browser) = orders_and_a_browser().await;
+    let (node, other) = (&cluster.nodes[follower], &cluster.nodes[cluster.leader().await]);
+
+    browser.fill("#query", "{\"total\": 70}").await;
+    browser.press("form", "Explain").await;
+    browser.shows("#plan .callout", "Every document is read").await;
+    browser.shows("#plan .query-step.warn", "the costly step").await;
+    browser.press("#plan", "Make this index").await;
+    assert_eq!(browser.run("return document.querySelector('dialog input').value").await, "total");
+    browser.press("dialog", "Make it").await;
+    browser.shows("#plan .callout", "Well served").await;
+    browser.shows("#plan .query-candidates", "taken").await;
+    assert_eq!(other.get("/api/index?db=shop&col=orders").await.ok()[0]["name"], "total");
+
+    // The collection's indexes: one is made with the form, one cannot be, one goes.
+    browser.run("location.hash = '#/data/shop/orders'").await;
+    browser.shows("#range", "1–50 of 250").await;
+    browser.client().find(Locator::LinkText("Indexes")).await.unwrap().click().await.unwrap();
+    browser.shows("[data-index=total]", "ready").await;
+    browser.press("#indexes", "New index").await;
+    browser.fill("dialog input", "customer").await;
+    browser.click("dialog .index-choice input").await;
+    browser.press("dialog", "Make it").await;
+    browser.shows("dialog .callout", "have the same customer").await;
+    browser.press("dialog", "Cancel").await;
+    browser.shows("[data-index=customer]", "failed").await;
+    browser.press("[data-index=customer]", "Drop").await;
+    browser.press("dialog", "Drop it").await;
+    browser.is_gone("[data-index=customer]").await;
+    browser.press("#indexes", "New index").await;
+    browser.fill("dialog input", "address.city").await;
+    browser.press("dialog", "Add a path").await;
+    browser.fill("dialog li:last-child input", "total").await;
+    browser.run("document.querySelector('dialog summary').click()").await;
+    browser.fill("dialog input[placeholder^='{']", &format!("{{\"total\": {{\"$lt\": {EXACT}}}}}")).await;
+    browser.press("dialog", "Make it").await;
+    browser.shows("[data-index='address.city,total']", EXACT).await;
+    browser.shows("[data-index='address.city,total']", "250").await;
+    let indexes = node.get("/api/index?db=shop&col=orders").await.ok();
+    assert_eq!(indexes.as_array().unwrap().len(), 2, "{indexes}");
+    no_complaints(&browser).await;
+}
+
+/// Pictures of the page in `target/screenshots`: light and dark, 1280 and 375 wide.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "writes screenshots to target/screenshots"]
+async fn manual_screenshots() {
+    let (_cluster, _, browser) = orders_and_a_browser().await;
+    browser.pictures("query-first", false).await;
+    browser.press("form", "Begin a transaction").await;
+    browser.shows("#query-transaction", "in a transaction").await;
+    browser.pictures("query-transaction", false).await;
+    browser.press("form", "Roll back").await;
+    browser.fill("#query", "{\"to").await;
+    browser.shows("#query-list", "total").await;
+    browser.pictures("query-complete", false).await;
+    ask(&browser, "{\"total\": {\"$gte\": 700}}").await;
+    rows(&browser, 100).await;
+    browser.pictures("query-rows", false).await;
+    ask(&browser, "SELECT customer, SUM(total) AS sum FROM orders GROUP BY customer ORDER BY sum DESC").await;
+    rows(&browser, 4).await;
+    browser.pictures("query-sql", false).await;
+    ask(&browser, "db.orders.find({total: {$gtt: 10}})").await;
+    browser.shows("#query-wrong", "Line").await;
+    browser.pictures("query-error", false).await;
+    browser.fill("#query", "{\"customer\": \"Ana\", \"total\": {\"$lt\": 100}}").await;
+    browser.fill("#query-sort", "total:desc").await;
+    browser.press("form", "Explain").await;
+    browser.shows("#plan", "the costly step").await;
+    browser.pictures("query-plan", true).await;
+    browser.press("#plan", "Make this index").await;
+    browser.pictures("index-form", false).await;
+    browser.press("dialog", "Make it").await;
+    browser.shows("#plan", "taken").await;
+    browser.run("location.hash = '#/data/shop/orders//indexes'").await;
+    browser.shows("#indexes", "customer").await;
+    browser.pictures("indexes", false).await;
+}
