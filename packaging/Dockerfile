@@ -3,13 +3,13 @@ FROM rust:1.95-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends build-essential cmake
 WORKDIR /src
 COPY . .
-RUN cargo build --release --locked -p jettra-server -p jettra-shell
+RUN cargo build --profile dist --locked
 
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 10001 --home-dir /data --no-create-home jettra \
     && install -d -m 0700 -o jettra -g jettra /data
-COPY --from=build /src/target/release/jettra-server /src/target/release/jettra-shell /usr/bin/
+COPY --from=build /src/target/dist/jettra-server /src/target/dist/jettra-shell /usr/bin/
 USER jettra
 WORKDIR /data
 VOLUME /data
