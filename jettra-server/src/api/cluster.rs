@@ -113,7 +113,8 @@ struct Upgrade {
 
 async fn upgrade(app: &Arc<App>, request: Request) -> Result<Answer> {
     let body: Upgrade = if request.body.is_empty() { Upgrade { feature_level: None } } else { request.json()? };
-    run(app, &request, ClusterCall::Upgrade { level: body.feature_level }, 15).await
+    // A standalone node is a cluster of one member, so it has a feature level too.
+    call_leader(app, &request, ClusterCall::Upgrade { level: body.feature_level }, 15).await
 }
 
 async fn settings(app: &Arc<App>, request: Request) -> Result<Answer> {
@@ -173,9 +174,14 @@ fn is_dry_run(request: &Request) -> Result<bool> {
     Ok(request.query.parsed::<bool>("dry_run", "true or false")?.unwrap_or(false))
 }
 
-/// Membership calls take longer than documents: they have `seconds` unless the request says less.
+/// Runs a membership call, which only a distributed node accepts.
 async fn run(app: &Arc<App>, request: &Request, call: ClusterCall, seconds: u64) -> Result<Answer> {
     distributed(app)?;
+    call_leader(app, request, call, seconds).await
+}
+
+/// Cluster calls take longer than documents: they have `seconds` unless the request sets a timeout.
+async fn call_leader(app: &Arc<App>, request: &Request, call: ClusterCall, seconds: u64) -> Result<Answer> {
     let dry_run = is_dry_run(request)?;
     let mut limit = request.call.clone();
     if request.query.get("timeout").is_none() {

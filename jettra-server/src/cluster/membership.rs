@@ -163,7 +163,7 @@ impl Cluster {
         who: &Who,
         limit: Duration,
     ) -> Attempt {
-        if !self.options().distributed {
+        if !self.options().distributed && !matches!(request.call, ClusterCall::Upgrade { .. }) {
             return Err(Error::conflict(
                 "this node is standalone: set \"distributed\": true in its config.json and restart it",
             ));
