@@ -1,11 +1,7 @@
-//! Data directories of earlier versions: this version opens each as it was left.
+//! Data directories at feature levels 1 and 3. Those of later releases are tested in `fixtures.rs`.
 //!
 //! A fixture is one file: a line of JSON for each file of a data directory (path and content in base64), then a line
-//! for each request whose answer was noted. It is made once for each release that changes what is stored, and kept:
-//!
-//! ```text
-//! cargo test -p jettra-server --test system -- --ignored manual_make_a_fixture
-//! ```
+//! for each recorded response.
 
 use std::path::{Path, PathBuf};
 
@@ -91,9 +87,8 @@ async fn a_cluster_of_the_first_level_has_no_read_replicas_before_it_is_raised()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_kept_data_directory_opens_as_it_was_left() {
-    let mut tried = 0;
-    for fixture in std::fs::read_dir(fixtures()).unwrap() {
-        let fixture = fixture.unwrap().path();
+    for level in [1, 3] {
+        let fixture = fixtures().join(format!("data-0.1.0-level-{level}.ndjson"));
         let root = tempfile::tempdir().unwrap();
         let mut node = node(root.path());
         let noted = unpack(&fixture, &node);
@@ -113,59 +108,32 @@ async fn every_kept_data_directory_opens_as_it_was_left() {
         assert!(saved["rev"].as_u64() > last, "revisions go on");
         node.restart().await;
         node.get("/api/doc?db=shop&col=users&id=new").await.ok();
-        tried += 1;
     }
-    assert!(tried > 0, "no fixture in {}", fixtures().display());
 }
 
-/// Writes the fixture of this version.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "run by hand once for a release that changes what is stored"]
-async fn manual_make_a_fixture() {
+async fn a_standalone_node_of_the_first_level_can_be_raised() {
     let root = tempfile::tempdir().unwrap();
     let mut node = node(root.path());
+    node.configure("distributed", false);
+    unpack(&fixtures().join("data-0.1.0-level-1.ndjson"), &node);
     node.start().await;
-    node.post("/api/dbs", json!({ "name": "empty", "engine": "JettraEngineStore" })).await.ok();
-    for n in 0..5 {
-        let ann = json!({ "_id": "ann", "n": n, "text": "Ünïcödé \"quoted\"" });
-        node.post("/api/doc?db=shop&col=users", ann).await.ok();
-    }
-    let exact = r#"{"_id":"exact","long":9007199254740993,"decimal":1.10,"nested":{"list":[1,[2,{"a":null}]]}}"#;
-    node.post("/api/doc?db=shop&col=users", exact).await.ok();
-    node.post("/api/doc?db=shop&col=users", json!({ "_id": "gone" })).await.ok();
-    node.delete("/api/doc?db=shop&col=users&id=gone").await.ok();
-    let many: Vec<Value> = (0..200).map(|n| json!({ "_id": format!("{n:03}"), "n": n })).collect();
-    node.post("/api/docs?db=shop&col=many", json!(many)).await.ok();
     let index = json!({ "database": "shop", "collection": "many", "field": "n", "unique": true });
-    assert_eq!(node.post("/api/index", index).await.ok()["status"], "created");
-    let long = "long ".repeat(2_000);
-    node.post("/api/doc?db=shop&col=users", json!({ "_id": "long", "text": long })).await.ok();
-    node.post("/api/cols", json!({ "database": "shop", "collection": "before" })).await.ok();
-    let rename = json!({ "database": "shop", "oldName": "before", "newName": "after" });
-    node.post("/api/cols/rename", rename).await.ok();
-    node.put("/api/cluster/settings", json!({ "maxVersions": 3 })).await.ok();
-    // What comes after the stop lies in the log only.
-    node.stop_gracefully().await;
-    node.start().await;
-    node.post("/api/doc?db=shop&col=users", json!({ "_id": "ann", "last": true })).await.ok();
-    let noted = answers(&node, &QUESTIONS).await;
-    node.kill();
+    let error = node.post("/api/index", &index).await.error("conflict");
+    assert!(error["message"].as_str().unwrap().contains("/api/cluster/upgrade"), "{error}");
 
-    let data = node.dir().join("data");
-    let mut lines: Vec<String> = files(&data)
-        .into_iter()
-        .map(|path| {
-            let content = BASE64.encode(std::fs::read(data.join(&path)).unwrap());
-            json!({ "path": path.to_str().unwrap(), "content": content }).to_string()
-        })
-        .collect();
-    lines.extend(noted.iter().map(Value::to_string));
-    let name = format!("data-{}-level-{}.ndjson", env!("CARGO_PKG_VERSION"), jettra_server::feature::LEVEL);
-    std::fs::write(fixtures().join(name), lines.join("\n") + "\n").unwrap();
+    assert_eq!(node.post("/api/cluster/upgrade", "").await.ok()["featureLevel"], jettra_server::feature::LEVEL);
+    assert_eq!(node.post("/api/index", &index).await.ok()["status"], "created");
+    node.post("/api/users", json!({ "username": "rita", "password": PASSWORD })).await.ok();
+    let rules = json!({ "many": [{ "n": { "type": "non_negative" } }] });
+    node.post("/api/doc?db=shop&col=_rules", rules).await.ok();
+    node.post("/api/doc?db=shop&col=many", json!({ "n": -1 })).await.error("validation_failed");
+    // Membership calls still need a distributed node.
+    node.post("/api/cluster/pause", json!({ "node": "node1" })).await.error("conflict");
 }
 
 /// Every file below `dir`, relative to it.
-fn files(dir: &Path) -> Vec<PathBuf> {
+pub(super) fn files(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![dir.to_owned()];
     while let Some(folder) = folders.pop() {

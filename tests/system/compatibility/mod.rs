@@ -1,5 +1,8 @@
 //! Programs and data of earlier releases and of JettraDBVM.
 
+mod fixtures;
 mod formats;
 mod legacy_data;
+mod released;
+mod rolling;
 mod upgrade;

@@ -1,0 +1,184 @@
+//! Clusters that mix the last release with this version. No timing is configured, so each runs with its own defaults.
+
+mod load;
+mod network;
+
+use std::path::PathBuf;
+
+use futures_util::future::join_all;
+use jettra_server::feature::LEVEL;
+use serde_json::{Value, json};
+
+use self::load::Load;
+use self::network::{Network, Partition};
+use super::released;
+use crate::common::{Cluster, LIMIT, SECOND, eventually, send};
+
+/// Three nodes of the last release that are not started yet.
+async fn released_nodes() -> Cluster {
+    let server = tokio::task::spawn_blocking(released::server).await.unwrap();
+    let mut cluster = Cluster::unregistered(|number| {
+        (number <= 3).then(|| {
+            json!({
+                "Host": "127.0.0.1", "distributed": true, "NodeID": format!("node{number}"), "Bootstrap": number == 1,
+                "ClusterSecret": "the secret of a cluster with two versions",
+            })
+        })
+    })
+    .await;
+    cluster.nodes.iter_mut().for_each(|node| node.run_program(Some(server.clone())));
+    cluster
+}
+
+async fn start(cluster: &mut Cluster) {
+    for node in &mut cluster.nodes {
+        node.start().await;
+    }
+    cluster.register(1).await;
+    cluster.register(2).await;
+    cluster.settled().await;
+}
+
+/// Restarts a node with another binary, as the upgrade guide describes. `None` is this version.
+async fn replace(cluster: &mut Cluster, place: usize, program: Option<PathBuf>) {
+    let node = &mut cluster.nodes[place];
+    assert!(node.stop_gracefully().await.0.success());
+    node.run_program(program);
+    node.start().await;
+    eventually(LIMIT, "the node is ready", async || match node.try_get("/readyz").await? {
+        response if response.status == 200 => Ok(()),
+        response => Err(response.shown()),
+    })
+    .await;
+    cluster.settled().await;
+}
+
+async fn make_leader(cluster: &Cluster, place: usize) {
+    let node = &cluster.nodes[place];
+    eventually(LIMIT, "leadership is transferred", async || {
+        if node.try_get("/api/cluster").await?.success()?["state"] == "LEADER" {
+            return Ok(());
+        }
+        Err(node.try_post("/api/cluster/transfer", json!({ "node": node.id })).await?.shown())
+    })
+    .await;
+    cluster.settled().await;
+}
+
+/// The value of `field` in each node's view of the cluster.
+async fn views(cluster: &Cluster, field: &str) -> Vec<Value> {
+    join_all(cluster.nodes.iter().map(async |node| node.get("/api/cluster").await.ok()[field].clone())).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the last release from git history, unless JETTRA_RELEASED_SERVER names its binary"]
+async fn soak_rolling_upgrade_under_load_with_a_rollback() {
+    let mut cluster = released_nodes().await;
+    start(&mut cluster).await;
+    let mut load = Load::start(&cluster).await;
+    let mut verify_under = async |cluster: &Cluster, leader: usize| {
+        make_leader(cluster, leader).await;
+        load.progress().await;
+        cluster.digests_agree().await;
+    };
+
+    // One new node, under an old leader and as the leader.
+    replace(&mut cluster, 2, None).await;
+    verify_under(&cluster, 0).await;
+    verify_under(&cluster, 2).await;
+    // One old node, which keeps the level from being raised.
+    replace(&mut cluster, 1, None).await;
+    verify_under(&cluster, 0).await;
+    for node in &cluster.nodes {
+        node.post("/api/cluster/upgrade", json!({ "featureLevel": LEVEL })).await.error("conflict");
+    }
+    replace(&mut cluster, 0, None).await;
+    verify_under(&cluster, 1).await;
+
+    // Until the level is raised, the old binary opens what the new one wrote.
+    for place in 0..3 {
+        replace(&mut cluster, place, Some(released::server())).await;
+    }
+    verify_under(&cluster, 1).await;
+    assert_eq!(views(&cluster, "featureLevel").await, [released::LEVEL; 3]);
+
+    for place in 0..3 {
+        replace(&mut cluster, place, None).await;
+    }
+    assert_eq!(cluster.nodes[0].post("/api/cluster/upgrade", "").await.ok()["featureLevel"], LEVEL);
+    verify_under(&cluster, 2).await;
+    assert_eq!(views(&cluster, "featureLevel").await, [LEVEL; 3]);
+    load.stop_and_verify(&cluster).await;
+
+    // After the raise, the old binary refuses the directory.
+    let node = &mut cluster.nodes[0];
+    node.stop_gracefully().await;
+    node.run_program(Some(released::server()));
+    node.launch();
+    assert_eq!(node.ended(LIMIT).await.code(), Some(2));
+    assert!(node.log_tail(3).contains(&format!("feature level {LEVEL}")), "{}", node.log_tail(3));
+}
+
+/// Writes increasing values through the two old nodes. After each acknowledgement, a lease read on any running node
+/// must return that value or fail.
+async fn assert_lease_reads_are_fresh(cluster: &Cluster, counter: &mut u64) {
+    const DOCUMENT: &str = "/api/doc?db=lease&col=counter&id=c";
+    let mut served = 0;
+    for writer in [1, 2, 1, 2, 1, 2] {
+        *counter += 1;
+        let value = json!({ "_id": "c", "value": *counter });
+        eventually(LIMIT, "a write is acknowledged", async || {
+            let request = cluster.nodes[writer].request("PUT", &format!("{DOCUMENT}&timeout=2s"));
+            send(request.header("Idempotency-Key", *counter).body(value.to_string())).await?.success()
+        })
+        .await;
+        let running = || cluster.nodes.iter().filter(|node| node.is_running());
+        let path = format!("{DOCUMENT}&consistency=lease&timeout=500ms");
+        for (node, response) in running().zip(join_all(running().map(|node| node.get(&path))).await) {
+            if response.status == 200 {
+                assert_eq!(response.ok(), value, "{} served a stale lease read", node.id);
+                served += 1;
+            } else {
+                response.error("no_leader");
+            }
+        }
+    }
+    assert!(served > 0, "no lease read was served");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the last release from git history, unless JETTRA_RELEASED_SERVER names its binary"]
+async fn soak_rolling_upgrade_new_leader_with_two_old_followers() {
+    let mut cluster = released_nodes().await;
+    let network = Network::between(&mut cluster);
+    start(&mut cluster).await;
+    replace(&mut cluster, 0, None).await;
+    make_leader(&cluster, 0).await;
+
+    // The new leader's heartbeats must arrive within the old followers' election timeout.
+    let terms = views(&cluster, "term").await;
+    tokio::time::sleep(15 * SECOND).await;
+    assert_eq!(views(&cluster, "term").await, terms, "an election took place in an idle cluster");
+
+    // The new leader's lease must end before the old followers vote for another leader.
+    let mut counter = 0;
+    for _ in 0..3 {
+        for partition in [Some(Partition::Drop), Some(Partition::Refuse), None] {
+            make_leader(&cluster, 0).await;
+            assert_lease_reads_are_fresh(&cluster, &mut counter).await;
+            match partition {
+                Some(partition) => network.isolate(0, partition),
+                None => cluster.nodes[0].kill(),
+            }
+            assert_lease_reads_are_fresh(&cluster, &mut counter).await;
+            assert_ne!(cluster.leader().await, 0);
+            match partition {
+                Some(_) => network.heal(),
+                None => cluster.nodes[0].start().await,
+            }
+            assert_lease_reads_are_fresh(&cluster, &mut counter).await;
+            cluster.settled().await;
+        }
+    }
+    cluster.digests_agree().await;
+}
