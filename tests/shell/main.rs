@@ -6,6 +6,7 @@ mod common;
 
 mod bench;
 mod cluster;
+mod demo;
 mod queries;
 mod query_requests;
 mod script;

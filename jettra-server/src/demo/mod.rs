@@ -5,6 +5,7 @@
 //! no node outlives the demo, however that ends.
 
 mod registration;
+mod shell;
 mod site;
 
 use std::fmt::Write as _;
@@ -204,7 +205,12 @@ fn welcome(site: &Site, members: &[MemberInfo]) -> String {
     let first = &site.nodes[0].url;
     let ca =
         site.ca.as_ref().map_or_else(String::new, |ca| format!(" --cacert {}", shell_word(&ca.display().to_string())));
-    let mut text = format!("{table}\n\nUI      {first}/\nshell   jettra-shell{ca} {first} -c \"federated nodes\"\n");
+    let shell = shell::command();
+    let command = shell.as_deref().unwrap_or(shell::NAME);
+    let mut text = format!("{table}\n\nUI      {first}/\nshell   {command}{ca} {first} -c \"federated nodes\"\n");
+    if shell.is_none() {
+        text.push_str("        jettra-shell is not installed: install it the same way as jettra-server\n");
+    }
     // Writing to a string cannot fail.
     match site.is_temporary() {
         true => text.push_str("data    in a temporary folder, removed at the end; keep it with --dir DIR\n"),

@@ -308,7 +308,7 @@ async fn the_demo_starts_three_nodes_and_leaves_nothing_behind() {
         assert!(welcome.contains(&format!("node{}", place + 1)), "{welcome}");
         assert!(welcome.contains(&format!("http://localhost:{}", demo.port + place)), "{welcome}");
     }
-    for said in ["LEADER", "FOLLOWER", "jettra-shell http://localhost:", "federated nodes", "node1/log"] {
+    for said in ["LEADER", "FOLLOWER", "jettra-shell", "federated nodes", "node1/log"] {
         assert!(welcome.contains(said), "{said} is missing: {welcome}");
     }
     let view = get(&format!("http://localhost:{}/api/cluster", demo.port + 1)).await.unwrap();
