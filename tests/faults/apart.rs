@@ -3,8 +3,7 @@
 //! What it makes (network devices, small disks, processes that may be frozen at the moment) must be gone when it ends,
 //! however it ends, and must be in nobody's way meanwhile. So a test runs its own program again in new namespaces for
 //! network, mounts and processes: the kernel takes all that with the process that they were made for. Without root it
-//! tries to be root in a user namespace. Where not even that is allowed, or `FAULTS_APART=no` says so, the test goes on as
-//! it is, without what needs it.
+//! tries to be root in a user namespace. If that is not allowed either, the test fails.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
@@ -19,22 +18,17 @@ const NAMESPACES: [&str; 6] = ["--mount", "--net", "--pid", "--fork", "--kill-ch
 const LOOPBACK: [&str; 4] = ["link", "set", "lo", "up"];
 
 /// Whether this process has namespaces of its own, in which it is root.
-pub fn is_apart() -> bool {
+fn is_apart() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
-/// Runs `body`, which is the test `test` (its whole path), in namespaces of their own where that is allowed.
+/// Runs `body`, which is the test `test` (its whole path), in namespaces of their own.
 pub fn run(test: &str, body: impl AsyncFnOnce()) {
     if is_apart() {
         end_with_who_began_this();
         // Clocks that are wrong leave files there when their process is killed.
         mount_shared_memory();
-        Command::new("ip").args(LOOPBACK).status().unwrap();
-        on_a_runtime(body);
-        return;
-    }
-    if let Err(why) = is_possible() {
-        println!("without namespaces of its own: {why}");
+        Command::new("ip").args(LOOPBACK).status().expect("ip is needed for this test: install iproute2");
         on_a_runtime(body);
         return;
     }
@@ -47,12 +41,16 @@ pub fn run(test: &str, body: impl AsyncFnOnce()) {
         .stdout(input.try_clone().unwrap())
         .stderr(input)
         .spawn()
-        .unwrap();
+        .expect("unshare is needed for this test: install util-linux");
+    let mut has_run = false;
     for line in BufReader::new(output).lines() {
-        println!("{}", line.unwrap());
+        let line = line.unwrap();
+        has_run |= line.contains("1 passed");
+        println!("{line}");
     }
     let status = inside.wait().unwrap();
-    assert!(status.success(), "the run failed, see above: {status}");
+    assert!(status.success(), "the test failed or could not create its namespaces, see above: {status}");
+    assert!(has_run, "there is no test named {test}");
 }
 
 fn unshare() -> Command {
@@ -60,15 +58,6 @@ fn unshare() -> Command {
     let mut command = Command::new("unshare");
     command.args(user).args(NAMESPACES);
     command
-}
-
-/// Whether this machine lets us have namespaces, and has what it takes to use them; else why not.
-fn is_possible() -> Result<(), String> {
-    if std::env::var("FAULTS_APART").as_deref() == Ok("no") {
-        return Err("FAULTS_APART=no".to_owned());
-    }
-    let tried = unshare().arg("ip").args(LOOPBACK).stdin(Stdio::null()).output().map_err(|error| error.to_string())?;
-    if tried.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&tried.stderr).trim().to_owned()) }
 }
 
 fn on_a_runtime(body: impl AsyncFnOnce()) {
@@ -85,7 +74,5 @@ fn end_with_who_began_this() {
 
 fn mount_shared_memory() {
     let mounted = Command::new("mount").args(["-t", "tmpfs", "tmpfs", "/dev/shm"]).status();
-    if !mounted.is_ok_and(|status| status.success()) {
-        println!("/dev/shm is not this run's own: wrong clocks may leave files there");
-    }
+    assert!(mounted.is_ok_and(|status| status.success()), "cannot mount a tmpfs on /dev/shm");
 }

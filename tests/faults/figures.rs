@@ -26,6 +26,8 @@ pub struct Figures {
     changes: usize,
     failovers: Vec<Duration>,
     healings: Vec<Duration>,
+    /// The longest time that a connected majority went without a write.
+    longest_outage: Duration,
 }
 
 impl From<&Verdict> for Figures {
@@ -44,6 +46,7 @@ impl From<&Verdict> for Figures {
             changes,
             failovers: verdict.failovers.clone(),
             healings: verdict.healings.clone(),
+            longest_outage: verdict.outages.longest_with_majority,
         }
     }
 }
@@ -71,6 +74,7 @@ impl Figures {
         }
         self.failovers.extend(other.failovers);
         self.healings.extend(other.healings);
+        self.longest_outage = self.longest_outage.max(other.longest_outage);
         self.runs += other.runs;
         self.failed += other.failed;
         self.seconds += other.seconds;
@@ -99,6 +103,7 @@ impl fmt::Display for Figures {
         writeln!(f, "| changes told | {} |", self.changes)?;
         writeln!(f, "| written again after a leader was lost | {} |", percentiles(&self.failovers))?;
         writeln!(f, "| written on every node after all was put right | {} |", percentiles(&self.healings))?;
+        writeln!(f, "| longest outage of a connected majority | {:.1?} |", self.longest_outage)?;
         let mut kinds: Vec<_> = self.faults.iter().collect();
         kinds.sort_by_key(|(name, count)| (std::cmp::Reverse(**count), *name));
         let kinds: Vec<String> = kinds.iter().map(|(name, count)| format!("{name} {count}")).collect();

@@ -241,6 +241,24 @@ pub enum Receipt {
     Unknown,
 }
 
+/// A scenario that a client played to its end and judged.
+#[derive(Debug, Clone)]
+pub struct Scenario {
+    pub kind: ScenarioKind,
+    pub violation: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ScenarioKind {
+    Arrays,
+    Restores,
+    Backups,
+}
+
+impl ScenarioKind {
+    pub const ALL: [ScenarioKind; 3] = [Self::Arrays, Self::Restores, Self::Backups];
+}
+
 /// Everything that was remembered.
 #[derive(Debug, Clone)]
 pub struct History {
@@ -250,6 +268,7 @@ pub struct History {
     pub calls: Vec<Call>,
     pub repeats: Vec<Repeat>,
     pub transactions: Vec<Transacted>,
+    pub scenarios: Vec<Scenario>,
     pub feeds: Vec<Feed>,
     /// The revision after all writes: every watcher should have been told everything up to it. `None` where no write
     /// succeeded in the end.
@@ -266,6 +285,7 @@ impl History {
             calls: Vec::new(),
             repeats: Vec::new(),
             transactions: Vec::new(),
+            scenarios: Vec::new(),
             feeds: Vec::new(),
             last: None,
             dishonest: Vec::new(),

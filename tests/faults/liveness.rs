@@ -1,7 +1,8 @@
-//! A cluster that is whole again works again, at once.
+//! Liveness between faults: a healed cluster writes and reads on every node, and keeps its leader.
 
 use std::time::{Duration, Instant};
 
+use crate::environment::Environment;
 use crate::machines::Leader;
 use crate::timeline::Entry;
 use crate::world::World;
@@ -13,6 +14,8 @@ const AT_ONCE: Duration = Duration::from_secs(3);
 /// How long it may take until all members are ACTIVE voters again, everywhere.
 const WHOLE: Duration = Duration::from_secs(30);
 
+const LINEARIZABLE_READ: &str = "/api/dbs";
+
 /// After everything is put right: how long it took until every node had taken a write.
 pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
     let (began, starvation) = (Instant::now(), &world.starvation);
@@ -22,12 +25,16 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
             return Err(format!("{} has ended by itself\n{}", machine.name, node.log_tail(20)));
         }
     }
+    let bound = match world.environment {
+        Environment::Local => AT_ONCE,
+        environment => world.availability.bound() + environment.transfer_time(),
+    };
     // What takes longer is waited for, so that the failure tells how long.
-    let end = 10 * AT_ONCE;
+    let end = bound + 20 * AT_ONCE;
     let each = world.machines.all.iter().map(|machine| async move {
         let mut seen = String::new();
         while began.elapsed() < end {
-            match machine.writes(AT_ONCE).await {
+            match machine.writes(bound.min(4 * AT_ONCE)).await {
                 Ok(()) => {
                     entry.note(format!("{} has written, after {} ms", machine.name, began.elapsed().as_millis()));
                     return (machine, Ok(began.elapsed()));
@@ -39,7 +46,7 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
                     seen = error;
                 }
             }
-            tokio::time::sleep(Duration::from_millis(10)).await;
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
         (machine, Err(seen))
     });
@@ -48,7 +55,7 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
         let took = outcome.map_err(|seen| {
             format!("{} takes no write {} s after everything was put right: {seen}", machine.name, end.as_secs())
         })?;
-        let (factor, allowed) = (starvation.factor(), AT_ONCE.mul_f64(starvation.factor()));
+        let (factor, allowed) = (starvation.factor(), bound + 3 * starvation.allowance());
         if took > allowed {
             return Err(format!(
                 "{} took its first write {} ms after everything was put right; allowed are {} ms on this machine, which is \
@@ -60,10 +67,48 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
         }
         longest = longest.max(took);
     }
-    world.machines.are_whole(WHOLE.mul_f64(starvation.factor())).await.map_err(|seen| {
+    let limit = WHOLE.mul_f64(starvation.factor()) + world.environment.transfer_time();
+    world.machines.are_whole(limit).await.map_err(|seen| {
         format!("after everything was put right, not all members are ACTIVE voters everywhere: {seen}")
     })?;
+    world.trust_all();
+    for machine in &world.machines.all {
+        let served = machine.serves(LINEARIZABLE_READ, limit).await;
+        served.map_err(|seen| format!("{} has not caught up {limit:.0?} after healing: {seen}", machine.name))?;
+    }
+    if world.environment != Environment::Local {
+        settles(world).await?;
+    }
     Ok(longest)
+}
+
+/// Waits for a period of two election timeouts, and at least 3 s, in which one leader serves all reads. An election that
+/// a fault left behind may still come first.
+async fn settles(world: &World) -> Result<(), String> {
+    let (began, period) = (Instant::now(), (2 * world.election).max(AT_ONCE));
+    let (mut leader, mut since, mut disturbances) = (world.leader().await, began, Vec::new());
+    while since.elapsed() < period || leader.is_none() {
+        if began.elapsed() > WHOLE + 3 * world.starvation.allowance() {
+            let last = &disturbances[disturbances.len().saturating_sub(5)..];
+            return Err(format!(
+                "a healed cluster was not stable for {period:?} in {:.0?}: {last:#?}",
+                began.elapsed()
+            ));
+        }
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        for machine in &world.machines.all {
+            let timeout = AT_ONCE + world.starvation.allowance();
+            if let Err(error) = machine.get(LINEARIZABLE_READ, timeout).await.and_then(|answer| answer.success()) {
+                disturbances.push(error);
+                since = Instant::now();
+            }
+        }
+        if let Some(now) = world.leader().await.filter(|now| Some(now) != leader.as_ref()) {
+            disturbances.push(format!("{now} leads"));
+            (leader, since) = (Some(now), Instant::now());
+        }
+    }
+    Ok(())
 }
 
 /// For `time`, nothing is done to the cluster: its leader must stay.
@@ -78,7 +123,7 @@ pub async fn leader_stays(world: &World, time: Duration) -> Result<(), String> {
             && now != *before
         {
             let seen = format!("{before} led, then {now}, though nothing was done to the cluster");
-            if world.starvation.is_calm() {
+            if world.starvation.is_calm(world.election) {
                 return Err(seen);
             }
             println!("not held against the cluster, since the machine is busy: {seen}");

@@ -2,6 +2,8 @@
 
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
@@ -10,11 +12,27 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
-use crate::common::{Answer, Http, LIMIT, Node, eventually, send};
+use crate::common::{self, Answer, Http, LIMIT, Node, Whereabouts, eventually, send};
 use crate::directory::{Directory, Target};
 use crate::network::Network;
 
 const PASSWORD: &str = "correct horse";
+
+/// The server to test: `FAULTS_PROGRAM`, or the one that was built with the tests.
+pub fn program() -> PathBuf {
+    program_from("FAULTS_PROGRAM").unwrap_or_else(common::program)
+}
+
+/// The program that an environment variable names, if it is set.
+pub fn program_from(variable: &str) -> Option<PathBuf> {
+    let path = PathBuf::from(std::env::var_os(variable)?);
+    Some(path.canonicalize().unwrap_or_else(|error| panic!("{variable} is {}: {error}", path.display())))
+}
+
+/// Settings for all nodes from `FAULTS_SETTINGS`.
+fn extra_settings() -> serde_json::Map<String, Value> {
+    crate::setting("FAULTS_SETTINGS", json!({})).as_object().expect("FAULTS_SETTINGS is a JSON object").clone()
+}
 
 /// A node and where it runs.
 pub struct Machine {
@@ -25,6 +43,7 @@ pub struct Machine {
     pub node: Mutex<Node>,
     /// Where it keeps its log of what it does, and its data.
     dir: PathBuf,
+    whereabouts: Arc<Whereabouts>,
     /// For clients, and for other nodes.
     urls: RwLock<(String, String)>,
     http: Http,
@@ -71,12 +90,14 @@ impl Machines {
                 "AdminPassword": PASSWORD, "ClusterSecret": "a secret of all nodes of this run",
             });
             config.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
+            config.as_object_mut().unwrap().extend(extra_settings());
             let mut node = Node::new(root, &name, config);
             node.run_at("127.0.0.1", Vec::new());
             if let Some(network) = network {
                 network.connect(place, &mut node);
             }
             node.authorize(authorization.clone());
+            node.run_program(Some(program()));
             prepare(place, &mut node);
             node.start().await;
             // What it was told once counts no more: with an empty disk it would begin another cluster.
@@ -85,6 +106,7 @@ impl Machines {
                 place,
                 name,
                 dir: node.dir().to_owned(),
+                whereabouts: node.whereabouts(),
                 urls: RwLock::new((node.url(), node.peer_url())),
                 node: Mutex::new(node),
                 http: Http::new(Duration::from_secs(40)),
@@ -102,6 +124,13 @@ impl Machines {
         }
         machines.are_whole(LIMIT).await.unwrap();
         machines
+    }
+
+    /// The nodes' `ElectionMaxMs`, as the program derives it from their configuration.
+    pub fn election_timeout(&self) -> Duration {
+        let output = Command::new(program()).arg("--print-config").current_dir(self.all[0].dir()).env_clear().output();
+        let config: Value = serde_json::from_slice(&output.unwrap().stdout).expect("--print-config prints JSON");
+        Duration::from_millis(config["ElectionMaxMs"].as_u64().expect("ElectionMaxMs is a number"))
     }
 
     /// Tells clients where the nodes are now.
@@ -179,6 +208,32 @@ impl Machine {
 
     pub async fn post(&self, path: &str, body: Value, limit: Duration) -> Result<Answer, String> {
         self.ask(Method::POST, path, body.to_string(), limit).await
+    }
+
+    /// Repeats a GET until it succeeds, and returns how long that took; after `limit`, the last error.
+    pub async fn serves(&self, path: &str, limit: Duration) -> Result<Duration, String> {
+        let began = Instant::now();
+        loop {
+            match self.get(path, Duration::from_secs(5)).await.and_then(|answer| answer.success()) {
+                Ok(_) => return Ok(began.elapsed()),
+                Err(error) if began.elapsed() > limit => return Err(error),
+                Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
+            }
+        }
+    }
+
+    /// The id of the node's process, unless it has exited or is frozen.
+    pub fn running_process(&self) -> Option<u32> {
+        let pid = self.whereabouts.pid.load(Ordering::Relaxed);
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        let (_, state) = stat.rsplit_once(") ")?;
+        (!state.starts_with(['T', 'Z', 'X'])).then_some(pid)
+    }
+
+    /// The size of the node's Raft log on disk.
+    pub fn raft_log_bytes(&self) -> u64 {
+        let files = std::fs::read_dir(self.dir.join("data/log")).into_iter().flatten().flatten();
+        files.filter_map(|file| file.metadata().ok()).map(|found| found.len()).sum()
     }
 
     pub fn dir(&self) -> &Path {

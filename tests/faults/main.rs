@@ -11,11 +11,12 @@
 //! - `apart`: the harness in namespaces of its own
 //! - `network`: the network between nodes, which does what it is told: of packets, or of streams
 //! - `machines`: the nodes of a run; `places`: what single ones have for themselves
+//! - `environment`: latencies, slow disks and other conditions that last for a whole run
 //! - `world`: what faults are done to, and who has what
 //! - `faults`: what can happen, each kind a file or a row
 //! - `timeline`: what was done, and when
 //! - `starvation`: how busy the machine is with other things
-//! - `liveness`, `resources`: what must hold of the nodes
+//! - `availability`: writes during faults; `liveness`: recovery after them; `resources`: memory, files and log size
 //! - `run`: a cluster, clients, faults from a seed, and what must hold in the end
 //! - `report`: what a run says; `figures`: what many say together
 //! - `planted`: bugs on purpose, which must be found
@@ -23,21 +24,26 @@
 //! - `clients`: who asks, one kind a file; `watchers`: who is told changes; `workload`: all of them at work
 //! - `ending`: what all nodes hold in the end
 //! - `checks`: what must hold of a history, one check a file
+//! - `small`, `compose`: single scenarios; `measurements`: failover times
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 #[path = "../common/mod.rs"]
 mod common;
 
 mod apart;
+mod availability;
 mod checks;
 mod clients;
+mod compose;
 mod directory;
 mod ending;
+mod environment;
 mod faults;
 mod figures;
 mod history;
 mod liveness;
 mod machines;
+mod measurements;
 mod network;
 mod places;
 #[cfg(feature = "planted-bugs")]
@@ -55,13 +61,14 @@ mod world;
 
 use std::time::Duration;
 
+use environment::Environment;
 use figures::Figures;
 use run::Options;
 
-/// A number from the environment.
-fn setting<T: std::str::FromStr>(name: &str, default: T) -> T {
+/// The value of an environment variable.
+fn setting<T: std::str::FromStr<Err: std::fmt::Display>>(name: &str, default: T) -> T {
     let Ok(value) = std::env::var(name) else { return default };
-    value.parse().unwrap_or_else(|_| panic!("{name} is {value:?}, which is no number"))
+    value.parse().unwrap_or_else(|error| panic!("invalid {name} {value:?}: {error}"))
 }
 
 /// A number that nobody has chosen.
@@ -70,38 +77,35 @@ fn fresh_seed() -> u64 {
 }
 
 async fn holds(options: Options) {
-    println!("seed {}: {} nodes, {} s of faults", options.seed, options.nodes, options.length.as_secs());
+    let Options { environment, seed, nodes, length, .. } = &options;
+    println!("seed {seed} in {}: {nodes} nodes, {} s of faults", environment.name(), length.as_secs());
     let verdict = run::run(&options).await;
     println!("{verdict}");
     if let Some(path) = std::env::var_os("FAULTS_FIGURES") {
         Figures::from(&verdict).keep(path.as_ref()).unwrap();
     }
-    assert!(verdict.holds(), "seed {}: {}", verdict.seed, verdict.failures.join("; "));
+    assert!(verdict.holds(), "seed {} failed, see above", verdict.seed);
 }
 
-/// The faults of some seeds that are always the same, and of one that is new each time.
+/// The same faults every time; `.ci/long` tries new seeds.
 #[test]
+#[ignore = "needs root, /dev/net/tun and libfaketime"]
 fn short_run() {
-    apart::run("short_run", async || {
-        for seed in [1, fresh_seed()] {
-            holds(Options { seed, ..Options::default() }).await;
-        }
-    });
+    apart::run("short_run", async || holds(Options::default()).await);
 }
 
-/// For as long as is wanted: `FAULTS_MINUTES`, `FAULTS_SEED`, `FAULTS_NODES`. `FAULTS_ONLY` names the only kinds of
-/// faults, with commas between them, `FAULTS_KEEP` keeps what nodes leave, and `FAULTS_TIMELINE` prints what was done,
-/// also where nothing is wrong.
+/// A run that is described by `FAULTS_*` variables; `docs/testing.md` lists them.
 #[test]
-#[ignore = "takes as long as FAULTS_MINUTES says"]
+#[ignore = "takes as long as FAULTS_MINUTES says; needs root, /dev/net/tun and libfaketime"]
 fn soak_run() {
     apart::run("soak_run", async || {
         let minutes: f64 = setting("FAULTS_MINUTES", 5.0);
-        let (seed, nodes) = (setting("FAULTS_SEED", fresh_seed()), setting("FAULTS_NODES", 3));
+        let environment = setting("FAULTS_ENVIRONMENT", Environment::Local);
+        let (seed, nodes) = (setting("FAULTS_SEED", fresh_seed()), setting("FAULTS_NODES", environment.nodes()));
         let only = std::env::var("FAULTS_ONLY").unwrap_or_default();
         let only = only.split(',').map(|only| only.trim().to_owned()).filter(|only| !only.is_empty()).collect();
         let length = Duration::from_secs_f64(minutes * 60.0);
-        holds(Options { seed, nodes, length, long: true, only, ..Options::default() }).await;
+        holds(Options { environment, seed, nodes, length, long: true, only, ..Options::default() }).await;
     });
 }
 

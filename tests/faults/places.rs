@@ -1,93 +1,96 @@
-//! What single nodes of a run have for themselves: a small disk, a clock.
+//! What the nodes of a run have for themselves: small disks, slow disks, a clock.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::apart;
-use crate::common::Node;
+use crate::common::{Node, faketime, slow_fsync_library};
+use crate::environment::{Environment, TIGHT_RESERVE_MIB};
 use crate::seed::Seed;
 
-/// How large the small disk is, in MiB; and by how much larger for each minute of a run, in which its state grows.
-const SMALL: u64 = 384;
-const GROWTH: u64 = 32;
+/// The size of the small disk in MiB, and how much is added for each minute of a run because the state grows.
+const SMALL_MIB: u64 = 384;
+const SMALL_GROWTH_MIB: u64 = 32;
 
-/// Which nodes have what.
-#[derive(Debug, Default)]
+/// The same for the space above the reserve in `tight-disks`.
+const HEADROOM_MIB: u64 = 64;
+const HEADROOM_GROWTH_MIB: u64 = 2;
+
 pub struct Places {
-    pub small_disk: Option<(usize, PathBuf)>,
-    pub clock: Option<(usize, PathBuf)>,
-    library: PathBuf,
-    mebibytes: u64,
-    /// What is not to be had here, and why.
-    pub untried: Vec<String>,
+    environment: Environment,
+    disk_mebibytes: u64,
+    /// The node whose disk a fault can fill.
+    pub small_disk: usize,
+    /// The node whose clock a fault can set.
+    pub clock: Option<usize>,
+    mounts: Vec<PathBuf>,
 }
 
 impl Places {
-    /// Chooses; half of all runs have a clock that can be set, since it makes its node slow.
-    pub fn choose(nodes: usize, length: Duration, seed: &Seed) -> Places {
+    /// Half of all runs have a clock that can be set, because it makes its node slow.
+    pub fn choose(environment: Environment, nodes: usize, length: Duration, seed: &Seed) -> Places {
         let mut seed = seed.fork("places");
-        let mut places = Places { mebibytes: SMALL + length.as_secs() / 60 * GROWTH, ..Places::default() };
-        let (disk, clock, with_clock) = (seed.below(nodes), seed.below(nodes), seed.chance(50));
-        if apart::is_apart() {
-            places.small_disk = Some((disk, PathBuf::new()));
-        } else {
-            places.untried.push("a full disk: no mounts of its own here".to_owned());
-        }
-        match library() {
-            Some(library) if with_clock => {
-                places.library = library;
-                places.clock = Some((clock, PathBuf::new()));
-            }
-            Some(_) => {}
-            None => {
-                places.untried.push("a wrong clock: apt-get install --no-install-recommends libfaketime".to_owned())
-            }
-        }
-        places
+        let minutes = length.as_secs() / 60;
+        let disk_mebibytes = match environment {
+            Environment::TightDisks => TIGHT_RESERVE_MIB + HEADROOM_MIB + minutes * HEADROOM_GROWTH_MIB,
+            _ => SMALL_MIB + minutes * SMALL_GROWTH_MIB,
+        };
+        let (small_disk, clock, with_clock) = (seed.below(nodes), seed.below(nodes), seed.chance(50));
+        Places { environment, disk_mebibytes, small_disk, clock: with_clock.then_some(clock), mounts: Vec::new() }
     }
 
-    /// Gives a node that has not started yet what is chosen for it.
+    /// Equips a node that has not started yet.
     pub fn prepare(&mut self, place: usize, node: &mut Node) {
-        if let Some((at, disk)) = &mut self.small_disk
-            && *at == place
-        {
-            *disk = node.dir().join("data");
-            if let Err(why) = mount(disk, self.mebibytes) {
-                self.untried.push(format!("a full disk: {why}"));
-                self.small_disk = None;
-            }
+        if place == self.small_disk || self.environment == Environment::TightDisks {
+            let disk = node.dir().join("data");
+            mount(&disk, self.disk_mebibytes);
+            self.mounts.push(disk);
         }
-        if let Some((at, clock)) = &mut self.clock
-            && *at == place
-        {
-            *clock = node.dir().join("clock");
-            std::fs::write(&*clock, "+0").unwrap();
-            node.set_env("LD_PRELOAD", self.library.to_str().unwrap());
+        let mut libraries = Vec::new();
+        if self.environment == Environment::SlowDisks {
+            libraries.push(slow_fsync_library());
+            node.set_env("SLOW_FSYNC_FILE", fsync_file(node.dir()).to_str().unwrap());
+        }
+        if self.clock == Some(place) {
+            libraries.push(faketime());
+            let clock = clock_file(node.dir());
+            std::fs::write(&clock, "+0").unwrap();
             node.set_env("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap());
-            // What only counts, counts on: no clock of that kind ever jumps.
-            for name in ["FAKETIME_NO_CACHE", "FAKETIME_DONT_FAKE_MONOTONIC", "DONT_FAKE_MONOTONIC"] {
+            // Without a cache, every look at the clock reads the file.
+            let caching = if self.environment.is_paced() { "FAKETIME_CACHE_DURATION" } else { "FAKETIME_NO_CACHE" };
+            // Monotonic clocks never jump.
+            for name in [caching, "FAKETIME_DONT_FAKE_MONOTONIC", "DONT_FAKE_MONOTONIC"] {
                 node.set_env(name, "1");
             }
         }
+        if !libraries.is_empty() {
+            node.set_env("LD_PRELOAD", std::env::join_paths(libraries).unwrap().to_str().unwrap());
+        }
     }
 }
 
-/// The library that gives a process another clock.
-fn library() -> Option<PathBuf> {
-    let places = ["x86_64-linux-gnu", "aarch64-linux-gnu", "faketime", "."]
-        .map(|arch| Path::new("/usr/lib").join(arch).join("faketime").join("libfaketimeMT.so.1"));
-    places.into_iter().find(|place| place.exists())
+impl Drop for Places {
+    fn drop(&mut self) {
+        // The run's directory cannot be removed while it contains a mount point.
+        for disk in &self.mounts {
+            drop(Command::new("umount").arg("-l").arg(disk).status());
+        }
+    }
 }
 
-/// A disk of its own at `path`. It goes with the mounts of this run.
-fn mount(path: &Path, mebibytes: u64) -> Result<(), String> {
-    std::fs::create_dir_all(path).map_err(|error| error.to_string())?;
+/// The file that holds the clock offset of the node in `dir`.
+pub fn clock_file(dir: &Path) -> PathBuf {
+    dir.join("clock")
+}
+
+/// The file that holds the fsync delay of the node in `dir`, in milliseconds.
+pub fn fsync_file(dir: &Path) -> PathBuf {
+    dir.join("fsync-ms")
+}
+
+fn mount(path: &Path, mebibytes: u64) {
+    std::fs::create_dir_all(path).unwrap();
     let size = format!("size={mebibytes}m,mode=0700");
-    let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(path).output();
-    match mounted {
-        Ok(output) if output.status.success() => Ok(()),
-        Ok(output) => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
-        Err(error) => Err(error.to_string()),
-    }
+    let output = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(path).output().unwrap();
+    assert!(output.status.success(), "cannot mount a tmpfs: {}", String::from_utf8_lossy(&output.stderr));
 }

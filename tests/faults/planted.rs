@@ -33,7 +33,7 @@ fn options(bug: Bug, seed: u64) -> Options {
     options
 }
 
-/// Runs each bug until a check finds it, and prints the table of `docs/testing.md`. `FAULTS_BUG` names one;
+/// Runs each bug until a check finds it, and prints a table row for it. `FAULTS_BUG` names one;
 /// `FAULTS_SEED` is the first seed.
 #[test]
 #[ignore = "takes half an hour"]

@@ -5,11 +5,14 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::availability::Outages;
 use crate::checks::Report;
+use crate::environment::Environment;
 use crate::resources::Usage;
 
 /// What happened in a run, and what does not hold.
 pub struct Verdict {
+    pub environment: Environment,
     pub seed: u64,
     pub nodes: usize,
     pub length: Duration,
@@ -17,12 +20,16 @@ pub struct Verdict {
     pub failures: Vec<String>,
     /// How often each kind of fault happened.
     pub faults: BTreeMap<&'static str, usize>,
-    /// What was not tried, and why.
-    pub untried: Vec<String>,
+    /// The only kinds of faults that were allowed; empty for all.
+    pub only: Vec<String>,
     /// What clients were told, and what checks found in it; none where it could not be looked at.
     pub report: Option<Report>,
     pub failovers: Vec<Duration>,
     pub healings: Vec<Duration>,
+    pub outages: Outages,
+    pub write_bound: Duration,
+    /// The largest Raft log of any node, in bytes.
+    pub largest_log: u64,
     pub beginning: Usage,
     pub most: Usage,
     pub end: Usage,
@@ -39,10 +46,13 @@ impl Verdict {
     /// The command that does the same again.
     fn command(&self) -> String {
         let minutes = self.length.as_secs_f64() / 60.0;
+        let only = if self.only.is_empty() { String::new() } else { format!(" FAULTS_ONLY='{}'", self.only.join(",")) };
         format!(
-            "FAULTS_SEED={} FAULTS_MINUTES={minutes} FAULTS_NODES={} cargo test --release --test faults -- --ignored \
-             --nocapture soak_run",
-            self.seed, self.nodes
+            "FAULTS_ENVIRONMENT={} FAULTS_SEED={} FAULTS_MINUTES={minutes} FAULTS_NODES={}{only} cargo test --workspace \
+             --test faults -- --ignored --nocapture soak_run",
+            self.environment.name(),
+            self.seed,
+            self.nodes
         )
     }
 
@@ -58,13 +68,25 @@ impl fmt::Display for Verdict {
             writeln!(f, "what happened:\n{}", self.timeline)?;
         }
         let faults: Vec<String> = self.faults.iter().map(|(name, count)| format!("{name} {count}")).collect();
-        writeln!(f, "seed {seed}: {nodes} nodes, {seconds} s, {} faults: {}", self.fault_count(), faults.join(", "))?;
-        for untried in &self.untried {
-            writeln!(f, "NOT TRIED: {untried}")?;
-        }
+        let (environment, count) = (self.environment.name(), self.fault_count());
+        writeln!(f, "seed {seed} in {environment}: {nodes} nodes, {seconds} s, {count} faults: {}", faults.join(", "))?;
+        let Outages { after_changes, longest_with_majority, longest } = &self.outages;
+        writeln!(
+            f,
+            "longest time without a write: {longest_with_majority:.1?} with a connected majority (bound {:?}), \
+             {longest:.1?} under any conditions",
+            self.write_bound
+        )?;
+        writeln!(f, "first write after a fault began or ended: {}", percentiles(after_changes))?;
         writeln!(f, "written again after a leader was lost: {}", percentiles(&self.failovers))?;
         writeln!(f, "written on every node after all was put right: {}", percentiles(&self.healings))?;
         writeln!(f, "a node took {} at the beginning, {} at most, {} in the end", self.beginning, self.most, self.end)?;
+        writeln!(
+            f,
+            "largest Raft log: {} MiB (bound {} MiB)",
+            self.largest_log >> 20,
+            self.environment.log_bound() >> 20
+        )?;
         if let Some(report) = &self.report {
             write!(f, "{report}")?;
         }

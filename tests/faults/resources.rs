@@ -1,5 +1,7 @@
 //! What nodes take of the machine: bounded, and back to where it was.
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use crate::world::World;
@@ -84,4 +86,23 @@ pub async fn are_back(world: &World, beginning: Usage) -> Result<Usage, String> 
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
+}
+
+/// Records the size of the largest Raft log until the future is dropped.
+pub async fn watch_logs(world: Arc<World>) {
+    loop {
+        for machine in &world.machines.all {
+            world.largest_log.fetch_max(machine.raft_log_bytes(), Ordering::Relaxed);
+        }
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+}
+
+/// Checks that no Raft log has exceeded its bound so far.
+pub fn logs_are_bounded(world: &World) -> Result<(), String> {
+    let (largest, bound) = (world.largest_log.load(Ordering::Relaxed), world.environment.log_bound());
+    if largest <= bound {
+        return Ok(());
+    }
+    Err(format!("a Raft log grew to {} MiB; the bound is {} MiB", largest >> 20, bound >> 20))
 }

@@ -1,8 +1,8 @@
 //! A run: a cluster, clients, faults from a seed, and what must hold in the end.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
@@ -11,34 +11,37 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
+use crate::availability::Outages;
 use crate::checks::{self, check};
-use crate::clients::indexed;
+use crate::clients::{backups, indexed};
 use crate::common::{LIMIT, Node, eventually};
 use crate::ending::Final;
+use crate::environment::{Environment, fsync_delays};
 use crate::faults::{self, Aim, Fault};
+use crate::liveness;
 use crate::machines::Machines;
 use crate::network::Network;
 use crate::places::Places;
 use crate::report::Verdict;
 use crate::resources::{self, Usage};
 use crate::seed::Seed;
-use crate::timeline::Timeline;
+use crate::timeline::{Entry, Timeline};
 use crate::workload::{self, Workload};
 use crate::world::{Claim, World};
-use crate::{apart, liveness};
 
 /// How a run is to be.
 #[derive(Debug, Clone)]
 pub struct Options {
+    pub environment: Environment,
     pub seed: u64,
     pub nodes: usize,
     /// How long faults happen; beginning and end come on top.
     pub length: Duration,
-    /// Whether it tells each few seconds how far it is, and the nodes become the next version on the way.
+    /// Whether it tells each few seconds how far it is.
     pub long: bool,
     /// The only kinds of faults; none: all.
     pub only: Vec<String>,
-    /// The nodes' longest election time-out.
+    /// The nodes' longest election time-out in `local`; other environments use the server's default.
     pub election: Duration,
     /// What is wrong with the nodes on purpose.
     pub bug: Option<Bug>,
@@ -46,8 +49,16 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        let (only, election) = (Vec::new(), Duration::from_millis(400));
-        Options { seed: 1, nodes: 3, length: Duration::from_secs(35), long: false, only, election, bug: None }
+        Options {
+            environment: Environment::Local,
+            seed: 1,
+            nodes: 3,
+            length: Duration::from_secs(25),
+            long: false,
+            only: Vec::new(),
+            election: Duration::from_millis(400),
+            bug: None,
+        }
     }
 }
 
@@ -71,6 +82,9 @@ struct Run {
     names: BTreeMap<usize, &'static str>,
     verdict: Verdict,
     clients: Option<workload::Running>,
+    /// Tasks that watch availability and log sizes.
+    monitors: JoinSet<()>,
+    rounds: usize,
     long: bool,
 }
 
@@ -97,51 +111,42 @@ pub async fn run(options: &Options) -> Verdict {
 impl Run {
     async fn begin(options: &Options, dir: &TempDir) -> Run {
         let seed = Seed::new(options.seed);
-        let mut untried = Vec::new();
-        let network = network(options.nodes, &seed, &mut untried);
-        let timeline = Timeline::new();
-        // Followers that were away for a while need snapshots.
-        let longest = u64::try_from(options.election.as_millis()).unwrap();
-        let settings = json!({
-            "ElectionMinMs": longest / 2, "ElectionMaxMs": longest,
-            "LogRetainEntries": 200, "LogRetainBytes": 1 << 20, "DiskReserveBytes": 8 << 20,
-        });
-        let mut places = Places::choose(options.nodes, options.length, &seed);
+        let (environment, timeline) = (options.environment, Timeline::new());
+        let network = Network::of_packets(options.nodes, &seed);
+        let settings = environment.settings(options.election);
+        let mut places = Places::choose(environment, options.nodes, options.length, &seed);
         let prepare = |place, node: &mut Node| {
             places.prepare(place, node);
             if let Some(bug) = options.bug {
                 node.set_env("JETTRA_PLANTED_BUG", bug.name());
             }
         };
-        let machines = Machines::start(dir.path(), options.nodes, network.as_ref(), settings, prepare).await;
-        let mut world = World::new(machines, network);
-        world.election = options.election;
-        (world.small_disk, world.clock) = (places.small_disk, places.clock);
-        untried.extend(places.untried);
-        if options.long {
-            world.next_version = next_version();
-            if world.next_version.is_none() {
-                untried.push("an upgrade: cargo build -p jettra-server --examples".to_owned());
-            }
-        }
-        load(&world).await;
-        indexed::make(&world.machines.directory).await;
-        let world = Arc::new(world);
+        let machines = Machines::start(dir.path(), options.nodes, Some(&network), settings, prepare).await;
+        load(&machines).await;
+        indexed::make(&machines.directory).await;
+        let world = Arc::new(World::new(environment, machines, network, places, timeline.entry(0, "outage")));
+        let mut monitors = JoinSet::new();
+        monitors.spawn(world.availability.clone().watch());
+        monitors.spawn(resources::watch_logs(world.clone()));
         let wanted = |name: &str| options.only.is_empty() || options.only.iter().any(|only| only == name);
         let possible = |kind: &dyn Fault| wanted(kind.name()) && kind.needs().iter().all(|need| world.has(*need));
         let kinds: Vec<_> = faults::all().into_iter().filter(|kind| possible(&**kind)).collect();
         assert!(!kinds.is_empty(), "none of these faults is possible here: {:?}", options.only);
-        let clients = Workload::start(&world.machines.directory, &seed.fork("workload"), workload::Options::default());
+        let clients = Workload::start(&world.machines.directory, &seed.fork("workload"), environment.workload());
         let verdict = Verdict {
+            environment,
             seed: options.seed,
             nodes: options.nodes,
             length: options.length,
             failures: Vec::new(),
             faults: BTreeMap::new(),
-            untried,
+            only: options.only.clone(),
             report: None,
             failovers: Vec::new(),
             healings: Vec::new(),
+            outages: Outages::default(),
+            write_bound: world.availability.bound(),
+            largest_log: 0,
             beginning: Usage::default(),
             most: Usage::default(),
             end: Usage::default(),
@@ -157,6 +162,8 @@ impl Run {
             names: BTreeMap::new(),
             verdict,
             clients: Some(clients),
+            monitors,
+            rounds: 0,
             long: options.long,
         }
     }
@@ -168,7 +175,17 @@ impl Run {
         }
         self.verdict.beginning = resources::most(&self.world).await;
         let end = Instant::now() + length;
+        for name in self.world.environment.opening_faults() {
+            if Instant::now() < end && self.verdict.holds() && self.kinds.iter().any(|kind| kind.name() == *name) {
+                self.begin_round(true);
+                self.alone(name).await;
+                self.put_right().await;
+            }
+        }
         while Instant::now() < end && self.verdict.holds() {
+            // In the other rounds, faults also hit a cluster that is in the middle of an election.
+            let is_patient = self.seed.chance(if self.world.environment == Environment::Local { 35 } else { 70 });
+            self.begin_round(is_patient);
             let round = self.seed.between(Duration::from_secs(8), Duration::from_secs(25));
             // Some rounds leave the cluster time to work between two faults, some hardly any.
             let (at_once, pause) = *self.seed.pick(&[(1, 2_500), (1, 800), (2, 2_500), (2, 1_200), (3, 1_200)]);
@@ -177,13 +194,41 @@ impl Run {
         }
     }
 
+    fn begin_round(&mut self, is_patient: bool) {
+        self.world.heal(false);
+        self.world.is_patient.store(is_patient, Ordering::Relaxed);
+        if self.world.environment == Environment::SlowDisks {
+            let delays = fsync_delays(self.rounds, self.world.size(), &mut self.seed);
+            self.world.delay_fsync(&delays);
+            self.timeline.entry(0, "all").note(format!("fsync takes {delays:?} ms"));
+        }
+        self.rounds += 1;
+    }
+
+    /// Does one fault of this kind, with no other at the same time.
+    async fn alone(&mut self, name: &str) {
+        let limit = Instant::now() + PUT_RIGHT;
+        while self.deeds.is_empty() && Instant::now() < limit {
+            self.begin_one(Some(name)).await;
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        if self.deeds.is_empty() {
+            self.verdict.failures.push(format!("{name} could not be started in {PUT_RIGHT:?}"));
+        }
+        if let Ok(Some(ended)) = tokio::time::timeout(PUT_RIGHT, self.deeds.join_next()).await {
+            self.ended(ended);
+        }
+    }
+
     /// Up to `at_once` faults overlap; up to `pause` is between the beginnings of two.
     async fn faults_until(&mut self, end: Instant, at_once: usize, pause: Duration) {
-        self.world.heal(false);
         let mut told = Instant::now();
-        while Instant::now() < end && self.verdict.holds() {
+        while Instant::now() < end && self.verdict.holds() && self.world.availability.failure().is_none() {
+            if self.world.is_patient.load(Ordering::Relaxed) {
+                self.world.availability.writes_resume().await;
+            }
             if self.deeds.len() < at_once {
-                self.begin_one().await;
+                self.begin_one(None).await;
             }
             let pause = self.seed.between(Duration::from_millis(50), pause);
             let until = end.min(Instant::now() + pause);
@@ -212,12 +257,13 @@ impl Run {
         }
     }
 
-    /// Begins a fault that is possible now, if there is one.
-    async fn begin_one(&mut self) {
+    /// Begins a fault that is possible now, if there is one: of the kind `named`, or of any.
+    async fn begin_one(&mut self, named: Option<&str>) {
         let leader = self.world.leader().await;
         // What others have is not to be had: then another one is drawn.
         for _ in 0..5 {
-            let kind = drawn(&self.kinds, &mut self.seed);
+            let chosen = self.kinds.iter().find(|kind| Some(kind.name()) == named);
+            let kind = chosen.map_or_else(|| drawn(&self.kinds, &mut self.seed), |kind| &**kind);
             let number = self.verdict.fault_count() + 1;
             let entry = self.timeline.entry(number, kind.name());
             let mut aim = Aim::new(self.world.clone(), leader.clone(), self.seed.fork(&number.to_string()), entry);
@@ -249,22 +295,11 @@ impl Run {
     /// Ends what goes on; then every node must take a write.
     async fn put_right(&mut self) {
         let entry = self.timeline.entry(0, "all");
-        self.world.heal(true);
-        entry.note("is put right");
+        self.end_faults(&entry).await;
+        self.verdict.failures.extend(self.world.availability.failure());
+        self.verdict.failures.extend(resources::logs_are_bounded(&self.world).err());
         if !self.verdict.holds() {
-            // Whoever is dead may never come back.
-            self.deeds.shutdown().await;
             return;
-        }
-        let limit = Instant::now() + PUT_RIGHT.mul_f64(self.world.starvation.factor());
-        while !self.deeds.is_empty() {
-            let Ok(Some(ended)) = tokio::time::timeout_at(limit.into(), self.deeds.join_next()).await else {
-                let names: Vec<&str> = self.names.values().copied().collect();
-                self.verdict.failures.push(format!("not put right in time: {}", names.join(", ")));
-                self.deeds.shutdown().await;
-                return;
-            };
-            self.ended(ended);
         }
         entry.note("was put right");
         match liveness::check(&self.world, &entry).await {
@@ -273,6 +308,28 @@ impl Run {
                 self.verdict.healings.push(took);
             }
             Err(failure) => self.verdict.failures.push(failure),
+        }
+        self.verdict.failures.extend(self.world.availability.failure());
+    }
+
+    async fn end_faults(&mut self, entry: &Entry) {
+        self.world.heal(true);
+        entry.note("is put right");
+        if !self.verdict.holds() {
+            // Whoever is dead may never come back.
+            self.deeds.shutdown().await;
+            return;
+        }
+        let transfers = 4 * self.world.environment.transfer_time();
+        let limit = Instant::now() + PUT_RIGHT.mul_f64(self.world.starvation.factor()) + transfers;
+        while !self.deeds.is_empty() {
+            let Ok(Some(ended)) = tokio::time::timeout_at(limit.into(), self.deeds.join_next()).await else {
+                let names: Vec<&str> = self.names.values().copied().collect();
+                self.verdict.failures.push(format!("not put right in time: {}", names.join(", ")));
+                self.deeds.shutdown().await;
+                return;
+            };
+            self.ended(ended);
         }
     }
 
@@ -295,6 +352,7 @@ impl Run {
                 if node.has_ended() {
                     node.start().await;
                 }
+                node.resume();
             };
             if let Err(panic) = std::panic::AssertUnwindSafe(starts).catch_unwind().await {
                 self.verdict.failures.push(said(&*panic));
@@ -317,10 +375,24 @@ impl Run {
                 checks::Verdict::Unknown(why) => self.verdict.failures.push(format!("{name}: nobody can say: {why}")),
             }
         }
+        // After another failure, scenarios may have had no chance.
+        if self.verdict.holds() {
+            let unplayed = report.scenarios.iter().filter(|(_, played)| *played == 0);
+            self.verdict.failures.extend(unplayed.map(|(kind, _)| format!("no {kind:?} scenario reached its end")));
+        }
         self.verdict.report = Some(report);
     }
 
     async fn end(mut self) -> Verdict {
+        self.monitors.shutdown().await;
+        self.verdict.outages = self.world.availability.outages();
+        self.verdict.largest_log = self.world.largest_log.load(Ordering::Relaxed);
+        if self.verdict.holds() {
+            let (workload, allowance) = (self.world.environment.workload(), self.world.starvation.allowance());
+            self.verdict.failures.extend(backups::are_current(self.world.machine(0), &workload, allowance).await.err());
+        } else {
+            self.world.lift_environment();
+        }
         self.start_again().await;
         if let Some(clients) = self.clients.take() {
             let found = std::panic::AssertUnwindSafe(self.found(clients)).catch_unwind().await;
@@ -341,37 +413,13 @@ impl Run {
     }
 }
 
-/// The best network that is to be had here.
-fn network(places: usize, seed: &Seed, untried: &mut Vec<String>) -> Option<Network> {
-    let packets = if apart::is_apart() {
-        Network::of_packets(places, seed).map_err(|error| error.to_string())
-    } else {
-        Err("no namespaces of its own here".to_owned())
-    };
-    let network = packets.or_else(|why| {
-        untried.push(format!("faults of the network below TCP: {why}"));
-        Network::of_streams(places, seed)
-    });
-    network.map_err(|error| untried.push(format!("faults of the network: {error}"))).ok()
-}
-
-/// The program as a version would be that supports one feature level more; only if it was built together with the
-/// program under test, which `cargo test --test faults` alone does not do.
-fn next_version() -> Option<PathBuf> {
-    let built = std::env::current_exe().unwrap().ancestors().nth(2)?.to_owned();
-    let (program, next) = (built.join("jettra-server"), built.join("examples/next_level"));
-    let made = |path: &Path| path.metadata().and_then(|found| found.modified()).ok();
-    let together = Duration::from_secs(600);
-    (made(&next)? + together >= made(&program)?).then_some(next)
-}
-
 /// Documents that make snapshots take a while.
-async fn load(world: &World) {
+async fn load(machines: &Machines) {
     let text = "x".repeat(LARGE);
     for n in 0..LARGE_COUNT {
         eventually(LIMIT, "a large document is written", async || {
             let body = json!({ "_id": format!("large-{n}"), "text": text });
-            world.machine(0).post("/api/doc?db=harness&col=large", body, LIMIT).await?.success()
+            machines.all[0].post("/api/doc?db=harness&col=large", body, LIMIT).await?.success()
         })
         .await;
     }

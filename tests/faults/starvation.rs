@@ -72,8 +72,14 @@ impl Starvation {
         1.0 + Self::pressure() / 20.0 + self.latest().as_secs_f64() * 10.0
     }
 
-    /// Whether the machine has next to nothing else to do.
-    pub fn is_calm(&self) -> bool {
-        self.latest().max(self.disk.longest()) < Duration::from_millis(100) && Self::pressure() < 40.0
+    /// Extra time for a bound that consists mostly of timeouts, which a busy machine does not stretch.
+    pub fn allowance(&self) -> Duration {
+        Duration::from_secs_f64(self.factor() - 1.0)
+    }
+
+    /// Whether the machine is too calm to make nodes with this election timeout miss their leader.
+    pub fn is_calm(&self, election: Duration) -> bool {
+        let tolerates_load = election >= Duration::from_secs(1) || Self::pressure() < 40.0;
+        self.latest().max(self.disk.longest()) < election / 4 && tolerates_load
     }
 }

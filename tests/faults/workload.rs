@@ -26,6 +26,8 @@ pub struct Options {
     pub rotation: Duration,
     /// The longest pause of a client between two calls.
     pub pace: Duration,
+    /// Whether indexes over arrays, restores and scheduled backups are exercised too.
+    pub scenarios: bool,
 }
 
 impl Default for Options {
@@ -36,6 +38,7 @@ impl Default for Options {
             cold: 400,
             rotation: Duration::from_secs(4),
             pace: Duration::from_millis(40),
+            scenarios: false,
         }
     }
 }
@@ -194,12 +197,13 @@ impl Running {
     pub async fn stop(self) -> History {
         self.work.stop.store(true, Ordering::Relaxed);
         let (mut calls, mut repeats): (Vec<Call>, Vec<Repeat>) = (Vec::new(), Vec::new());
-        let mut transactions = Vec::new();
+        let (mut transactions, mut scenarios) = (Vec::new(), Vec::new());
         for client in self.clients {
             let book = client.await.expect("a client");
             calls.extend(book.calls);
             repeats.extend(book.repeats);
             transactions.extend(book.transactions);
+            scenarios.extend(book.scenarios);
         }
         calls.sort_by_key(|call| call.start);
         // A write that its client has given up may come behind the last one: then nodes that are asked one after the other
@@ -210,6 +214,6 @@ impl Running {
         clients::find_receipts(&self.work, &mut transactions).await;
         let names = self.work.board.lock().unwrap().names.clone();
         let database = self.work.options.database.clone();
-        History { database, names, calls, repeats, transactions, feeds, last, dishonest: Vec::new() }
+        History { database, names, calls, repeats, transactions, scenarios, feeds, last, dishonest: Vec::new() }
     }
 }

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use crate::machines::{Leader, Machine, Machines};
-use crate::network::Network;
+use crate::availability::{Availability, Exemption};
+use crate::environment::Environment;
+use crate::machines::{self, Leader, Machine, Machines};
+use crate::network::{Hold, Links, Network};
+use crate::places::{Places, fsync_file};
 use crate::starvation::Starvation;
 use crate::timeline::Entry;
 
@@ -27,35 +30,44 @@ pub enum Claim {
     Membership,
     /// The clock that can be set.
     Clock,
+    /// The free space of all disks.
+    Space,
 }
 
-/// What the machine can do for faults.
+/// What a run must have for a fault to be possible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
-    /// A network that does what it is told.
-    Network,
-    /// A node on a disk that can be filled, at this place.
-    SmallDisk,
     /// A node whose clock can be set.
     Clock,
-    /// A long run in which the nodes may end at a higher feature level.
+    /// A program to upgrade to.
     Upgrade,
+    FiveVoters,
+    /// A leader that can commit megabytes per second and has the space for them.
+    BulkWrites,
+    TightDisks,
 }
 
 pub struct World {
+    pub environment: Environment,
     pub machines: Machines,
-    pub network: Option<Network>,
-    pub starvation: Starvation,
-    /// The place of the node on a small disk, and the disk.
-    pub small_disk: Option<(usize, PathBuf)>,
-    /// The place of the node with a clock of its own, and the file that sets it.
-    pub clock: Option<(usize, PathBuf)>,
+    pub network: Network,
+    pub places: Places,
+    pub starvation: Arc<Starvation>,
+    pub availability: Arc<Availability>,
     /// The nodes' longest election time-out.
     pub election: Duration,
     /// The program of the next version.
     pub next_version: Option<PathBuf>,
     /// Whether the nodes have become, or are becoming, the next version.
     pub upgraded: AtomicBool,
+    /// Whether faults outlast the outages that they cause in this round.
+    pub is_patient: AtomicBool,
+    /// The largest Raft log that any node has had, in bytes.
+    pub largest_log: AtomicU64,
+    /// The environment's latencies and rates.
+    shaping: Mutex<Vec<Hold>>,
+    /// Members that may not be voters, or may not lead, until the cluster is seen complete again.
+    doubted: Mutex<Vec<Exemption>>,
     claims: Mutex<BTreeSet<Claim>>,
     healing: watch::Sender<bool>,
     /// How long it took after leaders were lost until something was written again.
@@ -63,16 +75,32 @@ pub struct World {
 }
 
 impl World {
-    pub fn new(machines: Machines, network: Option<Network>) -> Self {
+    /// Puts a running cluster into its environment. Outages are noted in `entry`.
+    pub fn new(environment: Environment, machines: Machines, network: Network, places: Places, entry: Entry) -> Self {
+        let (starvation, election) = (Arc::new(Starvation::watch()), machines.election_timeout());
+        let bound = environment.write_bound().max(6 * election);
+        let links = network.links();
         World {
+            availability: Availability::new(
+                machines.all.clone(),
+                links.clone(),
+                environment,
+                bound,
+                starvation.clone(),
+                entry,
+            ),
+            shaping: Mutex::new(environment.shape(links, machines.all.len())),
+            environment,
             machines,
             network,
-            starvation: Starvation::watch(),
-            small_disk: None,
-            clock: None,
-            election: Duration::from_millis(400),
-            next_version: None,
+            places,
+            starvation,
+            election,
+            next_version: machines::program_from("FAULTS_NEXT_PROGRAM"),
             upgraded: AtomicBool::new(false),
+            is_patient: AtomicBool::new(false),
+            largest_log: AtomicU64::new(0),
+            doubted: Mutex::default(),
             claims: Mutex::default(),
             healing: watch::Sender::new(false),
             failovers: Mutex::default(),
@@ -81,11 +109,39 @@ impl World {
 
     pub fn has(&self, need: Need) -> bool {
         match need {
-            Need::Network => self.network.is_some(),
-            Need::SmallDisk => self.small_disk.is_some(),
-            Need::Clock => self.clock.is_some(),
+            Need::Clock => self.places.clock.is_some(),
             Need::Upgrade => self.next_version.is_some(),
+            Need::FiveVoters => self.size() == 5,
+            Need::BulkWrites => matches!(self.environment, Environment::Zones | Environment::SlowReplica),
+            Need::TightDisks => self.environment == Environment::TightDisks,
         }
+    }
+
+    pub fn links(&self) -> &Links {
+        self.network.links()
+    }
+
+    /// Sets each node's fsync delay, in milliseconds. Has an effect only in `slow-disks`.
+    pub fn delay_fsync(&self, delays: &[u64]) {
+        for (machine, delay) in self.machines.all.iter().zip(delays) {
+            std::fs::write(fsync_file(machine.dir()), delay.to_string()).unwrap();
+        }
+    }
+
+    /// Makes links and disks fast, so that the history of a cluster that failed in its environment can still be checked.
+    pub fn lift_environment(&self) {
+        self.shaping.lock().unwrap().clear();
+        self.delay_fsync(&vec![0; self.size()]);
+    }
+
+    /// Counts a member towards no majority for the rest of the round: a membership call may take effect late.
+    pub fn doubt(&self, machine: &Machine) {
+        self.doubted.lock().unwrap().push(self.availability.exclude(machine.place));
+    }
+
+    /// Ends all doubts, once every member is known to be a voter.
+    pub fn trust_all(&self) {
+        self.doubted.lock().unwrap().clear();
     }
 
     pub fn size(&self) -> usize {
@@ -125,39 +181,25 @@ impl World {
         *self.healing.borrow()
     }
 
-    /// Waits for this time, or until it is time to heal.
+    /// Waits for this time, or until it is time to heal. In a patient round it then waits until a majority, if there is
+    /// one, has acknowledged a write: otherwise most faults would end before an outage could reach its bound.
     pub async fn rest(&self, time: Duration) {
         let mut healing = self.healing.subscribe();
         drop(tokio::time::timeout(time, healing.wait_for(|healing| *healing)).await);
-    }
-
-    /// Whether the fault that holds these is the only one.
-    pub fn is_alone(&self, claimed: &[Claim]) -> bool {
-        self.claims.lock().unwrap().iter().all(|claim| claimed.contains(claim))
-    }
-
-    /// Measures how long it takes from `lost`, when the leader at `place` was lost, until something is written on another
-    /// node. Only where nothing else goes on: `claimed` is all that the fault has.
-    pub async fn failover(&self, place: usize, lost: Instant, claimed: &[Claim], entry: &Entry) {
-        if !self.is_alone(claimed) {
-            return;
+        if self.is_patient.load(Ordering::Relaxed) {
+            self.availability.writes_resume().await;
         }
-        let limit = Duration::from_secs(10);
-        let attempts = self.machines.all.iter().filter(|machine| machine.place != place).map(|machine| {
-            Box::pin(async {
-                while lost.elapsed() < limit {
-                    if machine.writes(Duration::from_millis(500)).await.is_ok() {
-                        return;
-                    }
-                    tokio::time::sleep(Duration::from_millis(5)).await;
-                }
-            })
-        });
-        futures_util::future::select_all(attempts).await;
-        let took = lost.elapsed();
+    }
+
+    /// Waits until writes resume after the leader was lost at `lost`, unless no majority is left. The time is recorded
+    /// if no other fault began or ended meanwhile.
+    pub async fn failover(&self, lost: Instant, entry: &Entry) {
+        let changed = self.availability.changed();
+        self.availability.writes_resume().await;
+        let Some(written) = self.availability.written() else { return };
+        let took = written.saturating_duration_since(lost);
         entry.note(format!("written again after {} ms", took.as_millis()));
-        // Others may have begun meanwhile.
-        if self.is_alone(claimed) {
+        if self.availability.changed() == changed {
             self.failovers.lock().unwrap().push(took);
         }
     }

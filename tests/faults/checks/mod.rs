@@ -8,6 +8,7 @@ mod local;
 mod minimise;
 mod once;
 mod order;
+mod scenarios;
 mod search;
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,7 @@ use std::fmt;
 use self::timeline::Timeline;
 
 use crate::ending::Final;
-use crate::history::{End, History, Outcome, Receipt};
+use crate::history::{End, History, Outcome, Receipt, ScenarioKind};
 
 /// Whether something holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +46,8 @@ pub struct Report {
     pub committed: usize,
     /// Those of them whose clients never learned it.
     pub unanswered: usize,
+    /// How often each kind of scenario was played to its end.
+    pub scenarios: [(ScenarioKind, usize); 3],
 }
 
 impl Report {
@@ -65,6 +68,7 @@ impl fmt::Display for Report {
         )?;
         let Report { transactions, committed, unanswered, .. } = self;
         writeln!(f, "{transactions} transactions, of which {committed} have written, {unanswered} without an answer")?;
+        writeln!(f, "scenarios judged: {:?}", self.scenarios)?;
         for (name, verdict) in &self.checks {
             match verdict {
                 Verdict::True => writeln!(f, "  true     {name}")?,
@@ -95,6 +99,9 @@ pub fn check(history: &History, end: &Final) -> Report {
             ("the feed is what was acknowledged", feed::equals(history, &timeline)),
             ("each write is applied once", once::once(history, &timeline)),
             ("transactions are serializable, by their revisions", transactions::serializable(history)),
+            ("index ranges prevent write skew with arrays", scenarios::hold(history, ScenarioKind::Arrays)),
+            ("a restore is all or nothing", scenarios::hold(history, ScenarioKind::Restores)),
+            ("the last scheduled backup is intact", scenarios::hold(history, ScenarioKind::Backups)),
             ("each read is a state that there was", views::views(history, &timeline)),
             ("all nodes hold the same in the end", agreement::agreement(history, &timeline, end)),
         ],
@@ -105,5 +112,7 @@ pub fn check(history: &History, end: &Final) -> Report {
         transactions: history.transactions.len(),
         committed: committed.clone().count(),
         unanswered: committed.filter(|done| done.outcome == End::Unknown).count(),
+        scenarios: ScenarioKind::ALL
+            .map(|kind| (kind, history.scenarios.iter().filter(|one| one.kind == kind).count())),
     }
 }

@@ -83,6 +83,7 @@ pub async fn call(
     let with_key = |desk: &Desk, url: &str| make(desk, url).header("Idempotency-Key", &idempotency);
     let begun = desk.begin(key, Way::Keyed, op);
     let give_up = Instant::now() + PATIENCE;
+    let longest_pause = (desk.work.options.pace / 8).max(Duration::from_millis(60));
     let mut in_doubt = false;
     let (settled, said) = loop {
         let why = match wire::send(with_key(desk, &target.url)).await {
@@ -104,7 +105,7 @@ pub async fn call(
         if Instant::now() > give_up || desk.work.is_over() {
             break (if in_doubt { Outcome::Unknown(why) } else { Outcome::Refused(why) }, None);
         }
-        tokio::time::sleep(desk.seed.between(Duration::from_millis(5), Duration::from_millis(60))).await;
+        tokio::time::sleep(desk.seed.between(Duration::from_millis(5), longest_pause)).await;
         if let Some(next) = desk.node_after(&target.name) {
             target = next;
         }

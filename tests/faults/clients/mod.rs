@@ -3,12 +3,16 @@
 //! A client makes one call after the other, and writes each down with what came of it. A new kind (queries over
 //! indexes, transactions, documents that expire) is a new file with a [`Client`], started in [`start`].
 
+mod arrays;
+pub mod backups;
 mod groups;
 pub mod indexed;
 mod keyed;
 mod local;
 mod plain;
 mod readers;
+mod restores;
+mod scenario;
 mod session;
 mod transactions;
 mod wire;
@@ -26,7 +30,7 @@ pub use transactions::find_receipts;
 pub use wire::{Http, LIMIT_TIME, Sent, body, document, send};
 
 use crate::directory::Target;
-use crate::history::{Call, Fresh, Key, Name, Op, Outcome, Repeat, Transacted, Way};
+use crate::history::{Call, Fresh, Key, Name, Op, Outcome, Repeat, Scenario, Transacted, Way};
 use crate::seed::Seed;
 use crate::workload::Work;
 
@@ -54,6 +58,7 @@ pub struct Book {
     pub calls: Vec<Call>,
     pub repeats: Vec<Repeat>,
     pub transactions: Vec<Transacted>,
+    pub scenarios: Vec<Scenario>,
 }
 
 /// A call that has begun.
@@ -168,7 +173,13 @@ impl Desk {
     }
 
     async fn pause(&mut self) {
-        let pause = self.seed.between(Duration::ZERO, self.work.options.pace);
+        let pace = self.work.options.pace;
+        // Calls that are seconds apart would hardly ever overlap, so half of them wait for a beat that all clients share.
+        let pause = if pace >= Duration::from_secs(1) && self.seed.chance(50) {
+            pace - Duration::from_micros(self.work.now() % u64::try_from(pace.as_micros()).unwrap())
+        } else {
+            self.seed.between(Duration::ZERO, pace)
+        };
         tokio::time::sleep(pause).await;
     }
 }
@@ -214,6 +225,11 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
     for _ in 0..TRANSACTIONS {
         tasks.push(spawn(work, seed, next(), transactions::Transactions::quick()));
         tasks.push(spawn(work, seed, next(), transactions::Transactions::slow()));
+    }
+    if work.options.scenarios {
+        tasks.push(spawn(work, seed, next(), arrays::Arrays));
+        tasks.push(spawn(work, seed, next(), restores::Restores::default()));
+        tasks.push(spawn(work, seed, next(), backups::Backups::default()));
     }
     tasks.push(local::start(work, seed));
     tasks

@@ -229,9 +229,14 @@ fn row(document: &Value) -> Row {
 /// Looks for the receipts of those that wrote, once nobody writes any more.
 pub async fn find_receipts(work: &Work, transactions: &mut [Transacted]) {
     let http = Http::new();
-    for done in transactions.iter_mut().filter(|done| !done.writes.is_empty()) {
-        done.receipt = receipt(work, &http, done.tag).await;
-        if done.receipt == Receipt::Unknown {
+    let mut writers: Vec<_> = transactions.iter_mut().filter(|done| !done.writes.is_empty()).collect();
+    // Several at a time, because each read takes a round trip to a majority.
+    for batch in writers.chunks_mut(8) {
+        let receipts = futures_util::future::join_all(batch.iter().map(|done| receipt(work, &http, done.tag))).await;
+        for (done, receipt) in batch.iter_mut().zip(&receipts) {
+            done.receipt = *receipt;
+        }
+        if receipts.contains(&Receipt::Unknown) {
             return;
         }
     }

@@ -4,8 +4,7 @@ use std::ffi::OsString;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use serde_json::json;
-
+use super::volume::{drop_collection, write_document};
 use super::{Aim, Deed, Fault, Which, millis, seconds, start};
 use crate::machines::Machine;
 use crate::world::World;
@@ -32,7 +31,7 @@ struct Snapshot {
 
 /// What somebody is killed in the middle of.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Step {
+pub enum Step {
     /// The leader sends.
     Sending,
     /// The follower receives.
@@ -84,7 +83,7 @@ impl Fault for Snapshot {
 }
 
 /// Waits until a node that was launched answers.
-async fn answers(machine: &Machine, world: &World) -> Result<(), String> {
+pub async fn answers(machine: &Machine, world: &World) -> Result<(), String> {
     let end = Instant::now() + seconds(30).mul_f64(world.starvation.factor());
     while machine.get("/livez", seconds(1)).await.is_err() {
         if machine.node.lock().await.has_ended() {
@@ -99,20 +98,23 @@ async fn answers(machine: &Machine, world: &World) -> Result<(), String> {
 }
 
 /// A number of Prometheus.
-async fn metric(machine: &Machine, name: &str) -> Option<f64> {
+pub async fn metric(machine: &Machine, name: &str) -> Option<f64> {
     let text = machine.get("/metrics", seconds(1)).await.ok()?.body;
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
 }
 
+/// Adds a large entry to the log and leaves nothing in the state.
+async fn grow_log(machine: &Machine) {
+    write_document(machine, "purged", 0).await.ok();
+    drop_collection(machine, "purged").await.ok();
+    tokio::time::sleep(millis(150)).await;
+}
+
 /// Writes at the leader until its log begins behind `last`.
-async fn write_until_purged(world: &World, leader: &Machine, last: f64) -> bool {
+pub async fn write_until_purged(world: &World, leader: &Machine, last: f64) -> bool {
     let end = Instant::now() + BEGINS;
     while Instant::now() < end && !world.is_healing() {
-        let writes = (0..16).map(|n| {
-            let body = json!({ "_id": format!("purged-{n}") });
-            leader.post("/api/doc?db=harness&col=probes", body, seconds(1))
-        });
-        futures_util::future::join_all(writes).await;
+        grow_log(leader).await;
         if metric(leader, "jettra_log_first_index").await.is_some_and(|first| first > last) {
             return true;
         }
@@ -121,7 +123,7 @@ async fn write_until_purged(world: &World, leader: &Machine, last: f64) -> bool 
 }
 
 /// Waits until a node, whose log had `from` bytes before, is at it.
-async fn begins(machine: &Machine, from: u64, step: Step) -> bool {
+pub async fn begins(machine: &Machine, from: u64, step: Step) -> bool {
     let (end, line) = (Instant::now() + BEGINS, if step == Step::Sending { "sending" } else { "receiving" });
     while !machine.log_since(from).contains(&format!("{line} a snapshot")) {
         if Instant::now() > end {
@@ -169,8 +171,19 @@ impl Fault for Purging {
         Some(Box::pin(async move {
             let first = async || metric(&machine, "jettra_log_first_index").await;
             let (before, end) = (first().await, Instant::now() + BEGINS);
-            while first().await == before && Instant::now() < end && !world.is_healing() {
-                machine.writes(millis(500)).await.ok();
+            let writes = async {
+                while Instant::now() < end && !world.is_healing() {
+                    grow_log(&machine).await;
+                }
+            };
+            let purges = async {
+                while first().await == before {
+                    tokio::time::sleep(millis(if world.environment.is_paced() { 100 } else { 10 })).await;
+                }
+            };
+            tokio::select! {
+                () = writes => {}
+                () = purges => {}
             }
             tokio::time::sleep(later).await;
             machine.node.lock().await.kill();

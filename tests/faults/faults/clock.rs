@@ -1,6 +1,7 @@
 //! A clock that jumps: the time of day, not the one that only counts.
 
 use super::{Aim, Deed, Fault, seconds};
+use crate::places::clock_file;
 use crate::world::{Claim, Need};
 
 pub struct Jumps;
@@ -20,7 +21,8 @@ impl Fault for Jumps {
 
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
         aim.take(Claim::Clock)?;
-        let (place, file) = aim.world.clock.clone()?;
+        let place = aim.world.places.clock?;
+        let file = clock_file(aim.world.machine(place).dir());
         let (world, entry, seed) = (aim.world.clone(), aim.entry.clone(), &mut aim.seed);
         let name = world.machine(place).name.clone();
         let by = *seed.pick(&["+2d", "-2d", "+11s", "-11s", "+1s", "-1s", "+1y"]);

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{Aim, Deed, Fault, millis, seconds, start};
 use crate::machines::Machine;
 use crate::timeline::Entry;
-use crate::world::{Claim, Need, World};
+use crate::world::{Claim, World};
 
 pub struct Full;
 
@@ -21,12 +21,8 @@ impl Fault for Full {
         5
     }
 
-    fn needs(&self) -> &'static [Need] {
-        &[Need::SmallDisk]
-    }
-
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
-        let (place, disk) = aim.world.small_disk.clone()?;
+        let place = aim.world.places.small_disk;
         aim.take(Claim::Machine(place))?;
         let machine = aim.world.machine(place).clone();
         let (world, entry, seed) = (aim.world.clone(), aim.entry.clone(), &mut aim.seed);
@@ -34,6 +30,8 @@ impl Fault for Full {
         let left = *seed.pick(&[0, 64 << 10, 700 << 10, 3 << 20]);
         let time = seed.between(millis(500), seconds(6));
         Some(Box::pin(async move {
+            let _full = world.availability.exclude(place);
+            let disk = machine.dir().join("data");
             let ballast = disk.join("ballast");
             let filled = fill(&disk, &ballast, left);
             entry.note(format!("{}: {} KiB left for {} ms", machine.name, left >> 10, time.as_millis()));
@@ -49,7 +47,7 @@ impl Fault for Full {
 /// Waits until the node goes on, or starts it where it has ended: it ends rather than going on with what it could not
 /// write, at once or a moment later.
 async fn goes_on(world: &World, machine: &Machine, entry: &Entry) -> Result<(), String> {
-    let end = Instant::now() + seconds(60).mul_f64(world.starvation.factor());
+    let end = Instant::now() + seconds(60).mul_f64(world.starvation.factor()) + world.environment.transfer_time();
     loop {
         let mut node = machine.node.lock().await;
         if node.has_ended() {
@@ -76,7 +74,7 @@ async fn goes_on(world: &World, machine: &Machine, entry: &Entry) -> Result<(), 
 async fn follows(world: &World, machine: &Machine) -> Option<()> {
     let other = world.machines.all.iter().find(|other| other.place != machine.place)?;
     let body = json!({ "_id": "room" });
-    let saved = other.post("/api/doc?db=harness&col=probes", body, seconds(2)).await.ok()?.success().ok()?;
+    let saved = other.post("/api/doc?db=harness&col=probes", body, seconds(5)).await.ok()?.success().ok()?;
     let path =
         format!("/api/doc?db=harness&col=probes&id=room&consistency=local&min_index={}&timeout=1s", saved["rev"]);
     machine.get(&path, seconds(2)).await.ok()?.success().ok().map(drop)

@@ -5,7 +5,7 @@
 //! not vote. Otherwise there is a new leader while the old one still answers reads by its lease.
 
 use super::{Aim, Deed, Fault, seconds, start};
-use crate::world::{Claim, Need};
+use crate::world::Claim;
 
 pub struct Forgetful;
 
@@ -16,10 +16,6 @@ impl Fault for Forgetful {
 
     fn weight(&self) -> usize {
         2
-    }
-
-    fn needs(&self) -> &'static [Need] {
-        &[Need::Network]
     }
 
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
@@ -35,7 +31,7 @@ impl Fault for Forgetful {
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let both = move |place: usize| [(leader, place), (place, leader)];
         Some(Box::pin(async move {
-            let Some(links) = world.network.as_ref().map(|network| network.links()) else { return Ok(()) };
+            let links = world.links();
             let apart = links.cut(&both(asks));
             entry.note(format!("{} does not hear its leader {}", world.machine(asks).name, world.machine(leader).name));
             world.rest(world.election * 2).await;

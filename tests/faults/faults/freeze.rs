@@ -18,7 +18,7 @@ impl Fault for Freeze {
 
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
         let machine = aim.machine_by_chance()?;
-        let (world, entry, claimed) = (aim.world.clone(), aim.entry.clone(), aim.claimed());
+        let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let led = aim.leader.as_ref().is_some_and(|leader| leader.place == machine.place);
         let most = if aim.seed.chance(70) { seconds(2) } else { seconds(10) };
         let time = aim.seed.between(millis(100), most);
@@ -33,7 +33,7 @@ impl Fault for Freeze {
                 time.as_millis()
             ));
             if led && time > seconds(2) {
-                tokio::join!(world.rest(time), world.failover(machine.place, lost, &claimed, &entry));
+                tokio::join!(world.rest(time), world.failover(lost, &entry));
             } else {
                 world.rest(time).await;
             }

@@ -22,7 +22,7 @@ impl Fault for One {
 
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
         let machine = aim.machine_by_chance()?;
-        let (world, entry, claimed) = (aim.world.clone(), aim.entry.clone(), aim.claimed());
+        let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let led = aim.leader.as_ref().is_some_and(|leader| leader.place == machine.place);
         // Away for so long that others may have purged what it has not.
         let away = if aim.seed.chance(70) { away(aim) } else { aim.seed.between(seconds(3), seconds(8)) };
@@ -35,8 +35,8 @@ impl Fault for One {
                 if led { ", the leader," } else { "" },
                 away.as_millis()
             ));
-            if led {
-                tokio::join!(world.rest(away), world.failover(machine.place, lost, &claimed, &entry));
+            if led && away > seconds(1) {
+                tokio::join!(world.rest(away), world.failover(lost, &entry));
             } else {
                 world.rest(away).await;
             }

@@ -14,6 +14,10 @@ use crate::world::{Claim, World};
 /// How long it may take until the cluster does what it is told, while other faults go on and end.
 const PATIENCE: Duration = seconds(60);
 
+fn patience(world: &World) -> Duration {
+    PATIENCE.mul_f64(world.starvation.factor()) + world.environment.transfer_time()
+}
+
 pub fn all() -> Vec<Box<dyn Fault>> {
     vec![Box::new(Replace), Box::new(Pause), Box::new(Transfer), Box::new(Demote)]
 }
@@ -26,7 +30,7 @@ pub async fn told(
     body: Value,
     done: impl Fn(u16) -> bool,
 ) -> Result<(), String> {
-    let end = Instant::now() + PATIENCE.mul_f64(world.starvation.factor());
+    let end = Instant::now() + patience(world);
     loop {
         let machine = seed.pick(&world.machines.all);
         let seen = match machine.post(&format!("/api/cluster/{call}"), body.clone(), seconds(35)).await {
@@ -73,6 +77,7 @@ impl Fault for Replace {
 
 /// Removes a member; when this returns, nobody counts on what it has.
 pub async fn remove(world: &World, machine: &Machine, seed: &mut Seed) -> Result<(), String> {
+    world.doubt(machine);
     // Not there: an answer before this one did not come.
     told(world, seed, "deregister", json!({ "node": machine.name }), |status| matches!(status, 200 | 404)).await
 }
@@ -110,7 +115,7 @@ async fn register(world: &World, machine: &Machine, voter: bool, seed: &mut Seed
     while let Err(seen) =
         machine.get("/api/dbs?consistency=local&min_index=1", seconds(2)).await.and_then(|answer| answer.success())
     {
-        if began.elapsed() > PATIENCE.mul_f64(world.starvation.factor()) {
+        if began.elapsed() > patience(world) {
             return Err(format!("{} is registered and gets no state: {seen}", machine.name));
         }
         tokio::time::sleep(millis(100)).await;
@@ -159,6 +164,7 @@ impl Fault for Pause {
         let time = seed.between(millis(500), seconds(8));
         Some(Box::pin(async move {
             let body = json!({ "node": machine.name });
+            world.doubt(&machine);
             asked(&asked_of, "pause", body.clone(), &entry).await;
             world.rest(time).await;
             told(&world, &mut seed, "resume", body, |status| status == 200).await?;
@@ -207,6 +213,7 @@ impl Fault for Demote {
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
         let time = seed.between(Duration::ZERO, seconds(6));
         Some(Box::pin(async move {
+            world.doubt(&machine);
             asked(&asked_of, "demote", json!({ "node": machine.name }), &entry).await;
             world.rest(time).await;
             promote(&world, &machine.name, &mut seed, &entry).await
@@ -243,7 +250,9 @@ impl Fault for KilledWhilePromoting {
                 tokio::spawn(async move { asked_of.post("/api/cluster/register", body, seconds(35)).await.map(drop) });
             // Until it is named as what does not vote yet, or is through already.
             let limit = Instant::now() + seconds(10);
-            while Instant::now() < limit && !registers.is_finished() && !is_named(&leader, &joiner.name).await {}
+            while Instant::now() < limit && !registers.is_finished() && !is_named(&leader, &joiner.name).await {
+                tokio::time::sleep(millis(10)).await;
+            }
             tokio::time::sleep(later).await;
             victim.node.lock().await.kill();
             entry.note(format!("{} joins by {}; {} is killed", joiner.name, leader.name, victim.name));

@@ -11,9 +11,11 @@ mod freeze;
 mod kill;
 mod membership;
 mod moves;
+mod outages;
 mod partition;
 mod stop;
 mod upgrade;
+mod volume;
 mod weather;
 
 use std::sync::Arc;
@@ -123,6 +125,8 @@ pub fn all() -> Vec<Box<dyn Fault>> {
         Box::new(upgrade::Upgrade),
     ];
     all.extend(others);
+    all.extend(outages::all());
+    all.extend(volume::all());
     all
 }
 

@@ -29,9 +29,7 @@ impl Fault for Moves {
                 let mut node = machine.node.lock().await;
                 node.kill();
                 node.move_port();
-                if let Some(network) = &world.network {
-                    network.connect(machine.place, &mut node);
-                }
+                world.network.connect(machine.place, &mut node);
                 machine.has_moved(&node);
             }
             world.machines.tell();

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use super::{Aim, Deed, Fault, millis, seconds};
 use crate::network::Pair;
-use crate::world::{Claim, Need};
+use crate::world::Claim;
 
 /// A way to fall apart.
 pub struct Partition {
@@ -39,25 +39,20 @@ impl Fault for Partition {
         self.weight
     }
 
-    fn needs(&self) -> &'static [Need] {
-        &[Need::Network]
-    }
-
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
         aim.take(Claim::Cuts)?;
         let cut = (self.cut)(aim)?;
-        let (world, entry, claimed) = (aim.world.clone(), aim.entry.clone(), aim.claimed());
+        let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let most = if aim.seed.chance(70) { seconds(4) } else { seconds(12) };
         let time = aim.seed.between(millis(300), most);
         Some(Box::pin(async move {
-            let held = world.network.as_ref().map(|network| network.links().cut(&cut.pairs));
+            let held = world.links().cut(&cut.pairs);
             let lost = Instant::now();
             entry.note(format!("{} for {} ms", cut.what, time.as_millis()));
-            match cut.lost {
-                Some(place) if time > seconds(2) => {
-                    tokio::join!(world.rest(time), world.failover(place, lost, &claimed, &entry));
-                }
-                _ => world.rest(time).await,
+            if cut.lost.is_some() && time > seconds(2) {
+                tokio::join!(world.rest(time), world.failover(lost, &entry));
+            } else {
+                world.rest(time).await;
             }
             drop(held);
             entry.note("whole again");

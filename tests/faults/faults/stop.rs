@@ -24,6 +24,7 @@ impl Fault for Stop {
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
         let mut by_signal = self.by_signal;
         Some(Box::pin(async move {
+            let stopping = world.availability.exclude(machine.place);
             if !by_signal {
                 let asked_of = seed.pick(&world.machines.all);
                 let answer = asked_of.post("/api/cluster/stop", json!({ "node": machine.name }), seconds(15)).await;
@@ -38,6 +39,7 @@ impl Fault for Stop {
             drop(node);
             let took = ended(&machine, &world).await?;
             entry.note(format!("{} has ended, after {} ms", machine.name, took.as_millis()));
+            drop(stopping);
             world.rest(seed.between(millis(0), seconds(3))).await;
             start(&machine, &entry).await;
             Ok(())

@@ -35,13 +35,14 @@ impl Fault for Upgrade {
         Some(Box::pin(async move {
             for machine in &world.machines.all {
                 let claim = [Claim::Machine(machine.place)];
-                let limit = Instant::now() + seconds(60);
+                let limit = Instant::now() + seconds(120) + world.environment.transfer_time();
                 while !world.claim(&claim) {
                     if Instant::now() > limit {
                         return Err(format!("{} is not to be had for an upgrade", machine.name));
                     }
                     tokio::time::sleep(millis(20)).await;
                 }
+                let _stopping = world.availability.exclude(machine.place);
                 machine.node.lock().await.signal(Signal::SIGTERM);
                 ended(machine, &world).await?;
                 machine.node.lock().await.run_program(Some(program.clone()));

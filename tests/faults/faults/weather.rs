@@ -3,7 +3,7 @@
 use super::{Aim, Deed, Fault, millis, seconds};
 use crate::network::{Pair, Quality};
 use crate::seed::Seed;
-use crate::world::{Claim, Need};
+use crate::world::Claim;
 
 /// A way to be bad.
 pub struct Weather {
@@ -29,10 +29,6 @@ impl Fault for Weather {
         self.weight
     }
 
-    fn needs(&self) -> &'static [Need] {
-        &[Need::Network]
-    }
-
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
         aim.take(Claim::Weather)?;
         let quality = (self.quality)(&mut aim.seed);
@@ -53,7 +49,9 @@ impl Fault for Weather {
         let time = aim.seed.between(seconds(1), seconds(10));
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         Some(Box::pin(async move {
-            let held = world.network.as_ref().map(|network| network.links().impair(&pairs, quality));
+            // A leader behind a bad link keeps its place and is slow, so no bound holds meanwhile.
+            let _degraded = world.availability.suspend();
+            let held = world.links().impair(&pairs, quality);
             entry.note(format!("{whose}: {} for {} ms", shown(&quality), time.as_millis()));
             world.rest(time).await;
             drop(held);

@@ -143,12 +143,9 @@ impl Late {
 }
 
 #[test]
+#[ignore = "needs root and /dev/net/tun"]
 fn packets_are_cut_and_late() {
     crate::apart::run("network::hub::packets_are_cut_and_late", async || {
-        let device = std::fs::File::options().read(true).write(true).open("/dev/net/tun");
-        if !crate::apart::is_apart() || device.is_err() {
-            return;
-        }
         let links = Links::new(3);
         let hub = Hub::start(3, links.clone(), &Seed::new(1)).unwrap();
         let pings = |from: usize, to: usize| {

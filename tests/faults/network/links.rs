@@ -81,6 +81,13 @@ impl Links {
         Hold { links: self.clone(), pairs: pairs.to_vec(), quality: None }
     }
 
+    /// The links that are cut now.
+    pub fn cuts(&self) -> BTreeSet<Pair> {
+        let state = self.0.lock().unwrap();
+        let cut = state.links.iter().enumerate().filter(|(_, link)| link.cuts > 0);
+        cut.map(|(at, _)| (at / state.places, at % state.places)).collect()
+    }
+
     /// Makes these links as bad as this, beside what they suffer already.
     #[must_use]
     pub fn impair(&self, pairs: &[Pair], quality: Quality) -> Hold {

@@ -22,7 +22,7 @@ mod proxies;
 mod space;
 mod stream;
 
-pub use links::{Links, Pair, Quality};
+pub use links::{Hold, Links, Pair, Quality};
 
 use crate::common::Node;
 use crate::seed::Seed;
@@ -43,10 +43,10 @@ enum Carrier {
 
 impl Network {
     /// A network with as many places for nodes, 0, 1, …, that carries their packets. Only in namespaces of its own.
-    pub fn of_packets(places: usize, seed: &Seed) -> std::io::Result<Network> {
+    pub fn of_packets(places: usize, seed: &Seed) -> Network {
         let links = Links::new(places);
-        let hub = Hub::start(places, links.clone(), seed)?;
-        Ok(Network { links, carrier: Carrier::Packets(hub) })
+        let hub = Hub::start(places, links.clone(), seed).expect("network namespaces and /dev/net/tun are needed");
+        Network { links, carrier: Carrier::Packets(hub) }
     }
 
     /// The same that carries what is in the nodes' connections.
@@ -59,16 +59,22 @@ impl Network {
     /// Puts a node that does not run at `place`. To be repeated where its port changes.
     pub fn connect(&self, place: usize, node: &mut Node) {
         match &self.carrier {
-            Carrier::Packets(hub) => {
-                let address = space::address(place).to_string();
+            Carrier::Packets(_) => {
+                let (address, runner) = self.host(place);
                 node.configure("Host", &*address);
-                node.run_at(&address, hub.runner(place));
+                node.run_at(&address, runner);
             }
             Carrier::Streams(proxies) => {
                 let port = proxies.open(place, node.whereabouts());
                 node.configure("AdvertiseUrl", format!("http://127.0.0.1:{port}"));
             }
         }
+    }
+
+    /// The address of `place` in a network of packets, and the command that runs a program there.
+    pub fn host(&self, place: usize) -> (String, Vec<String>) {
+        let Carrier::Packets(hub) = &self.carrier else { panic!("a network of streams has no hosts") };
+        (space::address(place).to_string(), hub.runner(place))
     }
 
     pub fn links(&self) -> &Links {
