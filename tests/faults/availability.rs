@@ -16,11 +16,11 @@ use crate::network::{Links, Pair};
 use crate::starvation::Starvation;
 use crate::timeline::Entry;
 
-/// How often conditions are sampled, and how often a probe starts while no write succeeds.
+/// How often conditions are sampled, and the shortest time between two probes.
 const TICK: Duration = Duration::from_millis(100);
-/// The pause between an acknowledged probe and the next one.
-const PROBE_PAUSE: Duration = Duration::from_millis(500);
-const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest time between two probes.
+const PROBE_PAUSE: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
 /// A pause in writes that lasts this long is an outage, even if conditions have not changed.
 const OUTAGE: Duration = Duration::from_secs(3);
 /// How long an outage is measured beyond its bound before the run gives up.
@@ -143,13 +143,15 @@ impl Availability {
 
     /// Samples conditions and sends probes until the future is dropped.
     pub async fn watch(self: Arc<Self>) {
-        let mut probes = JoinSet::new();
-        for turn in 0.. {
+        let (mut probes, mut turn, mut probed) = (JoinSet::new(), 0, Instant::now());
+        loop {
             while probes.try_join_next().is_some() {}
             self.sample();
-            let (listening, written) = {
+            let (listening, pause) = {
                 let state = self.state.lock().unwrap();
-                (state.listening.clone(), state.written)
+                // Frequent right after a change, for precise times; rare later, so that probes do not prolong an outage.
+                let pause = if state.written.is_some() { PROBE_PAUSE } else { state.changed.elapsed() / 8 };
+                (state.listening.clone(), pause.min(PROBE_PAUSE))
             };
             for machine in &self.machines {
                 if let Some(pid) = machine.running_process().filter(|pid| *pid != listening[machine.place]) {
@@ -157,7 +159,8 @@ impl Availability {
                 }
             }
             let running: Vec<_> = self.machines.iter().filter(|machine| machine.running_process().is_some()).collect();
-            if !running.is_empty() && written.is_none_or(|written| written.elapsed() >= PROBE_PAUSE) {
+            if !running.is_empty() && probed.elapsed() >= pause {
+                (turn, probed) = (turn + 1, Instant::now());
                 probes.spawn(self.clone().probe(running[turn % running.len()].clone()));
             }
             tokio::time::sleep(TICK).await;

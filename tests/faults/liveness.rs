@@ -95,7 +95,7 @@ async fn settles(world: &World) -> Result<(), String> {
                 began.elapsed()
             ));
         }
-        tokio::time::sleep(Duration::from_millis(300)).await;
+        tokio::time::sleep(Duration::from_millis(500)).await;
         for machine in &world.machines.all {
             let timeout = AT_ONCE + world.starvation.allowance();
             if let Err(error) = machine.get(LINEARIZABLE_READ, timeout).await.and_then(|answer| answer.success()) {

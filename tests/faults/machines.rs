@@ -8,6 +8,7 @@ use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -17,6 +18,7 @@ use crate::directory::{Directory, Target};
 use crate::network::Network;
 
 const PASSWORD: &str = "correct horse";
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The server to test: `FAULTS_PROGRAM`, or the one that was built with the tests.
 pub fn program() -> PathBuf {
@@ -141,14 +143,22 @@ impl Machines {
 
     /// The node that leads, if any says so: the one of the highest term.
     pub async fn leader(&self) -> Option<Leader> {
-        let asked = self.all.iter().map(|machine| async {
-            // Who is frozen or busy does not answer; it must not hold up the others.
-            let view = tokio::time::timeout(Duration::from_millis(400), machine.cluster()).await.ok()?.ok()?;
-            (view["state"] == "LEADER")
-                .then(|| Leader { place: machine.place, term: view["term"].as_u64().unwrap_or(0) })
-        });
-        let leaders = futures_util::future::join_all(asked).await;
-        leaders.into_iter().flatten().max_by_key(|leader| leader.term)
+        let running = self.all.iter().filter(|machine| machine.running_process().is_some());
+        let mut asked: FuturesUnordered<_> = running
+            .map(|machine| async {
+                let view = machine.cluster().await.ok().filter(|view| view["state"] == "LEADER")?;
+                Some(Leader { place: machine.place, term: view["term"].as_u64().unwrap_or(0) })
+            })
+            .collect();
+        let (began, mut leaders) = (Instant::now(), Vec::new());
+        loop {
+            // Once a leader is known, a busy node must not hold up the answer.
+            let patience = if leaders.is_empty() { STATUS_TIMEOUT } else { Duration::from_millis(400) };
+            match tokio::time::timeout_at((began + patience).into(), asked.next()).await {
+                Ok(Some(leader)) => leaders.extend(leader),
+                Ok(None) | Err(_) => return leaders.into_iter().max_by_key(|leader| leader.term),
+            }
+        }
     }
 
     /// Waits until every node says that all are ACTIVE voters of one leader.
@@ -159,7 +169,7 @@ impl Machines {
             if Instant::now() > end {
                 return Err(seen);
             }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::time::sleep(Duration::from_millis(200)).await;
         }
     }
 
@@ -265,7 +275,7 @@ impl Machine {
 
     /// The cluster as the node sees it.
     pub async fn cluster(&self) -> Result<Value, String> {
-        self.get("/api/cluster", Duration::from_secs(1)).await?.success()
+        self.get("/api/cluster", STATUS_TIMEOUT).await?.success()
     }
 
     /// Writes a document of the harness's own; whether that was acknowledged in time.

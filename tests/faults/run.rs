@@ -192,6 +192,9 @@ impl Run {
             self.faults_until(end.min(Instant::now() + round), at_once, Duration::from_millis(pause)).await;
             self.put_right().await;
         }
+        if self.verdict.holds() && self.verdict.fault_count() == 0 {
+            self.verdict.failures.push("no fault could be started".to_owned());
+        }
     }
 
     fn begin_round(&mut self, is_patient: bool) {
