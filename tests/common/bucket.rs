@@ -22,6 +22,9 @@ pub struct Bucket {
 pub const KEY: &str = "AKIATEST";
 pub const READER: &str = "AKIAREADER";
 
+/// Files in one page of a listing.
+const PAGE: usize = 2;
+
 impl Bucket {
     /// A bucket `backups` at a port of its own.
     pub async fn start() -> Bucket {
@@ -30,6 +33,11 @@ impl Bucket {
         let app = Router::new().fallback(answer).layer(DefaultBodyLimit::disable()).with_state(bucket.clone());
         tokio::spawn(async move { axum::serve(listener, app).await });
         bucket
+    }
+
+    /// Stores an empty file.
+    pub fn put(&self, path: &str) {
+        self.files.lock().insert(path.to_owned(), Bytes::new());
     }
 
     /// What is there.
@@ -57,8 +65,14 @@ async fn answer(
         Method::PUT => drop(files.insert(path, body)),
         Method::DELETE => drop(files.remove(&path)),
         _ => {
-            let mut list = "<ListBucketResult><IsTruncated>false</IsTruncated>".to_owned();
-            for (name, bytes) in files.iter() {
+            // Like a directory bucket, it does not list in ascending order. Its pages are short.
+            let mut parameters = uri.query().unwrap_or_default().split('&');
+            let skipped = parameters.find_map(|one| one.strip_prefix("continuation-token=")?.parse().ok()).unwrap_or(0);
+            let mut list = "<ListBucketResult>".to_owned();
+            if skipped + PAGE < files.len() {
+                write!(list, "<NextContinuationToken>{}</NextContinuationToken>", skipped + PAGE).unwrap();
+            }
+            for (name, bytes) in files.iter().rev().skip(skipped).take(PAGE) {
                 let time = "2026-12-19T00:00:00.000Z";
                 let size = bytes.len();
                 let file =

@@ -128,12 +128,15 @@ async fn attempt(
             let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
             Ok(found.map_or(0, |(rev, _)| rev))
         };
-        let gathered = task.gather(source, &rev_of, &place, now_ms, until, most)?;
+        let mut gathered = task.gather(source, &rev_of, &place, now_ms, until, most)?;
+        if state.feature_level() >= feature::TRANSACTIONS {
+            gathered.add_checks();
+        }
         let search = task.search(&state, &place, &gathered, pin.rev())?;
         Ok((gathered, search))
     });
     let key = request.key()?;
-    let (Gathered { matched, writes }, search) = match gathered.await.map_err(|e| Error::internal(e.to_string()))? {
+    let (Gathered { matched, writes, .. }, search) = match gathered.await.map_err(|e| Error::internal(e.to_string()))? {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.
         Err(error) => return what.repeated(app, key).await?.ok_or(error),
@@ -145,15 +148,43 @@ async fn attempt(
     make_indexes_anew(app, &request.call, &writes).await?;
     let op = Op::Amend { matched, writes, search };
     let done = app.cluster.write(&request.call, &Command { request: key, op }).await?;
+    let rev = done.outcome.rev;
     match done.outcome.into_result()? {
-        state::Answer::Amended { matched, written } => what.answer(matched, &written, done.index),
+        state::Answer::Amended { matched, written } => what.answer(matched, &without_checks(written, rev), done.index),
         _ => Err(mistaken()),
     }
 }
 
+/// The results of the writes of a command applied at `rev`. The result of a check has the document's earlier revision.
+fn without_checks(mut results: Vec<state::WriteResult>, rev: u64) -> Vec<state::WriteResult> {
+    results.retain(|result| result.rev == rev);
+    results
+}
+
+#[derive(Default)]
 struct Gathered {
     matched: u64,
     writes: Vec<Write>,
+    /// The stored size of the documents in `writes`.
+    stored_bytes: u64,
+    /// A check for each document that matches and stays the same, with its size.
+    unchanged: Vec<(Write, u64)>,
+}
+
+impl Gathered {
+    /// Makes the writes conditional on the unchanged documents too, as far as one command may read them: they are counted
+    /// in the response. Without writes there is nothing to add, because the update takes effect at the revision it read.
+    fn add_checks(&mut self) {
+        if self.writes.is_empty() {
+            return;
+        }
+        for (check, bytes) in self.unchanged.drain(..) {
+            if self.stored_bytes + bytes <= state::TOUCHED {
+                self.stored_bytes += bytes;
+                self.writes.push(check);
+            }
+        }
+    }
 }
 
 impl Amendment {
@@ -173,7 +204,7 @@ impl Amendment {
             )
         };
         let budget = Budget::new(|| if Instant::now() > until { Err(late()) } else { Ok(()) });
-        let (mut gathered, mut bytes) = (Gathered { matched: 0, writes: Vec::new() }, 0);
+        let (mut gathered, mut bytes) = (Gathered::default(), 0);
         let update = self.update()?;
         for found in find(Rc::clone(&source), &Find::of(self.condition.filter(), &Sort::default()), &budget)? {
             let found = found?;
@@ -185,20 +216,23 @@ impl Amendment {
             let id = DocumentId::parse(&found.id)?;
             let rev = rev_of(&found.id)?;
             let action = match self.changed(&update, &found.body, now_ms)? {
-                None => Some(Action::Delete { id }),
-                Some(body) if body == found.body => None,
-                Some(body) => Some(Action::Save(Document::parse(&body.into(), most_bytes)?.with_id(id)?)),
+                None => Action::Delete { id },
+                Some(body) if body == found.body => Action::Check { id },
+                Some(body) => Action::Save(Document::parse(&body.into(), most_bytes)?.with_id(id)?),
             };
-            if let Some(action) = action {
-                bytes += if let Action::Save(document) = &action { document.json.len() } else { 64 };
+            let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
+            if matches!(write.action, Action::Check { .. }) {
+                gathered.unchanged.push((write, found.body.len() as u64));
+            } else {
+                bytes += if let Action::Save(document) = &write.action { document.json.len() } else { 64 };
                 if bytes > most_bytes {
                     let message = format!(
                         "the changed documents have more than {most_bytes} bytes, which cannot be written together: do it in parts, such as by ranges of _id"
                     );
                     return Err(Error::too_large(message));
                 }
-                let condition = Some(state::Condition::Rev(rev));
-                gathered.writes.push(Write { db: db.clone(), col: col.clone(), action, condition });
+                gathered.stored_bytes += found.body.len() as u64;
+                gathered.writes.push(write);
             }
             if !self.is_many {
                 break;
@@ -284,7 +318,7 @@ impl Amendment {
         let known = read_state(app, move |state| state.outcome_of(&key, now_ms)).await?;
         match known.map(|outcome| (outcome.rev, outcome.into_result())) {
             Some((rev, Ok(state::Answer::Amended { matched, written }))) => {
-                self.answer(matched, &written, app.cluster.state()?.index_of(rev)).map(Some)
+                self.answer(matched, &without_checks(written, rev), app.cluster.state()?.index_of(rev)).map(Some)
             }
             Some((_, Err(error))) => Err(error),
             _ => Ok(None),

@@ -20,7 +20,7 @@ use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::raft::Committed;
-use crate::state::{Action, Command, Condition, Op, RULES, RequestKey, Write};
+use crate::state::{Action, Command, Condition, Op, RULES, RequestKey, Stats, Write};
 use crate::transfer::documents::Pieces;
 
 /// Documents and bytes that are written together: all else waits while they are applied.
@@ -61,6 +61,8 @@ pub(super) struct Report {
     pub errors: Vec<Refused>,
     pub index: Option<u64>,
     pub trial: Option<Trial>,
+    /// Count, size and digest of the documents as they were saved, if [`Loader::with_digest`] asked for them.
+    pub written: Option<Stats>,
 }
 
 impl Report {
@@ -152,6 +154,12 @@ impl Loader {
     /// One that writes nothing, and says what would come of it.
     pub(super) fn dry(self) -> Self {
         Loader { trial: Some(Trial::default()), skips: true, ..self }
+    }
+
+    /// Makes it report the digest of the documents that it saves.
+    pub(super) fn with_digest(mut self) -> Self {
+        self.report.written = Some(Stats::default());
+        self
     }
 
     /// Writes all documents of a file.
@@ -369,8 +377,11 @@ impl Loader {
         let (mut waiting, mut refused) = (Waiting::new(), 0);
         loop {
             let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
-            let next = match done.and_then(|done| done.outcome.result.map(|_| done.index)) {
-                Ok(index) => {
+            let next = match done.and_then(|done| done.outcome.result.map(|_| (done.index, done.outcome.rev))) {
+                Ok((index, rev)) => {
+                    if let Some(written) = &mut self.report.written {
+                        batch.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
+                    }
                     self.report.count += batch.len() as u64;
                     self.report.index = Some(index);
                     if batch.len() >= self.piece {

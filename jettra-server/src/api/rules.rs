@@ -96,11 +96,11 @@ async fn check(app: &Arc<App>, request: Request) -> Result<Answer> {
     };
     run(app, &request, (db, CollectionName::parse(RULES)?), true, move |out, read| {
         let budget = Budget::new(read.watch(out));
+        let mut broken = Vec::new();
         let rules = match given {
             Some(rules) => vec![rules],
-            None => rules_of(read, &budget)?,
+            None => rules_of(read, &budget, &mut broken)?,
         };
-        let mut broken = Vec::new();
         let is_all = violations(read, &budget, &rules, &mut broken)?;
         let told = json!({ "violations": broken, "more": !is_all }).to_string();
         Ok(out.whole(Ok((read.pin.index(), None)), BytesMut::from(told.as_bytes()))?)
@@ -108,10 +108,19 @@ async fn check(app: &Arc<App>, request: Request) -> Result<Answer> {
     .await
 }
 
-fn rules_of(read: &Read, budget: &Budget<'_>) -> Result<Vec<Rules>, Failed> {
+/// The stored rules. A document of `_rules` that is not a rule is reported in `broken`.
+fn rules_of(read: &Read, budget: &Budget<'_>, broken: &mut Vec<Value>) -> Result<Vec<Rules>, Failed> {
     let (all, sort) = (Filter::all(), Sort::default());
-    let found = find(read.database.source(RULES), &Find::of(&all, &sort), budget)?;
-    Ok(found.map(|found| Rules::parse(&found?.body)).collect::<Result<_>>()?)
+    let mut rules = Vec::new();
+    for found in find(read.database.source(RULES), &Find::of(&all, &sort), budget)? {
+        let found = found?;
+        match Rules::parse(&found.body) {
+            Ok(parsed) => rules.push(parsed),
+            Err(_) if broken.len() == NAMED => {}
+            Err(error) => broken.push(json!({ "col": RULES, "id": found.id, "message": error.message() })),
+        }
+    }
+    Ok(rules)
 }
 
 /// Notes the documents that break rules; says whether that was all of them.

@@ -22,7 +22,7 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::planted::{self, Bug};
 use crate::raft::refuses;
-use crate::state::{Action, Command, Condition, MemberDoc, Op, Outcome, Write};
+use crate::state::{Action, Command, Condition, MemberDoc, Op, Write};
 use crate::transaction::{self, Commit, Entered, is_on, key};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -135,7 +135,7 @@ async fn begin(app: &Arc<App>, request: Request) -> Result<Answer> {
     let state = consensus.state();
     let begun = tokio::task::spawn_blocking({
         let (app, by) = (app.clone(), request.call.by.clone());
-        move || app.transactions.begin(state, by, consensus.id())
+        move || app.transactions.begin(state, by, consensus.id(), app.cluster.time_ms())
     });
     let begun = begun.await.map_err(|e| Error::internal(e.to_string()))??;
     let expires = app.cluster.time_ms() + transaction::LONGEST.as_millis() as u64;
@@ -159,12 +159,19 @@ async fn commit(app: &Arc<App>, request: Request) -> Result<Answer> {
         }
         Commit::Write(command) if planted::has(Bug::ValidateBeforeApply) => validated_here(app, &command)?.into(),
         Commit::Write(command) => command,
+        Commit::Retry(command) => {
+            // Without the record of an earlier attempt, the log would apply the command a second time.
+            if may_be_forgotten(app, &id).await? {
+                outcome(app, &request, &id, false).await?;
+            }
+            command
+        }
     };
     // Where nobody knows what became of it, it stays, and can be committed again.
     let done = app.cluster.write(&request.call, &command).await?;
     match done.outcome.result {
         Ok(_) => {
-            app.transactions.end(&id, "it was committed");
+            app.transactions.end_written(&id, done.outcome.rev);
             answer_committed(done.outcome.rev, Some(done.index))
         }
         // The right that it was asked by has ended, or was not known yet.
@@ -198,40 +205,67 @@ fn under_way() -> Error {
 async fn rolled_back_unless_committed(app: &App, request: &Request, id: &str) -> Result<Answer> {
     // One that has only read has left nothing; nor has one whose commit was refused.
     let outcome = if app.transactions.has_written_nothing(id) { None } else { outcome(app, request, id, true).await? };
-    match outcome.filter(|outcome| outcome.result.is_ok()) {
-        Some(Outcome { rev, .. }) => {
+    match outcome {
+        Some(Ok(rev)) => {
             let message = format!("transaction {} was committed at revision {rev}: what it wrote stays", shown(id));
             Err(Error::conflict(message).with("rev", rev))
         }
-        None => Answer::json(&rolled_back()),
+        _ => Answer::json(&rolled_back()),
     }
 }
 
-/// What its commit came to, where there was one. Where it `ends` with this, none that is still on its way is carried out.
-async fn outcome(app: &App, request: &Request, id: &str, ends: bool) -> Result<Option<Outcome>> {
-    let known = async || {
+/// The revision of the transaction's commit, or its error; `None` if there was no commit. If it `ends` with this, a commit that is
+/// still in flight will not be applied.
+///
+/// # Errors
+/// `timeout` if there is no record of a commit, and one may have been evicted.
+async fn outcome(app: &App, request: &Request, id: &str, ends: bool) -> Result<Option<Result<u64>>> {
+    let by = request.call.by.as_ref();
+    if let Some(rev) = app.transactions.written_at(id, by) {
+        return Ok(Some(Ok(rev)));
+    }
+    let recorded = async || {
         app.cluster.ready_to_read(&request.call, Consistency::Linearizable, None).await?;
-        let (key, now_ms) = (key(id, request.call.by.as_ref()), app.cluster.time_ms());
-        super::documents::read(app, move |state| state.outcome_of(&key, now_ms)).await
+        let (key, now_ms) = (key(id, by), app.cluster.time_ms());
+        let outcome = super::documents::read(app, move |state| state.outcome_of(&key, now_ms)).await?;
+        Ok::<_, Error>(outcome.map(|outcome| outcome.result.map(|_| outcome.rev)))
     };
-    let outcome = known().await?;
-    if !ends || outcome.is_some() || app.transactions.has_ended(id) || uuid::Uuid::parse_str(id).is_err() {
+    let mut outcome = recorded().await?;
+    if outcome.is_some() || app.transactions.has_written_nothing(id) || uuid::Uuid::parse_str(id).is_err() {
         return Ok(outcome);
     }
-    // What its node had sent before it ended is carried out before this, or never: its key is another request's then.
-    let nothing = Op::Commit { since: 0, reads: Vec::new(), writes: Vec::new() };
-    let end = transaction::end_key(id, request.call.by.as_ref());
-    app.cluster.write(&request.call, &Command { request: Some(end), op: nothing }).await?;
-    known().await
+    if ends {
+        // What its node had sent before it ended is carried out before this, or never: its key is another request's then.
+        let nothing = Op::Commit { since: 0, reads: Vec::new(), writes: Vec::new() };
+        app.cluster.write(&request.call, &Command { request: Some(transaction::end_key(id, by)), op: nothing }).await?;
+        outcome = recorded().await?;
+    }
+    if outcome.is_none() && may_be_forgotten(app, id).await? {
+        let message = format!(
+            "transaction {} may or may not have been committed: its outcome is no longer recorded; read the documents that it wrote",
+            shown(id)
+        );
+        return Err(Error::timeout(message));
+    }
+    Ok(outcome)
+}
+
+/// Whether the record of the transaction's commit, if there was one, may have expired or been evicted.
+async fn may_be_forgotten(app: &App, id: &str) -> Result<bool> {
+    let state = app.cluster.state()?;
+    let now_ms = app.cluster.time_ms().max(state.time_ms());
+    let begun_ms = transaction::begun_ms(id);
+    if begun_ms.is_some_and(|begun_ms| begun_ms.saturating_add(state.settings().request_ms) <= now_ms) {
+        return Ok(true);
+    }
+    // For an id of an earlier release, assume the oldest commit that may still be retried.
+    let since_ms = begun_ms.unwrap_or(now_ms.saturating_sub(transaction::REMEMBERED.as_millis() as u64));
+    super::documents::read(app, move |state| state.may_have_evicted_requests(since_ms, begun_ms.is_some())).await
 }
 
 /// What became of a transaction that was committed before, wherever; see [`outcome`].
 async fn committed(app: &App, request: &Request, id: &str, ends: bool) -> Result<Option<Answer>> {
-    match outcome(app, request, id, ends).await?.map(|outcome| (outcome.rev, outcome.result)) {
-        Some((rev, Ok(_))) => answer_committed(rev, None).map(Some),
-        Some((_, Err(error))) => Err(error),
-        None => Ok(None),
-    }
+    outcome(app, request, id, ends).await?.map(|rev| answer_committed(rev?, None)).transpose()
 }
 
 async fn rollback(app: &Arc<App>, request: Request) -> Result<Answer> {

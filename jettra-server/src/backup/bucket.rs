@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
 use object_store::{ClientConfigKey, ObjectStore, ObjectStoreExt};
 use tokio::fs::File;
@@ -27,8 +28,8 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// The bucket and folder at `s3://bucket/folder`. Where it is and who asks stands in the environment of the process, as other
-    /// programs have it: `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`, `AWS_ENDPOINT_URL`.
+    /// The bucket and folder at `s3://bucket/folder`. Where it is and who asks stands in the environment of the process:
+    /// `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`, `AWS_ENDPOINT_URL`.
     ///
     /// # Errors
     /// What is wrong with the address, or the environment.
@@ -59,22 +60,26 @@ impl Bucket {
         first.transpose().map(drop).map_err(|e| self.failed(&e))
     }
 
-    /// The names of those files in the folder that begin with `beginning`. Others may be there in any number.
+    /// The names of those files in the folder, not in its sub-folders, that begin with `beginning`. Others may be there in any number.
     ///
     /// # Errors
     /// What the bucket says.
     pub async fn names(&self, beginning: &str) -> Result<Vec<String>, String> {
-        // Buckets list by name.
-        let mut found = self.store.list_with_offset(Some(&self.folder), &self.folder.clone().join(beginning));
-        let mut names = Vec::new();
-        while let Some(file) = found.next().await {
-            let file = file.map_err(|e| self.failed(&e))?;
-            match file.location.filename().filter(|name| name.starts_with(beginning)) {
-                Some(name) => names.push(name.to_owned()),
-                None => break,
+        // Directory buckets list in any order and accept only prefixes that end in the delimiter, so the whole folder is read.
+        let prefix = Some(format!("{}/", self.folder)).filter(|prefix| prefix != "/");
+        let (mut names, mut page_token) = (Vec::new(), None);
+        loop {
+            let options = PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
+            let page = self.store.list_paginated(prefix.as_deref(), options).await.map_err(|e| self.failed(&e))?;
+            for file in page.result.objects {
+                let name = file.location.filename().filter(|name| name.starts_with(beginning));
+                names.extend(name.filter(|name| self.folder.clone().join(*name) == file.location).map(str::to_owned));
+            }
+            page_token = page.page_token;
+            if page_token.is_none() {
+                return Ok(names);
             }
         }
-        Ok(names)
     }
 
     /// Copies the file at `path` there, under its own name: whole or not at all.

@@ -21,5 +21,6 @@
 
 pub mod bucket;
 pub mod file;
+pub mod retention;
 pub mod shelf;
 pub mod users;

@@ -109,12 +109,17 @@ impl Shelf {
         names
     }
 
+    /// The size of a backup in bytes, or `None` if there is no such file.
+    pub fn size(&self, name: &str) -> Option<u64> {
+        Some(std::fs::metadata(self.path(name).ok()?).ok()?.len())
+    }
+
     /// What is being written, and how many records there are so far.
     pub fn under_way(&self) -> Option<(String, u64)> {
         Some((self.under_way.lock().clone()?, self.records.load(Ordering::Relaxed)))
     }
 
-    /// Writes a backup of `db`, or of all, as it is now; the file's name begins with `what`. Where this is dropped, the
+    /// Writes a backup of `db`, or of all, as it is now; the file's name is `what` and the time `now_ms`. Where this is dropped, the
     /// writing ends and leaves nothing.
     ///
     /// # Errors
@@ -125,11 +130,12 @@ impl Shelf {
         cluster: String,
         db: Option<DatabaseName>,
         what: &str,
+        now_ms: u64,
     ) -> Result<BackupMade> {
         let turn = self.turn.clone().try_acquire_owned();
         let turn = turn.map_err(|_| Error::busy("this node is writing a backup already: wait until it is there"))?;
         self.open()?;
-        let stem = format!("{what}_{}", stamp(state.time_ms()));
+        let stem = format!("{what}_{}", stamp(now_ms));
         let stem: String =
             stem.chars().map(|c| if c.is_ascii_alphanumeric() || "_-.".contains(c) { c } else { '_' }).collect();
         let mut names = (1..).map(|n| if n == 1 { format!("{stem}.zip") } else { format!("{stem}_{n}.zip") });

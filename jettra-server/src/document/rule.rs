@@ -229,6 +229,11 @@ impl Needed {
         IndexDefinition::parse(&json)
     }
 
+    /// The indexed path.
+    pub fn field(&self) -> &str {
+        &self.field
+    }
+
     /// Whether the index has to be unique.
     pub fn is_unique(&self) -> bool {
         self.is_unique

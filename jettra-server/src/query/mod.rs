@@ -10,6 +10,7 @@
 //! - [`collections`]: what pipelines and statements read
 
 pub mod aggregate;
+mod assumptions;
 mod bounds;
 pub mod budget;
 pub mod collections;

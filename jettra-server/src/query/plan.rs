@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::ops::Bound;
 
+use super::assumptions;
 use super::bounds::{self, Bounds, Range};
 use super::source::{Index, Source};
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test};
@@ -90,6 +91,18 @@ pub(super) fn plan(
     is_limited: bool,
     hint: Option<&str>,
 ) -> Result<Plan> {
+    let plan = choose(source, filter, sort, is_limited, hint)?;
+    assumptions::declare(source, &plan.access, plan.is_in_order, filter, sort);
+    Ok(plan)
+}
+
+/// The key ranges that `index` would read for a query, and whether it gives the order; `None` if it cannot serve.
+pub(super) fn offered_ranges(index: &Index, filter: &Filter, sort: &Sort) -> Option<(Vec<KeyRange>, bool)> {
+    let Offer { access, sorts, .. } = offer(index, filter, &filter.conjuncts(), sort, false).ok()?;
+    if let Access::Index(access) = access { Some((access.ranges, sorts)) } else { None }
+}
+
+fn choose(source: &dyn Source, filter: &Filter, sort: &Sort, is_limited: bool, hint: Option<&str>) -> Result<Plan> {
     let conjuncts = filter.conjuncts();
     let mut offers = Vec::new();
     let mut candidates = Vec::new();
@@ -477,7 +490,9 @@ fn union(source: &dyn Source, conjuncts: &[&Test]) -> Option<Vec<Access>> {
             let indexes =
                 source.indexes().iter().filter_map(|index| offer(index, &filter, &parts, &Sort::default(), false).ok());
             let best = indexes.chain(primary(&parts, &Sort::default(), false)).max_by(|a, b| a.rank.cmp(&b.rank));
-            best.filter(|best| best.rank.1 > 0 || best.rank.3).map(|best| best.access)
+            let best = best.filter(|best| best.rank.1 > 0 || best.rank.3)?;
+            assumptions::declare(source, &best.access, false, &filter, &Sort::default());
+            Some(best.access)
         };
         branches.iter().map(serve).collect()
     })

@@ -59,6 +59,14 @@ pub trait Source {
     /// So many documents are about to be asked for, in the order of their ids: they may be read together.
     fn announce(&self, _documents: usize) {}
 
+    /// Whether reads are validated later, so that [`Source::assume_single_key`] matters.
+    fn tracks_reads(&self) -> bool {
+        false
+    }
+
+    /// A plan relies on no document having several keys in `index`. Without that assumption it would read `otherwise`.
+    fn assume_single_key(&self, _index: u64, _otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {}
+
     /// A document.
     fn document(&self, id: &str) -> Result<Option<Bytes>>;
 

@@ -6,16 +6,19 @@
 //! at the revision of its beginning.
 //!
 //! - [`Transactions`]: those of this node, and their end
-//! - `work`: what one has read and written
+//! - `work`: what one has read and written; `writes`: its uncommitted documents and their index entries
+//! - `id`: what an id says
 //! - `source`: a collection as one sees it
 //! - `session`: one request within one
 
+mod id;
 mod session;
 mod source;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
 mod work;
+mod writes;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -25,6 +28,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
+pub use self::id::{begun_ms, is_on};
 use self::work::Work;
 pub use self::work::{READS, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
@@ -42,9 +46,11 @@ const OF_ONE: usize = MOST / 4 * 3;
 /// Bytes that all of a node hold together, about.
 const BYTES: usize = 256 << 20;
 /// How long it is told why one has ended.
-const REMEMBERED: Duration = Duration::from_secs(10 * 60);
+pub const REMEMBERED: Duration = Duration::from_secs(10 * 60);
 /// How many ended ones are told of: the last ones.
 const MOST_REMEMBERED: usize = 50_000;
+/// How far the leader's clock may be behind this node's, in milliseconds.
+const MAX_CLOCK_SKEW_MS: u64 = 10_000;
 
 /// The transactions that this node holds.
 #[derive(Default)]
@@ -77,6 +83,7 @@ struct Ended {
     at: Instant,
     why: String,
     left: Left,
+    user: Option<String>,
 }
 
 /// What an ended transaction has left.
@@ -85,6 +92,8 @@ enum Left {
     Unknown,
     /// It was committed, and has only read, at this revision.
     Read(u64),
+    /// Its writes were applied at this revision.
+    Written(u64),
     Nothing,
 }
 
@@ -109,14 +118,16 @@ pub enum Commit {
     Read(u64),
     /// This has to be carried out. Asked again, it is the same.
     Write(Box<Command>),
+    /// The same command as for an earlier attempt, whose outcome is unknown.
+    Retry(Box<Command>),
 }
 
 impl Transactions {
-    /// Begins one at the newest revision, on the node with this Raft id.
+    /// Begins one at the newest revision, on the node with this Raft id, whose time is `now_ms`.
     ///
     /// # Errors
     /// `busy` where there are too many.
-    pub fn begin(&self, state: State, by: Option<By>, raft_id: u64) -> Result<Arc<Transaction>> {
+    pub fn begin(&self, state: State, by: Option<By>, raft_id: u64, now_ms: u64) -> Result<Arc<Transaction>> {
         let mut held = self.0.lock();
         if held.open.len() >= MOST {
             return Err(Error::busy(format!(
@@ -133,7 +144,7 @@ impl Transactions {
         let now = Instant::now();
         let work = Work::default();
         let transaction = Arc::new(Transaction {
-            id: id_on(raft_id),
+            id: id::new(raft_id, state.time_ms().max(now_ms.saturating_sub(MAX_CLOCK_SKEW_MS))),
             by,
             begun: now,
             used: Mutex::new(now),
@@ -194,10 +205,16 @@ impl Transactions {
         self.note_end(id, "it was committed".to_owned(), Left::Read(rev));
     }
 
+    /// Ends one whose writes were applied at `rev`.
+    pub fn end_written(&self, id: &str, rev: u64) {
+        self.note_end(id, "it was committed".to_owned(), Left::Written(rev));
+    }
+
     fn note_end(&self, id: &str, why: String, left: Left) {
         let mut held = self.0.lock();
-        if held.open.remove(id).is_some() {
-            held.ended.insert(id.to_owned(), Ended { at: Instant::now(), why, left });
+        if let Some(transaction) = held.open.remove(id) {
+            let user = transaction.by.as_ref().map(|by| by.user.clone());
+            held.ended.insert(id.to_owned(), Ended { at: Instant::now(), why, left, user });
             held.order.push_back(id.to_owned());
             held.forget(MOST_REMEMBERED);
         }
@@ -208,14 +225,16 @@ impl Transactions {
         if let Left::Read(rev) = self.0.lock().ended.get(id)?.left { Some(rev) } else { None }
     }
 
-    /// Whether it is known here that one has ended.
-    pub fn has_ended(&self, id: &str) -> bool {
-        self.0.lock().ended.contains_key(id)
+    /// The revision at which the writes of this user's transaction were applied, if this node remembers it.
+    pub fn written_at(&self, id: &str, by: Option<&By>) -> Option<u64> {
+        let held = self.0.lock();
+        let ended = held.ended.get(id).filter(|ended| ended.user.as_ref() == by.map(|by| &by.user))?;
+        if let Left::Written(rev) = ended.left { Some(rev) } else { None }
     }
 
     /// Whether one has ended and is known to have written nothing.
     pub fn has_written_nothing(&self, id: &str) -> bool {
-        self.0.lock().ended.get(id).is_some_and(|ended| !matches!(ended.left, Left::Unknown))
+        self.0.lock().ended.get(id).is_some_and(|ended| matches!(ended.left, Left::Read(_) | Left::Nothing))
     }
 
     /// Ends those that have taken too long, or whose user was changed; and forgets why others ended long ago.
@@ -232,8 +251,9 @@ impl Transactions {
                 continue;
             };
             // What becomes of a commit that is under way is not known yet.
-            let is_quiet = transaction.work.try_lock().is_ok_and(|work| !work.is_being_committed());
-            if is_quiet || transaction.begun.elapsed() > 2 * LONGEST {
+            if transaction.work.try_lock().is_ok_and(|mut work| work.roll_back()) {
+                self.end_undone(&transaction.id, why);
+            } else if transaction.begun.elapsed() > 2 * LONGEST {
                 self.end(&transaction.id, why);
             }
         }
@@ -273,7 +293,9 @@ impl Transaction {
     /// `too_large` where it has read too much; `not_found` once it was rolled back.
     pub async fn commit(&self) -> Result<Commit> {
         let mut work = self.work.lock().await;
+        let is_retry = work.is_being_committed();
         Ok(match work.commit(&self.id, self.by.as_ref(), self.rev())? {
+            Some(command) if is_retry => Commit::Retry(Box::new(command)),
             Some(command) => Commit::Write(Box::new(command)),
             None => Commit::Read(self.rev()),
         })
@@ -293,17 +315,4 @@ pub fn not_found(id: &str, why: &str) -> Error {
     let message = format!("there is no transaction {}: {why}; nothing was done: begin a new one", shown(id));
     // What tells it from a document that is not there.
     Error::not_found(message).with("txID", id)
-}
-
-/// A fresh id, whose first eight digits name the node that holds it.
-fn id_on(raft_id: u64) -> String {
-    let mut bytes = uuid::Uuid::new_v4().into_bytes();
-    bytes[..4].copy_from_slice(&(raft_id as u32).to_be_bytes());
-    uuid::Uuid::from_bytes(bytes).to_string()
-}
-
-/// Whether the node with this Raft id holds the transaction, as its id says.
-pub fn is_on(id: &str, raft_id: u64) -> bool {
-    let node = uuid::Uuid::parse_str(id).map(|id| u32::from_be_bytes(std::array::from_fn(|n| id.as_bytes()[n])));
-    node.is_ok_and(|node| node == raft_id as u32)
 }

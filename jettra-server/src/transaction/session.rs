@@ -17,7 +17,7 @@ use crate::state::{Action, Halt, Pin, RequestKey, State, Write, WriteResult};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
-    state: State,
+    pub(super) state: State,
     pin: Pin,
     pub(super) work: RefCell<OwnedMutexGuard<Work>>,
 }
@@ -40,8 +40,7 @@ impl Session {
         if place.0.is_system() {
             return Rc::new(Pinned::new(view));
         }
-        let own = self.work.borrow().own(place);
-        Rc::new(Within::new(Rc::clone(self), place.clone(), view, own))
+        Rc::new(Within::new(Rc::clone(self), place.clone(), view))
     }
 
     /// A document.
@@ -49,7 +48,7 @@ impl Session {
     /// # Errors
     /// `too_large` where the transaction has read too much.
     pub fn document(&self, place: &Place, id: &str) -> Result<Seen> {
-        if let Some(own) = self.work.borrow().own_document(place, id) {
+        if let Some(own) = self.work.borrow().writes.document(place, id) {
             return Ok(own.map(|body| (0, body)));
         }
         let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
@@ -91,13 +90,13 @@ impl Session {
     /// # Errors
     /// As they would have outside; what only `apply` knows, such as unique indexes, shows when it is committed.
     pub fn write(&self, writes: &[Write]) -> Result<Vec<WriteResult>> {
-        let before = (writes.len() > 1).then(|| self.work.borrow().clone());
+        let before = self.work.borrow().writes.count();
         let written = writes.iter().enumerate().map(|(n, write)| {
             let done = self.write_one(write);
             done.map_err(|error| if writes.len() > 1 { error.with("operation", n as u64) } else { error })
         });
         let written = written.collect::<Result<Vec<_>>>();
-        if let (Err(_), Some(before)) = (&written, before) {
+        if written.is_err() {
             self.work.borrow_mut().take_back(before);
         }
         written

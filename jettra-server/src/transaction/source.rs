@@ -1,16 +1,18 @@
 //! A collection as a transaction sees it: as it was at its revision, with its own documents over that. What is read is noted,
 //! and of a range no more than was looked at.
 
-use std::collections::{BTreeMap, HashSet};
 use std::iter::Peekable;
 use std::ops::Bound;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::session::{Session, failed};
 use super::work::{Place, Read};
+use super::writes::Documents;
 use crate::error::Result;
+use crate::feature;
 use crate::query::Pinned;
 use crate::query::source::{Entry, Found, Index, Items, Source};
 use crate::random::to_hex;
@@ -21,7 +23,7 @@ use crate::storage::Order;
 pub(super) struct Within {
     noting: Rc<Noting>,
     stored: Pinned,
-    own: BTreeMap<String, Option<Bytes>>,
+    own: Arc<Documents>,
     indexes: Vec<Index>,
 }
 
@@ -43,14 +45,17 @@ impl Noting {
 }
 
 impl Within {
-    pub fn new(session: Rc<Session>, place: Place, view: CollectionView, own: BTreeMap<String, Option<Bytes>>) -> Self {
+    pub fn new(session: Rc<Session>, place: Place, view: CollectionView) -> Self {
         let noting = Rc::new(Noting { session, place, mark: view.mark() });
         let stored = Pinned::new(view);
-        let has_many = |index: &Index| {
-            own.values().flatten().any(|body| index.definition.keys_of(body).is_ok_and(|keys| keys.len() > 1))
+        let mut work = noting.session.work.borrow_mut();
+        let index = |index: &Index| Index {
+            is_multikey: index.is_multikey || work.writes.is_multikey(&noting.place, index),
+            ..index.clone()
         };
-        let index = |index: &Index| Index { is_multikey: index.is_multikey || has_many(index), ..index.clone() };
         let indexes = stored.indexes().iter().map(index).collect();
+        let own = work.writes.documents(&noting.place);
+        drop(work);
         Within { noting, stored, own, indexes }
     }
 }
@@ -60,19 +65,28 @@ impl Source for Within {
         &self.indexes
     }
 
+    fn tracks_reads(&self) -> bool {
+        true
+    }
+
+    /// Where there is no room left to record it, committing fails.
+    fn assume_single_key(&self, index: u64, otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {
+        if self.noting.session.state.feature_level() >= feature::MULTIKEY_CONFLICTS {
+            self.noting.note(Read::SingleKey(index)).ok();
+            return;
+        }
+        // `apply` cannot check the assumption, so validate the wider ranges, without reading them.
+        for (from, to) in otherwise {
+            self.noting.note(Read::Keys(index, (to_hex(from), to.as_deref().map(to_hex)))).ok();
+        }
+    }
+
     fn count(&self) -> u64 {
         // Where there is no room left for it, committing fails.
         self.noting.note(Read::Ids((String::new(), None))).ok();
-        let stored = |id: &String| self.stored.document(id).is_ok_and(|document| document.is_some());
-        let (mut more, mut fewer) = (0, 0);
-        for (id, body) in &self.own {
-            match (stored(id), body.is_some()) {
-                (false, true) => more += 1,
-                (true, false) => fewer += 1,
-                _ => {}
-            }
-        }
-        self.stored.count() + more - fewer
+        let is_stored = |id: &str| self.stored.document(id).is_ok_and(|document| document.is_some());
+        let change = self.noting.session.work.borrow_mut().writes.count_change(&self.noting.place, is_stored);
+        self.stored.count().saturating_add_signed(change)
     }
 
     /// Nothing is noted: how many there are decides no answer.
@@ -90,11 +104,14 @@ impl Source for Within {
     }
 
     fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<'static, Found> {
-        let own = (!from_is_behind(from, to)).then(|| self.own.range::<str, _>((from, to)));
-        let own =
-            own.into_iter().flatten().filter_map(|(id, body)| Some(Found { id: id.clone(), body: body.clone()? }));
-        let own: Vec<Found> = own.collect();
         let range = (lower(from), upper(to));
+        let documents = Arc::clone(&self.own);
+        let own = walk(range.clone(), order, move |bounds| {
+            let saved = documents.range::<String, _>(bounds);
+            let saved = saved.filter_map(|(id, body)| Some((id.clone(), body.clone()?)));
+            first(saved, order)
+        });
+        let own = own.map(|(id, body)| Found { id, body });
         let noting = Rc::clone(&self.noting);
         let note = move |last: Option<&Found>| {
             let last = last.map(|found| found.id.clone());
@@ -106,21 +123,20 @@ impl Source for Within {
             noting.note(Read::Ids(range))
         };
         let stored = Looked::new(self.stored.documents(from, to, order), note);
-        let hidden: HashSet<String> = self.own.keys().cloned().collect();
-        let stored = stored.filter(move |found| !found.as_ref().is_ok_and(|found| hidden.contains(&found.id)));
+        let hidden = Arc::clone(&self.own);
+        let stored = stored.filter(move |found| !found.as_ref().is_ok_and(|found| hidden.contains_key(&found.id)));
         merged(stored, own, order, |found| (Bytes::new(), found.id.clone()))
     }
 
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<'static, Entry> {
-        let definition = self.indexes.iter().find(|known| known.id == index).map(|known| &known.definition);
-        let mut own = Vec::new();
-        for (id, body) in &self.own {
-            let Some((body, definition)) = body.as_ref().zip(definition) else { continue };
-            let keys = definition.keys_of(body).unwrap_or_default();
-            let inside = keys.into_iter().filter(|key| &key[..] >= from && to.is_none_or(|to| &key[..] < to));
-            own.extend(inside.map(|key| Entry { key: key.into(), id: id.clone() }));
-        }
-        own.sort_by(|a, b| (&a.key, &a.id).cmp(&(&b.key, &b.id)));
+        let known = self.indexes.iter().find(|known| known.id == index);
+        let entries = known.map(|index| self.noting.session.work.borrow_mut().own_entries(&self.noting.place, index));
+        let entries = entries.unwrap_or_default();
+        let at = |key: &[u8]| (Bytes::copy_from_slice(key), String::new());
+        let own = walk((at(from), to.map(at)), order, move |bounds| {
+            first(entries.range::<(Bytes, String), _>(bounds), order).map(|entry| (entry.clone(), ()))
+        });
+        let own = own.map(|((key, id), ())| Entry { key, id });
         let (from_key, to_key) = (from.to_vec(), to.map(<[u8]>::to_vec));
         let noting = Rc::clone(&self.noting);
         let note = move |last: Option<&Entry>| {
@@ -133,12 +149,12 @@ impl Source for Within {
             noting.note(Read::Keys(index, (to_hex(from), to.map(to_hex))))
         };
         let stored = Looked::new(self.stored.entries(index, from, to, order), note);
-        let hidden: HashSet<String> = self.own.keys().cloned().collect();
+        let hidden = Arc::clone(&self.own);
         // Who leaves the range has changed: that is seen by its revision.
         let (noting, view) = (Rc::clone(&self.noting), Rc::clone(self.stored.view()));
         let stored = stored.filter_map(move |entry| {
             let look = |entry: Entry| {
-                if hidden.contains(&entry.id) {
+                if hidden.contains_key(&entry.id) {
                     return Ok(None);
                 }
                 let found = view.document_with_rev(&entry.id).map_err(failed)?;
@@ -151,14 +167,28 @@ impl Source for Within {
     }
 }
 
-/// `BTreeMap::range` does not take a range that ends before it begins.
-fn from_is_behind(from: Bound<&str>, to: Bound<&str>) -> bool {
-    let text = |bound| match bound {
-        Bound::Included(text) | Bound::Excluded(text) => Some(text),
-        Bound::Unbounded => None,
-    };
-    let is_open = matches!((from, to), (Bound::Excluded(_), _) | (_, Bound::Excluded(_)));
-    text(from).zip(text(to)).is_some_and(|(from, to)| from > to || (from == to && is_open))
+/// Iterates over the keys from `from` on and before `to` without borrowing their map: `next` returns the first item, in
+/// `order`, between two bounds.
+fn walk<K: Ord + Clone, V>(
+    (from, to): (K, Option<K>),
+    order: Order,
+    next: impl Fn((Bound<&K>, Bound<&K>)) -> Option<(K, V)>,
+) -> impl Iterator<Item = (K, V)> {
+    // `BTreeMap::range` panics if a range ends before it begins.
+    let is_empty = to.as_ref().is_some_and(|to| *to <= from);
+    let (mut from, mut to) = (Bound::Included(from), to.map_or(Bound::Unbounded, Bound::Excluded));
+    std::iter::from_fn(move || {
+        if is_empty {
+            return None;
+        }
+        let (key, value) = next((from.as_ref(), to.as_ref()))?;
+        *(if order == Order::Ascending { &mut from } else { &mut to }) = Bound::Excluded(key.clone());
+        Some((key, value))
+    })
+}
+
+fn first<T>(mut items: impl DoubleEndedIterator<Item = T>, order: Order) -> Option<T> {
+    if order == Order::Ascending { items.next() } else { items.next_back() }
 }
 
 /// The first id of a range.
@@ -226,24 +256,21 @@ impl<T: Clone, N: Fn(Option<&T>) -> Result<()>> Drop for Looked<T, N> {
 /// Stored items and own ones in one order.
 fn merged<T: 'static>(
     stored: impl Iterator<Item = Result<T>> + 'static,
-    mut own: Vec<T>,
+    own: impl Iterator<Item = T> + 'static,
     order: Order,
     place: fn(&T) -> (Bytes, String),
 ) -> Items<'static, T> {
-    if order == Order::Descending {
-        own.reverse();
-    }
-    Box::new(Merged { stored: stored.peekable(), own: own.into_iter().peekable(), order, place })
+    Box::new(Merged { stored: stored.peekable(), own: own.peekable(), order, place })
 }
 
-struct Merged<T, S: Iterator<Item = Result<T>>> {
+struct Merged<T, S: Iterator<Item = Result<T>>, O: Iterator<Item = T>> {
     stored: Peekable<S>,
-    own: Peekable<std::vec::IntoIter<T>>,
+    own: Peekable<O>,
     order: Order,
     place: fn(&T) -> (Bytes, String),
 }
 
-impl<T, S: Iterator<Item = Result<T>>> Iterator for Merged<T, S> {
+impl<T, S: Iterator<Item = Result<T>>, O: Iterator<Item = T>> Iterator for Merged<T, S, O> {
     type Item = Result<T>;
 
     fn next(&mut self) -> Option<Self::Item> {

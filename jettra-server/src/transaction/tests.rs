@@ -137,7 +137,7 @@ proptest! {
         let mut log = Log::new();
         let transactions = Transactions::default();
         let open: Vec<_> =
-            plans.iter().map(|_| transactions.begin(log.state.clone(), None, 1).unwrap()).collect();
+            plans.iter().map(|_| transactions.begin(log.state.clone(), None, 1, 0).unwrap()).collect();
         let mut done = vec![Vec::new(); plans.len()];
         let step_of = |n: usize, done: &mut Vec<Vec<String>>| {
             let Some(step) = plans[n].get(done[n].len()) else { return };
@@ -153,7 +153,7 @@ proptest! {
             }
             let Commit::Write(command) = runtime.block_on(open[n].commit()).unwrap() else { continue };
             // The same steps, begun and carried out now, with nobody beside them.
-            let alone = transactions.begin(log.state.clone(), None, 1).unwrap();
+            let alone = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
             let now: Vec<String> = plans[n]
                 .iter()
                 .map(|step| run(&runtime.block_on(alone.enter()).session(), step))
@@ -169,7 +169,7 @@ proptest! {
 fn who_is_alone_is_never_refused() {
     let (runtime, mut log, transactions) = (runtime(), Log::new(), Transactions::default());
     for round in 0..3 {
-        let transaction = transactions.begin(log.state.clone(), None, 1).unwrap();
+        let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
         for step in
             [Step::Group(0), Step::First(9), Step::Count, Step::Save(4, 1, round), Step::Delete(0), Step::Group(1)]
         {
@@ -186,7 +186,7 @@ fn who_is_alone_is_never_refused() {
 #[test]
 fn what_a_refused_batch_has_read_counts() {
     let (runtime, mut log, transactions) = (runtime(), Log::new(), Transactions::default());
-    let transaction = transactions.begin(log.state.clone(), None, 1).unwrap();
+    let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
     let session = runtime.block_on(transaction.enter()).session();
     // `a` is there: so nothing of this is written, and who asked knows it.
     let absent = Write { condition: Some(crate::state::Condition::Absent), ..save("a", 1, 1) };
@@ -202,7 +202,7 @@ fn what_a_refused_batch_has_read_counts() {
 #[test]
 fn what_is_read_counts_once_and_by_its_bytes_too() {
     let (runtime, log, transactions) = (runtime(), Log::new(), Transactions::default());
-    let transaction = transactions.begin(log.state.clone(), None, 1).unwrap();
+    let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
     let session = runtime.block_on(transaction.enter()).session();
     session.write(&[save("f", 1, 1)]).unwrap();
     (0..=work::READS).for_each(|_| drop(session.document(&place(), "a").unwrap()));
@@ -217,7 +217,7 @@ fn what_is_read_counts_once_and_by_its_bytes_too() {
 fn what_was_ended_elsewhere_is_not_committed_by_what_comes_late() {
     let (runtime, mut log, transactions) = (runtime(), Log::new(), Transactions::default());
     for comes_late in [true, false] {
-        let transaction = transactions.begin(log.state.clone(), None, 1).unwrap();
+        let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
         run(&runtime.block_on(transaction.enter()).session(), &Step::Save(1, 1, 1));
         let Commit::Write(commit) = runtime.block_on(transaction.commit()).unwrap() else { panic!("it has written") };
         let op = Op::Commit { since: 0, reads: Vec::new(), writes: Vec::new() };
@@ -234,7 +234,7 @@ fn what_was_ended_elsewhere_is_not_committed_by_what_comes_late() {
 fn what_is_rolled_back_is_not_committed() {
     let (runtime, log, transactions) = (runtime(), Log::new(), Transactions::default());
     let begin = || {
-        let transaction = transactions.begin(log.state.clone(), None, 1).unwrap();
+        let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
         run(&runtime.block_on(transaction.enter()).session(), &Step::Save(1, 1, 1));
         transaction
     };
@@ -249,7 +249,7 @@ fn what_is_rolled_back_is_not_committed() {
 fn writes_elsewhere_do_not_disturb_a_range() {
     let (runtime, mut log, transactions) = (runtime(), Log::new(), Transactions::default());
     let mut commit = |read: Step, other: Write| {
-        let transaction = transactions.begin(log.state.clone(), None, 1).unwrap();
+        let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
         run(&runtime.block_on(transaction.enter()).session(), &read);
         run(&runtime.block_on(transaction.enter()).session(), &Step::Save(5, 7, 7));
         log.apply(&Command::new(Op::Write(other))).result.unwrap();

@@ -1,13 +1,15 @@
 //! What a transaction has read and written.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
+use super::writes::{Entries, Writes};
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
+use crate::query::source::Index;
 use crate::state::{Action, By, Command, Op, Range, Reads, RequestKey, Seen, Write, WriteResult};
 
 /// Documents that one may write.
@@ -29,13 +31,9 @@ pub(super) type Place = (DatabaseName, CollectionName);
 type Answered = (u64, Vec<WriteResult>);
 
 /// What a transaction has done so far.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Work {
-    /// What documents are for it; `None`: deleted.
-    written: BTreeMap<Place, BTreeMap<String, Option<Bytes>>>,
-    /// In which order they were written.
-    order: Vec<(Place, String)>,
-    bytes: usize,
+    pub writes: Writes,
     read: BTreeMap<Place, Known>,
     /// How many things were read, and their bytes.
     reads: (usize, usize),
@@ -60,12 +58,15 @@ pub(super) enum Read {
     Ids(Range<String>),
     /// A range of an index, by its number. The keys are hexadecimal.
     Keys(u64, Range<String>),
+    /// The assumption that no document has several keys in an index.
+    SingleKey(u64),
 }
 
 impl Read {
     fn bytes(&self) -> usize {
         match self {
             Read::Document(id, _) => id.len(),
+            Read::SingleKey(_) => 0,
             Read::Ids((from, to)) | Read::Keys(_, (from, to)) => from.len() + to.as_ref().map_or(0, String::len),
         }
     }
@@ -87,6 +88,7 @@ impl From<Known> for Seen {
                 Read::Document(id, rev) => seen.documents.push((id, rev)),
                 Read::Ids(range) => seen.ids.push(range),
                 Read::Keys(index, range) => seen.keys.push((index, range)),
+                Read::SingleKey(index) => seen.single_key.push(index),
             }
         }
         seen
@@ -100,8 +102,9 @@ impl Work {
     }
 
     fn measure(&self) {
-        let entries = self.reads.0 + self.order.len() + self.answers.len();
-        self.size.store(self.bytes + self.reads.1 + self.answered + entries * ENTRY, Ordering::Relaxed);
+        let entries = self.reads.0 + self.writes.count() + self.answers.len();
+        let bytes = self.writes.bytes() + self.writes.entry_bytes() + self.reads.1 + self.answered;
+        self.size.store(bytes + entries * ENTRY, Ordering::Relaxed);
     }
 
     /// Whether somebody has asked to commit it.
@@ -115,10 +118,9 @@ impl Work {
         self.is_over
     }
 
-    /// Takes back what was written since `before`. What was read stays read: who asked knows it.
-    pub fn take_back(&mut self, before: Work) {
-        let read = std::mem::take(&mut self.read);
-        *self = Work { read, reads: self.reads, ..before };
+    /// Undoes all writes after the first `count`. Reads stay recorded, since the client has learned from them.
+    pub fn take_back(&mut self, count: usize) {
+        self.writes.truncate(count);
         self.measure();
     }
 
@@ -145,32 +147,27 @@ impl Work {
         self.measure();
     }
 
-    /// Its own documents of a collection.
-    pub fn own(&self, place: &Place) -> BTreeMap<String, Option<Bytes>> {
-        self.written.get(place).cloned().unwrap_or_default()
-    }
-
-    /// Its own document, if it has written it; the inner `None`: it has deleted it.
-    pub fn own_document(&self, place: &Place, id: &str) -> Option<Option<Bytes>> {
-        self.written.get(place)?.get(id).cloned()
+    /// The entries of its own documents in an index.
+    pub fn own_entries(&mut self, place: &Place, index: &Index) -> Arc<Entries> {
+        let entries = self.writes.entries(place, index);
+        self.measure();
+        entries
     }
 
     /// Writes a document, or deletes it.
     pub fn write(&mut self, place: &Place, id: &str, body: Option<Bytes>) -> Result<()> {
         self.check_open()?;
-        let bytes = self.bytes + id.len() + body.as_ref().map_or(0, Bytes::len);
-        if self.order.len() >= WRITES || bytes > WRITE_BYTES {
+        let bytes = self.writes.bytes() + id.len() + body.as_ref().map_or(0, Bytes::len);
+        if self.writes.count() >= WRITES || bytes > WRITE_BYTES {
             let message = format!(
                 "a transaction writes {WRITES} documents and {} MiB at most: commit it, and go on in another one",
                 WRITE_BYTES >> 20
             );
             return Err(Error::too_large(message).with("limit", WRITES as u64));
         }
-        self.bytes = bytes;
         // Not a part of a request's body: that would keep all of it.
         let body = body.map(|body| Bytes::copy_from_slice(&body));
-        self.written.entry(place.clone()).or_default().insert(id.to_owned(), body);
-        self.order.push((place.clone(), id.to_owned()));
+        self.writes.push(place, id, body);
         self.measure();
         Ok(())
     }
@@ -209,7 +206,7 @@ impl Work {
         if self.command.is_none() {
             self.check_open()?;
         }
-        if self.command.is_none() && !self.order.is_empty() {
+        if self.command.is_none() && self.writes.count() > 0 {
             self.check_reads()?;
             let command = Command { request: Some(key(id, by)), op: self.op(since) };
             self.command = Some(command);
@@ -219,22 +216,16 @@ impl Work {
 
     fn op(&mut self, since: u64) -> Op {
         // A document that was written more than once is written once, as it is in the end.
-        let mut later = HashSet::new();
-        let mut writes = Vec::with_capacity(self.order.len());
-        for (place, id) in std::mem::take(&mut self.order).into_iter().rev() {
-            let Some(body) = self.written.get_mut(&place).and_then(|own| own.get(&id).cloned()) else { continue };
-            if !later.insert((place.clone(), id.clone())) {
-                continue;
-            }
+        let mut writes = Vec::new();
+        for ((db, col), id, body) in self.writes.last_writes() {
             // It was an id when it was written.
-            let Ok(id) = DocumentId::parse(&id) else { continue };
+            let Ok(id) = DocumentId::parse(id) else { continue };
             let action = match body {
-                Some(json) => Action::Save(IdentifiedDocument { id, json }),
+                Some(json) => Action::Save(IdentifiedDocument { id, json: json.clone() }),
                 None => Action::Delete { id },
             };
-            writes.push(Write { db: place.0, col: place.1, action, condition: None });
+            writes.push(Write { db: db.clone(), col: col.clone(), action, condition: None });
         }
-        writes.reverse();
         let reads = std::mem::take(&mut self.read).into_iter();
         let reads = reads.map(|((db, col), known)| Reads { db, col, seen: known.into() });
         Op::Commit { since, reads: reads.collect(), writes }

@@ -8,6 +8,7 @@ mod indexes;
 mod queries;
 mod requests;
 mod rules;
+mod serializability;
 mod settings;
 mod transactions;
 mod watch;

@@ -27,11 +27,11 @@ const QUESTIONS: [&str; 10] = [
     "/api/query?db=shop&col=many&hint=n&filter=%7B%22n%22:%7B%22$gte%22:195%7D%7D",
 ];
 
-fn fixtures() -> PathBuf {
+pub(super) fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures")
 }
 
-fn node(root: &Path) -> Node {
+pub(super) fn node(root: &Path) -> Node {
     let config = json!({ "Host": "127.0.0.1", "distributed": true, "Bootstrap": true, "NodeID": "node1" });
     let mut node = Node::new(root, "node1", config);
     node.set_env("JETTRA_ADMIN_PASSWORD", PASSWORD);
@@ -51,7 +51,7 @@ async fn answers(node: &Node, questions: &[&str]) -> Vec<Value> {
 }
 
 /// Makes a fixture the data of a node; gives what was noted.
-fn unpack(fixture: &Path, node: &Node) -> Vec<Value> {
+pub(super) fn unpack(fixture: &Path, node: &Node) -> Vec<Value> {
     let mut noted = Vec::new();
     for line in std::fs::read_to_string(fixture).unwrap().lines() {
         let line: Value = serde_json::from_str(line).unwrap();

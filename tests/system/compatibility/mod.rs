@@ -3,6 +3,7 @@
 mod fixtures;
 mod formats;
 mod legacy_data;
+pub mod levels;
 mod released;
 mod rolling;
 mod upgrade;

@@ -3,3 +3,5 @@
 mod backup;
 mod corruption;
 mod disaster_recovery;
+mod restore;
+mod schedule;

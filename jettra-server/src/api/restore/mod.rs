@@ -3,8 +3,10 @@
 //!
 //! - `mod`: what is wished, and what a backup of ours holds of that
 //! - `old`: a backup of the old product
-//! - `target`: where either is written
+//! - `target`: where either is written; `expected`: what must be there at the end; `cleanup`: what failed restores leave
 
+mod cleanup;
+mod expected;
 mod old;
 mod target;
 
@@ -15,13 +17,12 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
+pub use self::cleanup::clear;
 use self::target::Target;
-pub use self::target::clear;
 use super::App;
 use crate::backup::file::Backup;
 use crate::cluster::Call;
 use crate::document::names::shown;
-use crate::document::rule::Rules;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, IndexDefinition};
 use crate::error::{Error, Result};
 use crate::old_data::walk::OldBackup;
@@ -32,10 +33,24 @@ use crate::storage::keys::CollectionId;
 #[derive(Debug, Default)]
 pub(super) struct Restored {
     pub documents: u64,
-    /// What did not come over of a backup of the old product.
+    /// Skipped files of a JettraDBVM backup, and skipped documents of `_rules`.
     pub failed: u64,
     /// The first of that, with what is wrong.
     pub errors: Vec<String>,
+    /// The TTL indexes that were left out on request, as `collection.index`.
+    pub ttl_left_out: Vec<String>,
+}
+
+/// The maximum number of errors that are reported.
+const MAX_ERRORS: usize = 20;
+
+impl Restored {
+    fn skip(&mut self, name: &str, why: &str) {
+        self.failed += 1;
+        if self.errors.len() < MAX_ERRORS {
+            self.errors.push(format!("{name}: {why}"));
+        }
+    }
 }
 
 /// What is wanted of a backup, and what it is to be.
@@ -49,6 +64,8 @@ pub(super) struct Wish {
     pub collection: Option<(CollectionName, CollectionName)>,
     /// A moment before the backup was made, as it is to be shown.
     pub at: Option<When>,
+    /// Whether TTL indexes are restored.
+    pub keeps_ttl: bool,
     /// What tells it from a repeat of it.
     pub key: Option<RequestKey>,
 }
@@ -99,7 +116,7 @@ pub(super) fn restore(
     let mut past = match wish.at {
         Some(when) => {
             let (past, rev) = earlier(&mut backup, when, wish, &from).map_err(Error::bad_request)?;
-            catalog = Found { rev: Some(rev), rules: past.rules.clone(), ..catalog };
+            catalog = Found { rev: Some(rev), ..catalog };
             Some(past)
         }
         None => None,
@@ -137,7 +154,13 @@ pub(super) fn restore(
             return Err(out_of_text(why));
         }
     };
-    Ok(Restored { documents: target.finish()?.count, ..Restored::default() })
+    let finished = target.finish()?;
+    let mut restored =
+        Restored { documents: finished.report.count, ttl_left_out: finished.ttl_left_out, ..Restored::default() };
+    for rules in finished.skipped_rules {
+        restored.skip(&format!("{RULES}/{}", rules.id), &rules.why);
+    }
+    Ok(restored)
 }
 
 /// How the documents that are wished were `when`, and the revision then. Blocks.
@@ -177,9 +200,8 @@ fn out_of_text(text: String) -> Error {
 /// What a backup says of the database that is wanted.
 #[derive(Default)]
 struct Found {
-    /// An earlier revision that is to be shown, and the rules then.
+    /// An earlier revision that is to be shown.
     rev: Option<u64>,
-    rules: Vec<Bytes>,
     /// The database's number, the revision that gave it its name, and its engine.
     database: Option<(u64, u64, String)>,
     others: Vec<String>,
@@ -226,8 +248,7 @@ impl Found {
 
     /// The same, for what looks at their documents.
     fn wanted(&self, wish: &Wish) -> Wanted {
-        let rules = self.wished(wish).find(|(_, name)| wish.collection.is_none() && *name == RULES);
-        Wanted { collections: self.wished(wish).map(|(id, _)| id).collect(), rules: rules.map(|(id, _)| id) }
+        Wanted { collections: self.wished(wish).map(|(id, _)| id).collect() }
     }
 
     fn begin(
@@ -282,8 +303,6 @@ impl Found {
             self.indexes.drain(..).try_for_each(|(_, collection, definition)| {
                 self.collections.get(&collection).map_or(Ok(()), |col| target.index(col, &definition))
             })?;
-            // The rules of then may need indexes that were dropped since.
-            self.rules.drain(..).try_for_each(|rules| target.index_for(&Rules::parse(&rules)?))?;
             target.index_for_rules_there()
         });
         match filled {

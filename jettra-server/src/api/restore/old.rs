@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use jettra_client::wire::ErrorCode;
 
-use super::target::Target;
+use super::target::{Finished, Target};
 use super::{Restored, Wish};
 use crate::api::App;
 use crate::cluster::Call;
@@ -15,15 +15,9 @@ use crate::error::{Error, Result};
 use crate::old_data::walk::{self, Holds, OldBackup, OldFile};
 use crate::state::RULES;
 
-/// What did not come over and is named.
-const TOLD: usize = 20;
-
 impl Restored {
     fn fail(&mut self, file: &OldFile, why: &str) {
-        self.failed += 1;
-        if self.errors.len() < TOLD {
-            self.errors.push(format!("{}: {why}", file.name));
-        }
+        self.skip(&file.name, why);
     }
 
     /// What was made of a file. Where the file is to blame that nothing was, that is noted.
@@ -65,10 +59,11 @@ pub(super) fn restore(
         target.give_up();
         return Err(error);
     }
-    let report = target.finish()?;
+    let Finished { report, skipped_rules, ttl_left_out } = target.finish()?;
+    skipped_rules.iter().for_each(|rules| restored.fail(&files[rules.number as usize], &rules.why));
     report.errors.iter().for_each(|refused| restored.fail(&files[refused.line as usize], &refused.message));
     restored.failed += report.failed - report.errors.len() as u64;
-    Ok(Restored { documents: report.count, ..restored })
+    Ok(Restored { documents: report.count, ttl_left_out, ..restored })
 }
 
 fn read(old: &mut OldBackup, file: &OldFile) -> Result<Vec<u8>> {

@@ -1,62 +1,79 @@
-//! What is being restored: it has another name until it is whole, and goes where it never is.
+//! The staging area of a restore: filled under a temporary name, verified, then renamed; dropped on any failure.
 
+use std::collections::HashSet;
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use jettra_client::wire::ErrorCode;
 use tokio::runtime::Handle;
 
-use super::Wish;
+use super::expected::Expected;
+use super::{Wish, cleanup};
 use crate::api::App;
 use crate::api::loader::{Loader, Mode, Report};
-use crate::cluster::{Call, Stop};
+use crate::cluster::{Call, Consistency};
 use crate::document::rule::{Needed, Rules};
 use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition};
 use crate::error::{Error, Result};
-use crate::raft::Consensus;
-use crate::state::{Command, Op, Outcome, RESTORING, RULES, RequestKey};
+use crate::feature;
+use crate::state::{Command, IndexState, Op, Outcome, RULES, RequestKey, Staging, StagingContents};
 use crate::storage::Order;
 
-/// This process.
-static OWN: LazyLock<String> = LazyLock::new(crate::random::hex::<4>);
+/// The time limit of one command, including a change of leader.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The interval at which an index build is polled.
+const POLL: Duration = Duration::from_millis(20);
+/// Documents between two checks that the staging area was not dropped.
+const CHECK_EVERY: u64 = 1_024;
 
-/// Between two looks whether the node can take away what it has left.
-const LATER: Duration = Duration::from_secs(10);
-/// How long one command of it may take, through a change of leader too.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// A document of `_rules` that was not restored.
+pub(super) struct SkippedRules {
+    /// The number that it was saved with.
+    pub number: u64,
+    pub id: String,
+    pub why: String,
+}
 
-/// What is written under another name until it is whole. Blocks.
+/// The result of a restore.
+#[derive(Default)]
+pub(super) struct Finished {
+    pub report: Report,
+    pub skipped_rules: Vec<SkippedRules>,
+    /// The TTL indexes that were left out on request, as `collection.index`.
+    pub ttl_left_out: Vec<String>,
+}
+
+/// A restore in progress. All methods block.
 pub(super) struct Target {
     app: Arc<App>,
     call: Call,
-    name: DatabaseName,
-    /// Where it is written.
-    beside: DatabaseName,
-    /// For a collection alone: where in its database it is written, and its name then.
-    alone: Option<(CollectionName, CollectionName)>,
-    /// The indexes that were made, with the place of their collection.
-    indexes: Vec<(CollectionName, IndexDefinition)>,
-    /// Indexes that were still being built: they are begun anew behind the documents, of which they may refuse some.
+    staging: Staging,
+    expected: Expected,
+    /// Indexes that were still being built: they are created after the documents, some of which they may reject.
     pub unbuilt: Vec<(CollectionName, Box<IndexDefinition>)>,
-    /// The collection in hand.
+    /// The staging collection that is being loaded.
     loader: Option<(CollectionName, Loader)>,
-    /// Rules come last: what they need is there then.
+    /// Rules are written last, so that they do not reject documents that predate them.
     rules: Vec<(u64, IdentifiedDocument)>,
     is_given_up: Arc<AtomicBool>,
-    /// Whether documents that cannot be written are passed over; else the first one ends it.
+    /// Whether documents that cannot be written are skipped; otherwise the first one fails the restore.
     pub skips: bool,
-    report: Report,
-    /// What tells the last step from a repeat of it.
+    /// The ids saved so far, if `skips` is set: a JettraDBVM backup can contain an id twice.
+    ids: HashSet<(CollectionName, String)>,
+    saved: u64,
+    keeps_ttl: bool,
+    finished: Finished,
+    /// Identifies a retry of the last step.
     key: Option<RequestKey>,
 }
 
 impl Target {
-    /// Begins to write what is wished.
+    /// Creates the staging area.
     ///
     /// # Errors
-    /// What the cluster says.
+    /// Those of a cluster write.
     pub fn begin(
         app: Arc<App>,
         call: Call,
@@ -64,124 +81,134 @@ impl Target {
         engine: Option<String>,
         is_given_up: Arc<AtomicBool>,
     ) -> Result<Target> {
-        let name = wish.db.clone();
-        let own = format!("{}{}{}", names_of(app.cluster.consensus()?.id()), *OWN, crate::random::hex::<4>());
-        let (beside, alone) = match &wish.collection {
-            Some((_, to)) => (name.clone(), Some((CollectionName::parse(&own)?, to.clone()))),
-            None => (DatabaseName::parse(&own)?, None),
+        let name = cleanup::new_staging_name(app.cluster.consensus()?.id());
+        let expires = app.cluster.state()?.feature_level() < feature::VERIFIED_RESTORES;
+        let staging = match &wish.collection {
+            Some((_, to)) => {
+                Staging::Collection { db: wish.db.clone(), from: CollectionName::parse(&name)?, to: to.clone() }
+            }
+            None => Staging::Database { from: DatabaseName::parse(&name)?, to: wish.db.clone() },
         };
-        let target = Target {
+        let db = staging.db().clone();
+        let create = match staging.collection() {
+            Some(name) => Op::CreateCollection { db, name: name.clone() },
+            None => Op::CreateDatabase { name: db, engine },
+        };
+        let mut expected = Expected::new(run(&app, &call, create, None)?.rev, expires);
+        match staging.collection() {
+            Some(name) => expected.add_collection(name),
+            None => expected.add_standard_collections(),
+        }
+        Ok(Target {
             app,
             call,
-            name,
-            beside,
-            alone,
-            indexes: Vec::new(),
+            staging,
+            expected,
             unbuilt: Vec::new(),
             loader: None,
             rules: Vec::new(),
             is_given_up,
             skips: false,
-            report: Report::default(),
+            ids: HashSet::new(),
+            saved: 0,
+            keeps_ttl: wish.keeps_ttl,
+            finished: Finished::default(),
             key: wish.key.clone(),
-        };
-        let db = target.beside.clone();
-        target.run(match &target.alone {
-            Some((beside, _)) => Op::CreateCollection { db, name: beside.clone() },
-            None => Op::CreateDatabase { name: db, engine },
-        })?;
-        Ok(target)
+        })
     }
 
-    /// Makes the indexes by which rules of the backup are kept: behind its own indexes, before its documents.
+    /// Creates the indexes that rules of the backup need: after the backup's own indexes, before its documents.
     pub fn index_for(&mut self, rules: &Rules) -> Result<()> {
-        if self.alone.is_some() {
+        if self.staging.collection().is_some() {
             return Ok(());
         }
-        rules.needed_in_turn().iter().try_for_each(|needed| self.serve(needed))
+        rules.needed_in_turn().iter().try_for_each(|needed| self.serve(needed).map(drop))
     }
 
-    /// The same for a collection alone, which comes under the rules that are there already.
+    /// Creates the indexes that the live database's rules need on a single restored collection.
     pub fn index_for_rules_there(&mut self) -> Result<()> {
-        let Some((_, name)) = self.alone.clone() else { return Ok(()) };
+        let Staging::Collection { db, to, .. } = self.staging.clone() else { return Ok(()) };
         let state = self.app.cluster.state()?;
-        let failed = |e: crate::state::Halt| Error::internal(e.to_string());
-        let kept = state.collection_at(&self.name, RULES, &state.pin());
-        for found in kept.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
-            let rules = Rules::parse(&found.map_err(failed)?.body)?;
-            rules.needed_by(name.as_str()).iter().try_for_each(|needed| self.serve(needed))?;
+        let stored = state.collection_at(&db, RULES, &state.pin());
+        for found in stored.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
+            let found = found.map_err(|e| Error::internal(e.to_string()))?;
+            // A document from before rules were enforced may not be a rule.
+            let Ok(rules) = Rules::parse(&found.body) else { continue };
+            rules.needed_by(to.as_str()).iter().try_for_each(|needed| self.serve(needed).map(drop))?;
         }
         Ok(())
     }
 
-    /// Makes an index that a rule needs, unless one serves. It takes the place of none.
-    fn serve(&mut self, needed: &Needed) -> Result<()> {
+    /// Creates an index that a rule needs, unless an existing one serves. Returns its collection and name if it is new.
+    fn serve(&mut self, needed: &Needed) -> Result<Option<(CollectionName, String)>> {
         let place = self.place(&CollectionName::parse(&needed.collection)?);
-        let there = self.indexes.iter().filter(|(col, _)| *col == place).map(|(_, index)| index);
-        if there.clone().any(|index| needed.is_served_by(index)) {
-            return Ok(());
+        let existing = self.expected.indexes(&place).iter();
+        if existing.clone().any(|index| needed.is_served_by(index)) {
+            return Ok(None);
         }
         let later = self.unbuilt.iter().filter(|(col, _)| self.place(col) == place).map(|(_, index)| &**index);
-        let definition = needed.definition_beside(there.chain(later))?;
-        self.index(&place, &definition)
+        let definition = needed.definition_beside(existing.chain(later))?;
+        self.index(&place, &definition)?;
+        Ok(Some((place, definition.name)))
     }
 
-    /// Where a collection of the backup is written.
+    /// The staging collection for a collection of the backup.
     fn place(&self, col: &CollectionName) -> CollectionName {
-        self.alone.as_ref().map_or(col, |(beside, _)| beside).clone()
+        self.staging.collection().unwrap_or(col).clone()
     }
 
     fn run(&self, op: Op) -> Result<()> {
-        self.run_once(op, None).map(drop)
+        run(&self.app, &self.call, op, None).map(drop)
     }
 
-    /// Says whether it was done before under this key, and so not now.
-    fn run_once(&self, op: Op, key: Option<RequestKey>) -> Result<bool> {
-        let call = Call { deadline: Instant::now() + PATIENCE, ..self.call.clone() };
-        let request = key.unwrap_or_else(|| RequestKey::Session {
-            principal: call.principal.clone(),
-            session: uuid::Uuid::new_v4().to_string(),
-            sequence: 1,
-            acked: 0,
-        });
-        let command = Command { request: Some(request), op };
-        let done = Handle::current().block_on(self.app.cluster.write(&call, &command))?;
-        let Outcome { result, replayed, .. } = done.outcome;
-        result.map(|_| replayed)
-    }
-
-    /// Makes an index, before there are documents.
+    /// Creates an index. If TTL is left out, a TTL index is skipped, or loses only its expiry if it is unique.
     pub fn index(&mut self, col: &CollectionName, definition: &IndexDefinition) -> Result<()> {
-        let (db, col, definition) = (self.beside.clone(), self.place(col), definition.settled()?);
+        let mut definition = definition.settled()?;
+        if !self.keeps_ttl && definition.expire_after.take().is_some() {
+            self.finished.ttl_left_out.push(format!("{col}.{}", definition.name));
+            if !definition.unique {
+                return Ok(());
+            }
+        }
+        let (db, col) = (self.staging.db().clone(), self.place(col));
         self.run(Op::CreateIndex { db, col: col.clone(), definition: Box::new(definition.clone()) })?;
-        self.indexes.push((col, definition));
+        self.expected.add_index(&col, definition);
         Ok(())
     }
 
-    /// Makes a collection.
-    pub fn collection(&self, name: &CollectionName) -> Result<()> {
-        self.run(Op::CreateCollection { db: self.beside.clone(), name: self.place(name) })
+    /// Creates a collection.
+    pub fn collection(&mut self, name: &CollectionName) -> Result<()> {
+        let name = self.place(name);
+        self.expected.add_collection(&name);
+        self.run(Op::CreateCollection { db: self.staging.db().clone(), name })
     }
 
-    /// Writes a document; those of one collection come together. Where it is passed over, it is told by its `number`.
+    /// Writes a document. Documents arrive grouped by collection; `number` identifies one that is skipped.
     pub fn save(&mut self, col: &CollectionName, number: u64, document: IdentifiedDocument) -> Result<()> {
         self.check_wanted()?;
-        if col.as_str() == RULES && self.alone.is_none() {
+        self.saved += 1;
+        if self.saved.is_multiple_of(CHECK_EVERY) {
+            self.check_not_recreated()?;
+        }
+        let place = self.place(col);
+        if self.skips && !self.ids.insert((place.clone(), document.id.to_string())) {
+            self.expected.add_replaced(&place);
+        }
+        if place.as_str() == RULES {
             self.rules.push((number, document));
             return Ok(());
         }
-        self.load(col, number, document)
-    }
-
-    fn load(&mut self, col: &CollectionName, number: u64, document: IdentifiedDocument) -> Result<()> {
-        if self.loader.as_ref().is_none_or(|(current, _)| current != col) {
+        if self.loader.as_ref().is_none_or(|(current, _)| *current != place) {
             self.finish_collection()?;
-            let place = (self.beside.clone(), self.place(col));
-            let loader = Loader::new(self.app.clone(), self.call.clone(), place, Mode::Upsert, self.skips);
-            self.loader = Some((col.clone(), loader));
+            self.loader = Some((place.clone(), self.new_loader(&place, self.skips)));
         }
         let Some((_, loader)) = &mut self.loader else { return Ok(()) };
         loader.add(number, document)
+    }
+
+    fn new_loader(&self, place: &CollectionName, skips: bool) -> Loader {
+        let place = (self.staging.db().clone(), place.clone());
+        Loader::new(self.app.clone(), self.call.clone(), place, Mode::Upsert, skips).with_digest()
     }
 
     fn check_wanted(&self) -> Result<()> {
@@ -191,120 +218,168 @@ impl Target {
         Ok(())
     }
 
-    fn finish_collection(&mut self) -> Result<()> {
-        if let Some((_, loader)) = self.loader.take() {
-            self.report.add(loader.finish()?);
+    /// Fails early if the staging area was dropped or renamed, and a later batch has created another one.
+    fn check_not_recreated(&self) -> Result<()> {
+        let contents = self.app.cluster.state()?.staging_contents(&self.staging);
+        if contents.is_some_and(|contents| contents.created_at != self.expected.created_at) {
+            return Err(self.dropped());
         }
         Ok(())
     }
 
-    /// Gives it its name; a database takes the place of what has it.
+    fn dropped(&self) -> Error {
+        self.staging.changed("it was dropped or renamed")
+    }
+
+    /// The contents of the staging area, including every write acknowledged so far.
+    fn contents(&self) -> Result<StagingContents> {
+        let call = Call { deadline: Instant::now() + TIMEOUT, ..self.call.clone() };
+        Handle::current().block_on(self.app.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
+        let contents = self.app.cluster.state()?.staging_contents(&self.staging);
+        contents.filter(|contents| contents.created_at == self.expected.created_at).ok_or_else(|| self.dropped())
+    }
+
+    fn finish_collection(&mut self) -> Result<()> {
+        if let Some((place, loader)) = self.loader.take() {
+            let report = loader.finish()?;
+            self.expected.add_documents(&place, report.written.unwrap_or_default());
+            self.finished.report.add(report);
+        }
+        Ok(())
+    }
+
+    /// Verifies the staging area and gives it its final name; a database replaces the one that has the name.
     ///
     /// # Errors
-    /// What the cluster says.
-    pub fn finish(mut self) -> Result<Report> {
-        match self.complete() {
-            Ok((restored, false)) => Ok(restored),
-            // It is there, and may have changed since.
-            Ok((restored, true)) => {
-                self.give_up();
-                Ok(restored)
-            }
-            Err(error) => {
-                self.give_up();
-                Err(error)
-            }
+    /// `conflict` if another client changed the staging area; those of a cluster write.
+    pub fn finish(mut self) -> Result<Finished> {
+        let outcome = self.complete();
+        let finished = std::mem::take(&mut self.finished);
+        // If this is a retry, the first attempt's result is in place and may have been written to since.
+        if !outcome.as_ref().is_ok_and(|outcome| !outcome.replayed) {
+            self.give_up();
         }
+        outcome.map(|_| finished)
     }
 
-    /// Says also whether it had its name from the same request before.
-    fn complete(&mut self) -> Result<(Report, bool)> {
-        for (number, document) in std::mem::take(&mut self.rules) {
-            self.load(&CollectionName::parse(RULES)?, number, document)?;
-        }
+    fn complete(&mut self) -> Result<Outcome> {
         self.finish_collection()?;
-        for (col, definition) in std::mem::take(&mut self.unbuilt) {
-            match self.index(&col, &definition) {
-                Err(e) if matches!(e.code(), ErrorCode::Conflict | ErrorCode::BadRequest | ErrorCode::TooLarge) => {
-                    tracing::warn!(error = %e, "an index that was being built during the backup cannot be made");
-                }
-                made => made?,
+        for (number, document) in std::mem::take(&mut self.rules) {
+            self.check_wanted()?;
+            let id = document.id.to_string();
+            if let Err(why) = self.save_rules(document)? {
+                self.finished.skipped_rules.push(SkippedRules { number, id, why });
             }
         }
-        let (from, to) = (self.beside.clone(), self.name.clone());
-        let last = match &self.alone {
-            Some((beside, name)) => Op::RenameCollection { db: to, from: beside.clone(), to: name.clone() },
-            None => Op::RenameDatabase { from, to, replaces: true },
-        };
+        for (col, definition) in std::mem::take(&mut self.unbuilt) {
+            if let Err(why) = rejection(self.index(&col, &definition))? {
+                tracing::warn!(error = why, "an index that was being built during the backup cannot be made");
+            }
+        }
+        let last = self.verified()?;
         let key = self.key.take();
-        // What is there now may have been written to since somebody gave this up.
+        // The live database may have been written to since the caller gave up.
         self.check_wanted()?;
-        let is_repeated = self.run_once(last, key)?;
-        Ok((std::mem::take(&mut self.report), is_repeated))
+        run(&self.app, &self.call, last, key)
     }
 
-    /// Takes away what was written of it: by the node's own right, since that of who asked may have ended.
+    /// Writes a document of `_rules`. The inner error says why it cannot be enforced: releases that did not enforce
+    /// rules stored any document there, and created no indexes for it.
+    fn save_rules(&mut self, document: IdentifiedDocument) -> Result<Result<(), String>> {
+        let rules = match Rules::parse(&document.json) {
+            Ok(rules) => rules,
+            Err(error) => return Ok(Err(error.message().to_owned())),
+        };
+        for needed in rules.needed_in_turn() {
+            let built = match rejection(self.serve(&needed))? {
+                Ok(Some((col, index))) => self.await_build(&col, &index)?,
+                other => other.map(drop),
+            };
+            if built.is_err() {
+                return Ok(built);
+            }
+        }
+        let place = CollectionName::parse(RULES)?;
+        let mut loader = self.new_loader(&place, true);
+        loader.add(0, document)?;
+        let mut report = loader.finish()?;
+        if let Some(refused) = report.errors.pop() {
+            return Ok(Err(refused.message));
+        }
+        self.expected.add_documents(&place, report.written.unwrap_or_default());
+        self.finished.report.add(report);
+        Ok(Ok(()))
+    }
+
+    /// Waits for an index build. If the build fails, the index is dropped and the inner error says why.
+    fn await_build(&mut self, col: &CollectionName, name: &str) -> Result<Result<(), String>> {
+        loop {
+            self.check_wanted()?;
+            let contents = self.contents()?;
+            let mut indexes = contents.collections.get(col).into_iter().flat_map(|(_, indexes)| indexes.iter());
+            let index = indexes.find(|index| index.definition.name == name);
+            match &index.ok_or_else(|| self.staging.changed("an index was dropped"))?.state {
+                IndexState::Ready => return Ok(Ok(())),
+                IndexState::Building { .. } => std::thread::sleep(POLL),
+                IndexState::Failed { why, .. } => {
+                    let db = self.staging.db().clone();
+                    self.run(Op::DeleteIndex { db, col: col.clone(), name: name.to_owned(), by: None })?;
+                    self.expected.remove_index(col, name);
+                    return Ok(Err(format!("the index that it needs on {col} cannot be built: {why}")));
+                }
+            }
+        }
+    }
+
+    /// Compares the staging area with what was written, and returns the command that renames it.
+    fn verified(&self) -> Result<Op> {
+        let contents = self.contents()?;
+        if let Some(difference) = self.expected.difference(&contents) {
+            return Err(self.staging.changed(&difference));
+        }
+        let staging = self.staging.clone();
+        if self.app.cluster.state()?.feature_level() >= feature::VERIFIED_RESTORES {
+            return Ok(Op::FinishRestore { staging, fingerprint: contents.fingerprint() });
+        }
+        Ok(match staging {
+            Staging::Database { from, to } => Op::RenameDatabase { from, to, replaces: true },
+            Staging::Collection { db, from, to } => Op::RenameCollection { db, from, to },
+        })
+    }
+
+    /// Drops the staging area.
     pub fn give_up(mut self) {
         if let Some((_, loader)) = self.loader.take() {
             loader.give_up();
         }
-        let db = self.beside.clone();
-        let op = match &self.alone {
-            Some((beside, _)) => Op::DeleteCollection { db, name: beside.clone() },
-            None => Op::DeleteDatabase { name: db },
+        let op = match self.staging {
+            Staging::Collection { db, from, .. } => Op::DeleteCollection { db, name: from },
+            Staging::Database { from, .. } => Op::DeleteDatabase { name: from },
         };
-        Handle::current().block_on(remove(&self.app, op));
+        Handle::current().block_on(cleanup::remove(&self.app, op));
     }
 }
 
-/// What the names of all begin with that a node writes.
-fn names_of(raft_id: u64) -> String {
-    format!("{RESTORING}{raft_id}.")
+/// Applies one command exactly once, and returns its outcome if it succeeded.
+fn run(app: &App, call: &Call, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
+    let call = Call { deadline: Instant::now() + TIMEOUT, ..call.clone() };
+    let request = key.unwrap_or_else(|| RequestKey::Session {
+        principal: call.principal.clone(),
+        session: uuid::Uuid::new_v4().to_string(),
+        sequence: 1,
+        acked: 0,
+    });
+    let command = Command { request: Some(request), op };
+    let outcome = Handle::current().block_on(app.cluster.write(&call, &command))?.outcome;
+    outcome.result.as_ref().map_err(Clone::clone)?;
+    Ok(outcome)
 }
 
-async fn remove(app: &App, op: Op) {
-    let done = app.cluster.write(&Call::internal(PATIENCE), &Command::new(op)).await;
-    if let Err(e) = done.and_then(|done| done.outcome.result.map(drop)) {
-        tracing::warn!(error = %e, "what was restored in part is left for now: its name begins with {RESTORING}");
-    }
-}
-
-/// Takes away what restores have left: of this node, when it was killed; where it leads, also of nodes that are no members.
-pub async fn clear(app: Arc<App>) {
-    let mut stopped = app.cluster.stopped();
-    // Nobody waits for it: a while after there is a leader, what this node shows is new enough.
-    let mut is_led = false;
-    loop {
-        let wait = tokio::time::timeout(LATER, stopped.wait_for(|stop| *stop != Stop::Running));
-        if wait.await.is_ok() {
-            return;
-        }
-        match app.cluster.consensus().ok().filter(|consensus| consensus.picture().leader.is_some()) {
-            Some(consensus) if is_led => clear_once(&app, &consensus).await,
-            led => is_led = led.is_some(),
-        }
-    }
-}
-
-async fn clear_once(app: &Arc<App>, consensus: &Consensus) {
-    let (state, own) = (consensus.state(), consensus.id());
-    let is_leader = consensus.picture().leader == Some(own);
-    let is_left = |name: &str| {
-        let Some((node, rest)) = name.strip_prefix(RESTORING).and_then(|rest| rest.split_once('.')) else {
-            return false;
-        };
-        let Ok(node) = node.parse::<u64>() else { return false };
-        let is_gone = || is_leader && !state.members().iter().any(|member| member.raft_id == node);
-        rest.len() == 16 && (if node == own { !rest.starts_with(&*OWN) } else { is_gone() })
-    };
-    for database in state.list_databases() {
-        let Ok(db) = DatabaseName::parse(&database.name) else { continue };
-        if is_left(&database.name) {
-            remove(app, Op::DeleteDatabase { name: db }).await;
-            continue;
-        }
-        for name in state.list_collections(&db).into_iter().filter(|name| is_left(name.as_str())) {
-            remove(app, Op::DeleteCollection { db: db.clone(), name }).await;
-        }
+/// Separates a rejection of the backup's content (inner error) from a failure of the cluster (outer error).
+fn rejection<T>(result: Result<T>) -> Result<Result<T, String>> {
+    use ErrorCode::{BadRequest, Conflict, InvalidName, TooLarge};
+    match result {
+        Err(e) if matches!(e.code(), Conflict | BadRequest | InvalidName | TooLarge) => Ok(Err(e.message().to_owned())),
+        other => other.map(Ok),
     }
 }

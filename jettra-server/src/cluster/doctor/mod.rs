@@ -6,6 +6,7 @@
 //!   `replication`, `machines`, `second`, `guesses`
 //! - `memory`: since when each of them is so
 
+mod data;
 mod diagnose;
 mod guesses;
 mod machines;

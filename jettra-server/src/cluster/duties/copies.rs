@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use jettra_client::wire::EventKind;
 
-use super::backups::{LOOK, RETRY, latest, of_cluster, what};
+use super::backups::{RETRY, keep, latest, logged, own_files, what};
 use super::{Cluster, Due, Duty};
 use crate::backup::bucket::Bucket;
-use crate::backup::shelf::by_age;
+use crate::backup::retention::History;
 use crate::cluster::journal::open_alarms;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
@@ -21,6 +21,8 @@ use crate::state::NewEvent;
 pub(in crate::cluster) const ALARM: &str = "backup_not_copied";
 /// Between two looks where backups are made often.
 const SOON: Duration = Duration::from_secs(2);
+/// Between two looks, at most.
+const LOOK: Duration = Duration::from_secs(30);
 
 /// Sends backups to a bucket.
 #[derive(Default)]
@@ -52,14 +54,13 @@ impl Duty for Copies {
             return end_alarm(node, consensus, "backups are copied nowhere").await;
         }
         let what = what(consensus);
-        let own = of_cluster(node.backups.names(), &what, &latest(node));
+        let own = own_files(node, &what);
         let has_all = own.iter().all(|name| self.known.contains(name));
         let again = if every.is_zero() { RETRY } else { RETRY.min(every) };
         if has_all || self.failed.is_some_and(|failed| failed.elapsed() < again) {
             return;
         }
-        let keep = usize::try_from(settings.backup_keep.max(1)).unwrap_or(usize::MAX);
-        match copy(node, &self.to, &what, own, keep).await {
+        match copy(node, consensus, &self.to, own, keep(&settings)).await {
             Ok(known) => {
                 (self.known, self.failed) = (known, None);
                 end_alarm(node, consensus, "backups are copied again").await;
@@ -90,22 +91,28 @@ async fn end_alarm(node: &Arc<Cluster>, consensus: &Arc<Consensus>, why: &str) {
 
 /// Sends those of `own` that belong to the newest `keep` and are not there, and removes what does not belong to them. Gives all
 /// names that need no second look.
-async fn copy(node: &Cluster, to: &str, what: &str, own: Vec<String>, keep: usize) -> Result<BTreeSet<String>, String> {
+async fn copy(
+    node: &Cluster,
+    consensus: &Consensus,
+    to: &str,
+    own: Vec<String>,
+    keep: usize,
+) -> Result<BTreeSet<String>, String> {
     let bucket = Bucket::open(to)?;
-    let there: BTreeSet<String> = bucket.names(&format!("{what}_")).await?.into_iter().collect();
-    let own: BTreeSet<String> = own.into_iter().collect();
-    let mut all: Vec<&String> = there.union(&own).collect();
-    let now = latest(node);
-    all.sort_by_cached_key(|name| by_age(name, &now));
-    let (old, newest) = all.split_at(all.len().saturating_sub(keep));
-    for name in newest.iter().filter(|name| !there.contains(**name)) {
+    let there: BTreeSet<String> = bucket.names(&format!("{}_", what(consensus))).await?.into_iter().collect();
+    let (made, now): (Vec<_>, _) =
+        (node.recent_events(consensus).await.iter().filter_map(logged).collect(), latest(node));
+    let history = History::new(made.iter().map(|one| one.backup.file.as_str()), &now);
+    let retained = history.retained(there.iter().chain(&own).map(String::as_str), keep);
+    for name in retained.iter().filter(|name| !there.contains(**name)) {
         bucket.keep(&node.backups.path(name).map_err(|e| e.to_string())?).await?;
     }
-    for name in old.iter().filter(|name| there.contains(**name)) {
+    for name in there.iter().filter(|name| !retained.contains(name.as_str())) {
         if let Err(why) = bucket.remove(name).await {
             // All that is to be there is there.
             tracing::warn!(error = why, name, "an old copy of a backup cannot be removed");
         }
     }
-    Ok(own)
+    // A pending file displaces an older copy only once it is logged.
+    Ok(own.iter().filter(|name| !history.is_pending(name)).cloned().collect())
 }

@@ -8,7 +8,8 @@
 //! - `samples`: a quarter of an hour of figures
 //! - `indexes`: steps of builds, and documents whose time is over
 //! - `backups`: those that are made by themselves
-//! - `copies`: these in a bucket
+//! - `copies`: these in a bucket; `missing_backups`: the alarm for those that are gone
+//! - `rules`: the alarm for rules that lack their index
 //! - `hearing`: who answers while nobody leads
 //! - `addresses`: where the other members are, kept on disk
 //! - `examination`: the doctor's look, for the metrics
@@ -29,8 +30,10 @@ mod elections;
 mod examination;
 mod hearing;
 mod indexes;
+pub(super) mod missing_backups;
 pub(super) mod promotion;
 pub(super) mod roles;
+pub(super) mod rules;
 pub(super) mod samples;
 mod scrub;
 
@@ -81,6 +84,7 @@ impl Cluster {
         self.take_up(consensus, samples::Sampler::default());
         self.take_up(consensus, indexes::Indexes::default());
         self.take_up(consensus, backups::Backups::default());
+        self.take_up(consensus, rules::UnenforcedRules::default());
         self.take_up(consensus, copies::Copies::default());
         self.take_up(consensus, elections::Elections::default());
         self.take_up(consensus, digests::Comparison::default());

@@ -9,7 +9,7 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, CatalogDoc, Change, DEFAULT_ENGINE, Database, Note, Stats, id_text, system,
+    Answer, AnswerOrHalt, CatalogDoc, Change, DEFAULT_ENGINE, Database, Note, Staging, Stats, id_text, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -83,6 +83,18 @@ pub(super) fn rename_database(
         users::follow_database(stage, from.as_str(), Some(to.as_str()))?;
     }
     Ok(CHANGED)
+}
+
+/// Gives a staging area its final name, unless it has changed since the restoring node verified it.
+pub(super) fn finish_restore(stage: &mut Stage<'_>, staging: &Staging, fingerprint: &str) -> Result<Answer> {
+    let contents = staging.contents(&stage.core.catalog, |collection| stage.stats(collection));
+    if contents.is_none_or(|contents| contents.fingerprint() != fingerprint) {
+        return Err(staging.changed("after its verification").into());
+    }
+    match staging {
+        Staging::Database { from, to } => rename_database(stage, from, to, true),
+        Staging::Collection { db, from, to } => rename_collection(stage, db, from, to),
+    }
 }
 
 pub(super) fn create_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<Answer> {

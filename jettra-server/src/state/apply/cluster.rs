@@ -80,6 +80,9 @@ fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, AnswerOr
     if before < feature::RULES && level >= feature::RULES {
         rules::take_up(stage)?;
     }
+    if before < feature::RULE_INDEXES && level >= feature::RULE_INDEXES {
+        rules::create_missing_indexes(stage)?;
+    }
     Ok(true)
 }
 

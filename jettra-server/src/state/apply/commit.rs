@@ -3,6 +3,7 @@
 //! - A document that it read has the revision that it had, or is still not there.
 //! - A range of ids or of an index that it went through has no other documents. Those that left it had to change, and what
 //!   changed since is in the change log; so only that is looked at. Documents that the range gave are among those that it read.
+//! - An index whose ranges were planned for one key per document has not become multikey.
 //!
 //! What decides is the same on every replica: revisions, digests, and changes that are kept by the settings.
 
@@ -37,6 +38,7 @@ pub(super) fn commit(
         }
     }
     if !planted::has(Bug::SkipRanges) {
+        reads.iter().try_for_each(|read| still_single_key(stage, read))?;
         ranges(stage, since, reads)?;
     }
     writes(stage, to_write)?;
@@ -89,6 +91,19 @@ fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), An
         return Err(Error::conflict(message).with("lost_to", lost_to).into());
     }
     Ok(())
+}
+
+/// No index that a query plan assumed to be single-key has become multikey: a document with an array can match the query
+/// without having a key in the ranges that were read.
+fn still_single_key(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
+    let Some(collection) = collection(stage, read) else { return Ok(()) };
+    if stage.core.feature_level < feature::MULTIKEY_CONFLICTS || stage.stats(collection).mark() == read.seen.mark {
+        return Ok(());
+    }
+    let is_single_key = |number: &u64| {
+        stage.core.catalog.index(collection, CollectionId(*number)).is_some_and(|index| !index.is_multikey)
+    };
+    if read.seen.single_key.iter().all(is_single_key) { Ok(()) } else { Err(lost(read, stage.rev)) }
 }
 
 /// The ranges that were read have no other documents.

@@ -18,7 +18,7 @@ use crate::storage::keys::{self, CollectionId};
 
 /// Bytes of stored documents that the writes of one command may read, make anew and take away, where documents are not larger
 /// themselves: a short command could take minutes else, and all of the memory.
-const TOUCHED: u64 = 128 << 20;
+pub const TOUCHED: u64 = 128 << 20;
 
 /// Carries the writes out in order; the first error is the answer to all of them.
 pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {

@@ -355,7 +355,7 @@ fn next_documents(stage: &Stage<'_>, collection: CollectionId, after: &str) -> R
 /// `expire`: deletes documents whose time is over by cluster time, the longest overdue first.
 pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer> {
     let (mut deleted, mut bytes) = (0, 0);
-    let mut all = stage.core.catalog.with_due();
+    let mut all = stage.core.catalog.with_due(stage.core.feature_level);
     stage.dues.retain(|known, _| all.iter().any(|(_, _, _, due)| due == known));
     let is_fair = stage.core.feature_level >= feature::DELETES;
     if is_fair && !all.is_empty() {

@@ -22,11 +22,12 @@ use super::model::{Answer, AnswerOrHalt, Halt, Issued, Outcome, Payload, system}
 use super::stage::Stage;
 use crate::error::Error;
 
+pub use documents::TOUCHED;
 pub(super) use documents::version_of;
 pub(super) use membership::only_members;
 pub(super) use requests::outcome_of;
 pub(super) use rules::AllRules;
-pub use rules::{RESTORING, RULES};
+pub use rules::RULES;
 pub(super) use users::{may, take_users};
 
 /// Applies the entry that the stage has begun, and commits what it stages.
@@ -85,6 +86,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::CreateDatabase { name, engine } => catalog::create_database(stage, name, engine.as_deref()),
         Op::DeleteDatabase { name } => catalog::delete_database(stage, name),
         Op::RenameDatabase { from, to, replaces } => catalog::rename_database(stage, from, to, *replaces),
+        Op::FinishRestore { staging, fingerprint } => catalog::finish_restore(stage, staging, fingerprint),
         Op::CreateCollection { db, name } => catalog::create_collection(stage, db, name),
         Op::DeleteCollection { db, name } => catalog::delete_collection(stage, db, name),
         Op::RenameCollection { db, from, to } => catalog::rename_collection(stage, db, from, to),

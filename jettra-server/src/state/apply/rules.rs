@@ -10,12 +10,12 @@ use super::indexes;
 use crate::document::names::shown;
 use crate::document::order_key;
 use crate::document::path::Path;
-use crate::document::rule::{Rules, SIMPLE, Work, document_with};
+use crate::document::rule::{Needed, Rules, SIMPLE, Work, document_with};
 use crate::document::value::{self, Kind};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, Envelope, Halt, Index};
+use crate::state::model::{AnswerOrHalt, Envelope, Halt, Index, RESTORING, made_at};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
@@ -24,9 +24,6 @@ type Result<T> = std::result::Result<T, AnswerOrHalt>;
 
 /// The collection of each database that has its rules.
 pub const RULES: &str = "_rules";
-
-/// What the names begin with that something has until it is restored.
-pub const RESTORING: &str = "restoring.";
 
 /// The rules of all databases: by the number of their collection `_rules`, then by document.
 pub type AllRules = BTreeMap<CollectionId, BTreeMap<String, Arc<Rules>>>;
@@ -118,6 +115,47 @@ pub(super) fn take_up(stage: &mut Stage<'_>) -> Result<()> {
         }
     }
     stage.core.rules = Arc::new(all);
+    Ok(())
+}
+
+/// Creates the indexes that stored rules lack because they were written before rules were enforced.
+///
+/// The first build steps run here, so that small collections are protected when the upgrade returns. The leader builds the rest.
+pub(super) fn create_missing_indexes(stage: &mut Stage<'_>) -> Result<()> {
+    const BUILD_STEPS: usize = 16;
+    let databases: Vec<DatabaseName> = stage.core.catalog.databases().map(|(name, _)| name.clone()).collect();
+    for db in databases {
+        let mut all: Vec<_> = rules_of(stage, db.as_str()).iter().flat_map(|rules| rules.needed()).collect();
+        all.sort_by_key(|needed| !needed.is_unique());
+        for needed in all {
+            // An index that cannot be created must not block the upgrade; the doctor reports its rule.
+            if let Err(AnswerOrHalt::Halt(halt)) = create_missing_index(stage, &db, &needed) {
+                return Err(halt.into());
+            }
+        }
+    }
+    for _ in 0..BUILD_STEPS {
+        let mut builds = stage.core.catalog.builds().into_iter();
+        let Some((collection, index)) = builds.find(|(_, index)| made_at(index.0) == stage.rev) else { break };
+        indexes::build(stage, collection, index)?;
+    }
+    Ok(())
+}
+
+fn create_missing_index(stage: &mut Stage<'_>, db: &DatabaseName, needed: &Needed) -> Result<()> {
+    let col = CollectionName::parse(&needed.collection)?;
+    // A collection that does not exist yet gets the index with its first document.
+    let Some(collection) = stage.core.catalog.collection(db.as_str(), col.as_str()) else { return Ok(()) };
+    let existing = stage.core.catalog.indexes(collection);
+    // A unique index that is being built may still fail, so it does not count for a reference on the same path.
+    let serves = |index: &Arc<Index>| {
+        needed.is_served_by(&index.definition)
+            && (index.is_ready() || (index.is_kept() && index.definition.unique == needed.is_unique()))
+    };
+    if !existing.iter().any(serves) {
+        let definition = needed.definition_beside(existing.iter().map(|index| &*index.definition))?;
+        indexes::create(stage, db, &col, &definition)?;
+    }
     Ok(())
 }
 

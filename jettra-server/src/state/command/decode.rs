@@ -15,7 +15,7 @@ use crate::document::json::{Fields, JsonError, parse_u64, unquote};
 use crate::document::{
     CollectionName, DatabaseName, DocumentId, IdentifiedDocument, IndexDefinition, MergePatch, NodeName,
 };
-use crate::state::model::UserRole;
+use crate::state::model::{Staging, UserRole};
 use crate::storage::keys::CollectionId;
 
 /// Why an entry is no command of this version.
@@ -63,6 +63,14 @@ fn search(record: &Record<'_>, since: u64) -> Result<Search> {
     Ok(Search { since, filter: record.get("filter")?.to_vec() })
 }
 
+fn staging(record: &Record<'_>) -> Result<Staging> {
+    if record.find("db").is_none() {
+        return Ok(Staging::Database { from: record.database("from")?, to: record.database("to")? });
+    }
+    let (from, to) = (record.collection("from")?, record.collection("to")?);
+    Ok(Staging::Collection { db: record.database("db")?, from, to })
+}
+
 fn token_key(record: &Record<'_>) -> Result<Vec<u8>> {
     let key = BASE64.decode(record.text("token_key")?.as_bytes());
     key.map_err(|_| CommandError("its token_key is not base64".to_owned()))
@@ -101,6 +109,9 @@ fn op(record: &Record<'_>) -> Result<Op> {
             to: record.database("to")?,
             replaces: record.find("replace") == Some(b"true"),
         },
+        "finish_restore" => {
+            Op::FinishRestore { staging: staging(record)?, fingerprint: record.text("fingerprint")?.into_owned() }
+        }
         "create_collection" => Op::CreateCollection { db: record.database("db")?, name: record.collection("name")? },
         "delete_collection" => Op::DeleteCollection { db: record.database("db")?, name: record.collection("name")? },
         "rename_collection" => Op::RenameCollection {

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::{Action, By, Command, Condition, NodeChange, Op, RequestKey, Write};
 use crate::document::json::push_string;
 use crate::error::{Error, Result};
+use crate::state::model::Staging;
 
 /// What every command starts with; its time comes right after.
 const HEAD: &[u8] = b"{\"v\":1,";
@@ -78,6 +79,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::CreateDatabase { .. } => "create_db",
         Op::DeleteDatabase { .. } => "delete_db",
         Op::RenameDatabase { .. } => "rename_db",
+        Op::FinishRestore { .. } => "finish_restore",
         Op::CreateCollection { .. } => "create_collection",
         Op::DeleteCollection { .. } => "delete_collection",
         Op::RenameCollection { .. } => "rename_collection",
@@ -168,6 +170,16 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             if *replaces {
                 object.raw("replace", b"true");
             }
+        }
+        Op::FinishRestore { staging, fingerprint } => {
+            let (db, from, to) = match staging {
+                Staging::Database { from, to } => (None, from.as_str(), to.as_str()),
+                Staging::Collection { db, from, to } => (Some(db.as_str()), from.as_str(), to.as_str()),
+            };
+            object.optional_text("db", db);
+            object.text("from", from);
+            object.text("to", to);
+            object.text("fingerprint", fingerprint);
         }
         Op::CreateCollection { db, name } | Op::DeleteCollection { db, name } => {
             object.text("db", db.as_str());

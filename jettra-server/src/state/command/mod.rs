@@ -24,7 +24,7 @@ use bytes::Bytes;
 use jettra_client::wire::{EventKind, Role, Status};
 use serde::{Deserialize, Serialize};
 
-use super::model::{Audit, NewEvent, Settings, UserRole};
+use super::model::{Audit, NewEvent, Settings, Staging, UserRole};
 use crate::document::json::parse_u64;
 use crate::document::names::shown;
 use crate::document::{
@@ -175,6 +175,13 @@ pub enum Op {
         to: DatabaseName,
         /// Whether one that has that name already is dropped.
         replaces: bool,
+    },
+    /// `finish_restore`: gives the staging area of a restore its final name, if its contents are the verified ones.
+    FinishRestore {
+        /// The staging area and its final name.
+        staging: Staging,
+        /// See [`StagingContents::fingerprint`](super::StagingContents::fingerprint).
+        fingerprint: String,
     },
     /// `create_collection`: fine where it exists; creates the database too.
     CreateCollection {
@@ -344,6 +351,7 @@ impl Op {
             Op::Load { .. }
             | Op::CreateDatabase { .. }
             | Op::RenameDatabase { .. }
+            | Op::FinishRestore { .. }
             | Op::CreateCollection { .. }
             | Op::RenameCollection { .. }
             | Op::CreateIndex { .. }
@@ -585,6 +593,7 @@ impl Op {
             }
             Op::ClusterEvent(event) if event.kind == EventKind::Backup => return feature::SCHEDULE,
             Op::Load { .. } => return feature::BULK,
+            Op::FinishRestore { .. } => return feature::VERIFIED_RESTORES,
             Op::Audit(_) => return feature::AUDIT,
             Op::RotateTokenKey { .. } => return feature::TOKEN_KEY,
             Op::TokenEnd { .. } => return feature::RIGHTS,

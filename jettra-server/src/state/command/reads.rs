@@ -32,6 +32,9 @@ pub struct Seen {
     /// Ranges of an index, by its number. The keys are hexadecimal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<(u64, Range<String>)>,
+    /// Indexes, by number, whose ranges cover a query only while no document has several keys in them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub single_key: Vec<u64>,
 }
 
 /// Ranges, put together so that a value is found among any number of them in few steps.

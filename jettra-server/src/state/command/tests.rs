@@ -143,6 +143,7 @@ fn commands() -> Vec<Command> {
                         documents: vec![("u1".into(), 6), ("u2".into(), 0)],
                         ids: vec![("a".into(), Some("b".into())), (String::new(), None)],
                         keys: vec![(131_072, ("10".into(), None))],
+                        single_key: Vec::new(),
                     },
                 }],
                 writes: vec![write(save("u1"), None)],

@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::halt::Halt;
 use super::index::{Index, IndexState};
-use super::system;
+use super::{staging_name, system};
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
+use crate::feature;
 use crate::storage::keys::CollectionId;
 
 /// The engine of a database that was created without naming one. It is kept and reported only.
@@ -196,7 +197,8 @@ impl Catalog {
     }
 
     /// Collections whose documents have an end, with the number under which they stand by that moment.
-    pub fn with_due(&self) -> Vec<(DatabaseName, CollectionName, CollectionId, CollectionId)> {
+    /// Staging areas are left out once restores are verified: their documents must stay as they were written.
+    pub fn with_due(&self, feature_level: u64) -> Vec<(DatabaseName, CollectionName, CollectionId, CollectionId)> {
         let due = |collection| {
             let kept = self.indexes(collection);
             kept.iter().filter(|index| index.is_kept()).filter_map(|index| index.due).collect::<Vec<_>>()
@@ -204,7 +206,10 @@ impl Catalog {
         let all = self
             .databases()
             .flat_map(|(db, database)| database.collections.iter().map(move |(col, id)| (db, col, *id)));
-        let with = all.filter(|(_, _, id)| self.indexes.contains_key(id));
+        let is_paused = |name: &str| feature_level >= feature::VERIFIED_RESTORES && staging_name(name).is_some();
+        let with = all.filter(|(db, col, id)| {
+            self.indexes.contains_key(id) && !is_paused(db.as_str()) && !is_paused(col.as_str())
+        });
         with.flat_map(|(db, col, id)| due(id).into_iter().map(move |due| (db.clone(), col.clone(), id, due))).collect()
     }
 

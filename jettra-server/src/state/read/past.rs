@@ -28,8 +28,6 @@ pub enum When {
 pub struct Wanted {
     /// Those whose documents are.
     pub collections: BTreeSet<CollectionId>,
-    /// The one of them that holds rules.
-    pub rules: Option<CollectionId>,
 }
 
 /// How documents were then.
@@ -48,10 +46,6 @@ pub struct Past {
     oldest: Option<(CollectionId, String, Envelope)>,
     /// The document that began first of those whose states of then are gone, and when it did.
     missing: Option<(u64, String)>,
-    /// The rules then.
-    pub rules: Vec<Bytes>,
-    /// Documents with rules whose state of then was found among the superseded ones.
-    ruled: Vec<String>,
 }
 
 fn hash(collection: CollectionId, id: &str) -> [u8; 16] {
@@ -70,8 +64,6 @@ impl Past {
             next: u64::MAX,
             oldest: None,
             missing: None,
-            rules: Vec::new(),
-            ruled: Vec::new(),
         }
     }
 
@@ -117,17 +109,11 @@ impl Past {
         if !wanted.collections.contains(&collection) {
             return Ok(());
         }
-        let holds_rules = wanted.rules == Some(collection);
         if key[0] == keys::HISTORY {
             if self.oldest.as_ref().is_some_and(|(of, name, _)| (*of, name.as_str()) != (collection, id)) {
                 self.end_document();
             }
             if self.written.get(&hash(collection, id)).is_some_and(|oldest| state.rev >= *oldest) {
-                // The newest of those that are not later comes first.
-                if holds_rules && !self.is_later(&state) && self.ruled.last().is_none_or(|last| last != id) {
-                    self.ruled.push(id.to_owned());
-                    self.rules.extend(state.body().cloned());
-                }
                 self.oldest = Some((collection, id.to_owned(), state));
             }
         } else if self.is_later(&state) {
@@ -137,8 +123,6 @@ impl Past {
                     self.written.insert(hash(collection, id), oldest);
                 }
             }
-        } else if holds_rules {
-            self.rules.extend(state.body().cloned());
         }
         Ok(())
     }

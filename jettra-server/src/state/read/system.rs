@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jettra_client::wire::DatabaseInfo;
 
+use crate::document::names::shown;
 use crate::document::rule::Work;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -12,7 +13,8 @@ use crate::state::apply::{RULES, may, outcome_of};
 use crate::state::command::{By, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
-    ClusterIdentity, Database, Envelope, Halt, MemberDoc, Outcome, Settings, User, UserRole, system,
+    ClusterIdentity, Database, Envelope, Halt, IndexState, MemberDoc, Outcome, SETTINGS_DOC, Settings, Staging,
+    StagingContents, User, UserRole, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys;
@@ -115,6 +117,60 @@ impl State {
             let stored = self.store().get(&keys::current(collection, id))?;
             stored.map(|bytes| Envelope::decode(&bytes)).transpose()
         })
+    }
+
+    /// Whether the record of a keyed request that was applied at or after `since_ms` may have been evicted to keep the
+    /// number or size of records within the limits. `or_limits_changed` also covers limits that were lower at some time since.
+    pub fn may_have_evicted_requests(&self, since_ms: u64, or_limits_changed: bool) -> Result<bool, Halt> {
+        /// More than the largest record, and so than what one eviction frees beyond the limit.
+        const MAX_RECORD_BYTES: u64 = 32 << 20;
+        let view = self.view();
+        let (settings, stats) = (&view.core.settings, view.stats.get(system::REQUESTS));
+        let is_full =
+            stats.count >= settings.max_requests || stats.bytes + MAX_RECORD_BYTES >= settings.max_request_bytes;
+        let stored = self.store().get(&keys::current(system::SETTINGS, SETTINGS_DOC))?;
+        let changed_ms = stored.map(|bytes| Envelope::decode(&bytes)).transpose()?.map_or(0, |doc| doc.time_ms);
+        if !(is_full || (or_limits_changed && changed_ms > since_ms)) {
+            return Ok(false);
+        }
+        // Eviction takes the oldest first: nothing after the front of the queue is gone.
+        for pair in self.store().scan_prefix(&keys::current_prefix(system::REQUEST_ORDER)) {
+            let entry = Envelope::decode(&pair?.1)?;
+            if entry.body().is_some() {
+                return Ok(entry.time_ms >= since_ms);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The contents of a restore's staging area, or `None` if nothing has its name.
+    pub fn staging_contents(&self, staging: &Staging) -> Option<StagingContents> {
+        let view = self.view();
+        staging.contents(&view.core.catalog, |collection| view.stats.get(collection))
+    }
+
+    /// The collections, as `database/collection`, with a rule whose index is missing or has failed, and the reason for each.
+    pub fn unenforced_rules(&self) -> BTreeMap<String, String> {
+        let view = self.view();
+        let catalog = &view.core.catalog;
+        let mut unenforced = BTreeMap::new();
+        for (db, database) in catalog.databases().filter(|(db, _)| staging_name(db.as_str()).is_none()) {
+            let rules = database.collections.get(RULES).and_then(|rules| view.core.rules.get(rules));
+            for needed in rules.into_iter().flat_map(|rules| rules.values()).flat_map(|rules| rules.needed()) {
+                let Some(collection) = database.collections.get(needed.collection.as_str()) else { continue };
+                let indexes = catalog.indexes(*collection);
+                let mut serving = indexes.iter().filter(|index| needed.is_served_by(&index.definition));
+                if view.stats.get(*collection).count == 0 || serving.clone().any(|index| index.is_kept()) {
+                    continue;
+                }
+                let why = match serving.next().map(|index| &index.state) {
+                    Some(IndexState::Failed { why, .. }) => format!("its index cannot be built, because {why}"),
+                    _ => format!("it has no index on {}", shown(needed.field())),
+                };
+                unenforced.insert(format!("{db}/{}", needed.collection), why);
+            }
+        }
+        unenforced
     }
 
     /// The replicated settings.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Stage;
 use crate::feature;
-use crate::state::model::{Envelope, Halt, system};
+use crate::state::model::{Envelope, Halt, parse_id, system};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 
@@ -63,10 +63,18 @@ impl Stage<'_> {
                 break;
             }
             self.remove(queue.order, &entry)?;
+            let queued_at = entry.get(..16).and_then(parse_id).unwrap_or(u64::MAX);
             self.pass(queue.order, entry);
             let Some(state) = self.live(queue.records, &record)? else { continue };
-            let used_since = state.time_ms > since_ms;
-            let keep = if too_many { used_since && step < STEPS } else { !is_over(&state, self.now_ms()) };
+            let keep = if !too_many {
+                !is_over(&state, self.now_ms())
+            } else if self.core.feature_level >= feature::SESSION_EVICTION {
+                // By revision, because cluster time stands still after a clock was ahead. A retry in an evicted session
+                // would be applied twice, so one that is in use goes only in the last step.
+                state.rev > queued_at && step < MOST_STEPS
+            } else {
+                state.time_ms > since_ms && step < STEPS
+            };
             if keep {
                 self.enqueue(queue, &record)?;
             } else {

@@ -334,7 +334,7 @@ fn a_transaction_is_lost_where_another_collection_has_the_name_of_what_it_read()
     replica.run(Op::Batch(both.to_vec())).unwrap();
     let rev = replica.index;
     let documents = vec![("o1".to_owned(), rev)];
-    let seen = Seen { mark: String::new(), documents, ids: Vec::new(), keys: Vec::new() };
+    let seen = Seen { documents, ..Seen::default() };
     let reads = vec![Reads { db: database("db"), col: collection("orders"), seen }];
     let commit = Op::Commit { since: rev, reads, writes: vec![write("db", "bills", save("b1", "{}"))] };
     replica.run(commit.clone()).unwrap();

@@ -1,5 +1,7 @@
 //! Backups: made, listed, fetched, checked, and restored.
 
+mod schedule;
+
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
@@ -11,7 +13,7 @@ use axum::http::header::RANGE;
 use axum::http::{HeaderValue, Method, StatusCode};
 use jettra_client::wire::{ErrorCode, StatusAnswer};
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::answer::Answer;
 use super::guest::Guest;
@@ -21,7 +23,6 @@ use super::stream::{Broken, Limits, Out, written};
 use super::transfer::Upload;
 use super::{Access, App, Route, relay, route};
 use crate::auth::Role;
-use crate::backup::bucket::Bucket;
 use crate::backup::file::{Backup, Manifest};
 use crate::backup::shelf::{by_time, failed, stamp};
 use crate::cluster::{Call, Consistency};
@@ -31,7 +32,7 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::lasting::{Unless, Waiting};
 use crate::limits;
-use crate::state::{BACKUP_TO, RESTORING, When};
+use crate::state::{RESTORING, When};
 use crate::transfer::compressed;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -40,11 +41,11 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/backup/download", Access::Role(Role::Admin), Plain, ["file", "here?"], "a backup's bytes; takes Range", download),
     route!(POST "/api/backup/verify", Access::Role(Role::Admin), Plain, ["file", "here?"], "reads a backup to its end and checks all of it", verify),
     route!(DELETE "/api/backup", Access::Role(Role::Admin), Plain, ["file", "here?"], "removes a backup", delete),
-    route!(GET "/api/backup/schedule", Access::Role(Role::Admin), Read, [], "when backups of all are made by themselves, and the last one", schedule),
-    route!(PUT "/api/backup/schedule", Access::Role(Role::Admin), Write, [], "has them made: {\"every\":\"6h\",\"keep\":28,\"to\":\"dir\"}, or copied to \"s3://bucket/folder\"; \"every\": null ends it", set_schedule),
-    route!(POST "/api/restore", Access::Role(Role::Admin), Write, ["here?"], "puts a database of a backup in the place of the one that is there, in one step: {\"file\",\"db\",\"from\"?}; or one collection beside the others: \"col\", \"as\"?; as it was before: \"at\"", restore),
+    route!(GET "/api/backup/schedule", Access::Role(Role::Admin), Read, [], "when backups of all are made by themselves, and the last one", schedule::get),
+    route!(PUT "/api/backup/schedule", Access::Role(Role::Admin), Write, [], "has them made: {\"every\":\"6h\",\"keep\":28,\"to\":\"dir\"}, or copied to \"s3://bucket/folder\"; \"every\": null ends it", schedule::set),
+    route!(POST "/api/restore", Access::Role(Role::Admin), Write, ["here?"], "puts a database of a backup in the place of the one that is there, in one step: {\"file\",\"db\",\"from\"?}; or one collection beside the others: \"col\", \"as\"?; as it was before: \"at\"; without TTL indexes: \"ttl\": false", restore),
     route!(GET "/api/restore", Access::Role(Role::Admin), Plain, [], "what is being restored: how many documents of each are there", restoring),
-    route!(POST "/api/restore/upload", Access::Role(Role::Admin), Upload, ["db", "from?", "col?", "as?", "at?"], "the same from a backup that is sent", upload),
+    route!(POST "/api/restore/upload", Access::Role(Role::Admin), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], "the same from a backup that is sent", upload),
 ];
 
 /// How long another node may take to say which backups it has.
@@ -58,8 +59,6 @@ const PIECE: u64 = 8 << 20;
 const PIECE_LIMIT: Duration = Duration::from_secs(60);
 /// How long it may take to do what is asked with one of them.
 const LONGEST: Duration = Duration::from_secs(12 * 60 * 60);
-/// How many backups are kept where nobody says it.
-const KEEP: u64 = 28;
 
 async fn make(app: &Arc<App>, request: Request) -> Result<Answer> {
     request.refuse_key()?;
@@ -76,8 +75,13 @@ async fn make(app: &Arc<App>, request: Request) -> Result<Answer> {
     {
         return Err(Error::not_found(format!("there is no database {db}; GET /api/dbs lists them")));
     }
-    let what = db.as_ref().map_or("all", |db| db.as_str()).to_owned();
-    Answer::json(&app.cluster.backups.write(state, consensus.cluster().to_owned(), db, &what).await?)
+    let (what, is_of_all) = (db.as_ref().map_or("all", |db| db.as_str()).to_owned(), db.is_none());
+    let made =
+        app.cluster.backups.write(state, consensus.cluster().to_owned(), db, &what, app.cluster.time_ms()).await?;
+    if is_of_all {
+        app.cluster.replace_missing_backups(&made.file).await;
+    }
+    Answer::json(&made)
 }
 
 async fn list(app: &Arc<App>, request: Request) -> Result<Answer> {
@@ -350,6 +354,8 @@ async fn delete(app: &Arc<App>, request: Request) -> Result<Answer> {
         Place::Here(path) => std::fs::remove_file(&path).map_err(|e| failed(&path, &e))?,
         Place::There(answer) => return Ok(*answer),
     }
+    // Without a majority the alarm cannot be written now; the periodic check raises it later.
+    tokio::time::timeout(LEARN, app.cluster.check_backups()).await.ok();
     Answer::json(&StatusAnswer { status: "deleted".to_owned(), rev: None })
 }
 
@@ -365,6 +371,7 @@ struct Wanted {
     #[serde(rename = "as")]
     name: Option<String>,
     at: Option<Value>,
+    ttl: Option<bool>,
 }
 
 /// What is to be restored, as a client says it.
@@ -373,6 +380,7 @@ fn wish(
     from: Option<String>,
     (col, name): (Option<&str>, Option<&str>),
     at: Option<&str>,
+    ttl: Option<bool>,
 ) -> Result<Wish> {
     db.check_creatable()?;
     let collection = match (col, name) {
@@ -386,7 +394,7 @@ fn wish(
         }
         (None, None) => None,
     };
-    Ok(Wish { db, from, collection, at: at.map(when).transpose()?, key: None })
+    Ok(Wish { db, from, collection, at: at.map(when).transpose()?, keeps_ttl: ttl.unwrap_or(true), key: None })
 }
 
 /// A moment of the past: a revision, or a time.
@@ -399,9 +407,9 @@ fn when(text: &str) -> Result<When> {
 }
 
 async fn restore(app: &Arc<App>, request: Request) -> Result<Answer> {
-    let Wanted { file, db, from, col, name, at } = request.json()?;
+    let Wanted { file, db, from, col, name, at, ttl } = request.json()?;
     let at = at.map(|at| at.as_str().map_or_else(|| at.to_string(), str::to_owned));
-    let wish = wish(DatabaseName::parse(&db)?, from, (col.as_deref(), name.as_deref()), at.as_deref())?;
+    let wish = wish(DatabaseName::parse(&db)?, from, (col.as_deref(), name.as_deref()), at.as_deref(), ttl)?;
     if request.is_done(app).await? {
         return Answer::json(&json!({ "status": "restored" }));
     }
@@ -456,6 +464,9 @@ async fn restored(
     }
     answer["documents"] = restored.documents.into();
     answer["versions"] = "left out".into();
+    if !restored.ttl_left_out.is_empty() {
+        answer["ttlLeftOut"] = restored.ttl_left_out.into();
+    }
     if restored.failed > 0 {
         answer["failed"] = restored.failed.into();
         answer["errors"] = restored.errors.into();
@@ -467,7 +478,8 @@ async fn upload(app: &Arc<App>, request: Request) -> Result<Answer> {
     request.refuse_key()?;
     let query = &request.query;
     let alone = (query.get("col"), query.get("as"));
-    let wish = wish(query.database()?, query.get("from").map(str::to_owned), alone, query.get("at"))?;
+    let ttl = query.parsed("ttl", "true or false")?;
+    let wish = wish(query.database()?, query.get("from").map(str::to_owned), alone, query.get("at"), ttl)?;
     let shelf = &app.cluster.backups;
     shelf.open()?;
     let encoding = request.header("content-encoding")?.unwrap_or_default().to_owned();
@@ -507,53 +519,4 @@ async fn upload(app: &Arc<App>, request: Request) -> Result<Answer> {
     let answer = restored(app, &request, path.clone(), wish, Some(name)).await?;
     in_vain.done();
     Ok(answer)
-}
-
-async fn schedule(app: &Arc<App>, request: Request) -> Result<Answer> {
-    let index = request.ready_to_read(app).await?;
-    Ok(Answer::json(&app.cluster.backup_schedule().await?)?.index(index))
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct NewSchedule {
-    every: Option<String>,
-    keep: Option<u64>,
-    to: Option<String>,
-}
-
-async fn set_schedule(app: &Arc<App>, request: Request) -> Result<Answer> {
-    let NewSchedule { every, keep, to } = request.json()?;
-    if keep == Some(0) {
-        return Err(Error::bad_request("keep: the newest one always stays: 1 or more"));
-    }
-    let to = to.filter(|to| to != "dir").unwrap_or_default();
-    if !to.is_empty() {
-        let refused = |why: String| {
-            Error::bad_request(format!(
-                "to: {}: {why}; \"dir\": they stay in the BackupDir of the node that makes them",
-                shown(&to)
-            ))
-        };
-        // Better now than when the first one is due.
-        let bucket = Bucket::open(&to).map_err(refused)?;
-        let asked = tokio::time::timeout(request.call.left(), bucket.look()).await;
-        let silent = "the bucket does not answer; outside of its cloud each node needs AWS_ACCESS_KEY_ID and the like in its environment";
-        asked.map_err(|_| refused(silent.to_owned()))?.map_err(refused)?;
-    }
-    let every_ms = match every.as_deref() {
-        None | Some("never") => 0,
-        Some(text) => {
-            let every = humantime::parse_duration(text).ok().map(|every| every.as_millis());
-            every.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0).ok_or_else(|| {
-                Error::bad_request(format!("every: {} is no time, such as \"6h\", \"30m\" or \"1d\"", shown(text)))
-            })?
-        }
-    };
-    let mut changes = Map::new();
-    changes.insert("backupEveryMs".to_owned(), every_ms.into());
-    changes.insert("backupKeep".to_owned(), keep.unwrap_or(KEEP).into());
-    changes.insert(BACKUP_TO.to_owned(), to.into());
-    super::cluster::set(app, &request, changes).await?;
-    Answer::json(&app.cluster.backup_schedule().await?)
 }

@@ -1,0 +1,37 @@
+//! Protection of the data that is configured but not in effect: missing backups and unenforced rules.
+
+use jettra_client::wire::ClusterEvent;
+use serde_json::Value;
+
+use super::diagnose::{Sight, shell};
+use super::memory::Found;
+use crate::cluster::duties;
+
+fn alarms<'a>(sight: &'a Sight, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {
+    sight.alarms.iter().filter(move |alarm| alarm.details.get("alarm").is_some_and(|own| own == name))
+}
+
+pub(super) fn missing_backups(sight: &Sight, found: &mut Vec<Found>) {
+    found.extend(alarms(sight, duties::missing_backups::ALARM).map(|alarm| Found {
+        key: format!("missing backups of {}", alarm.node.as_deref().unwrap_or_default()),
+        since: Some(alarm.time),
+        what: alarm.message.clone(),
+        works: "everything else; the next backup is made on schedule".to_owned(),
+        at_risk: "that backup cannot be restored from the cluster".to_owned(),
+        next: format!(
+            "put the file back into BackupDir, or find out what removed it and back up all databases now: {}",
+            shell(sight, "backup")
+        ),
+    }));
+}
+
+pub(super) fn unenforced_rules(sight: &Sight, found: &mut Vec<Found>) {
+    found.extend(alarms(sight, duties::rules::ALARM).map(|alarm| Found {
+        key: format!("rules of {}", alarm.details.get("collection").and_then(Value::as_str).unwrap_or_default()),
+        since: Some(alarm.time),
+        what: alarm.message.clone(),
+        works: "everything else".to_owned(),
+        at_risk: "a unique rule accepts duplicates; writes that a referenced rule must check fail".to_owned(),
+        next: "correct the documents that POST /api/rules/check lists, then save the rule in _rules again".to_owned(),
+    }));
+}

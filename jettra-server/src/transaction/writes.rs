@@ -1,0 +1,161 @@
+//! The uncommitted writes of a transaction, and what its queries derive from them.
+//!
+//! Derived data is updated from the write log when a query needs it, so a statement costs time in proportion to what it
+//! reads and to the writes since the last statement, not to the size of the transaction.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::work::Place;
+use crate::query::source::Index;
+
+/// The documents that a transaction wrote to one collection, by id; `None` is a deletion.
+pub(super) type Documents = BTreeMap<String, Option<Bytes>>;
+
+/// The index entries of those documents: key and id.
+pub(super) type Entries = BTreeSet<(Bytes, String)>;
+
+/// The approximate memory of an index entry beyond its key and id.
+const ENTRY_BYTES: usize = 128;
+
+/// The writes of a transaction.
+#[derive(Debug, Default)]
+pub(super) struct Writes {
+    documents: BTreeMap<Place, Arc<Documents>>,
+    log: Vec<Logged>,
+    /// The size of all ids and bodies in the log.
+    bytes: usize,
+    /// Per index: the log position up to which writes were examined, and whether one had several keys.
+    multikey: HashMap<u64, (usize, bool)>,
+    entries: HashMap<u64, IndexEntries>,
+    entry_bytes: usize,
+    /// Per collection: the log position up to which writes were counted, and the change in the number of documents.
+    counts: BTreeMap<Place, (usize, i64)>,
+}
+
+#[derive(Debug)]
+struct Logged {
+    place: Place,
+    id: String,
+    body: Option<Bytes>,
+    /// The transaction's previous write of this document, if any.
+    previous: Option<Option<Bytes>>,
+}
+
+#[derive(Debug, Default)]
+struct IndexEntries {
+    position: usize,
+    entries: Arc<Entries>,
+}
+
+impl Logged {
+    fn bytes(&self) -> usize {
+        self.id.len() + self.body.as_ref().map_or(0, Bytes::len)
+    }
+}
+
+/// The writes to `place` from `position` on, which is advanced past them.
+fn since<'a>(log: &'a [Logged], place: &'a Place, position: &mut usize) -> impl Iterator<Item = &'a Logged> + use<'a> {
+    let from = std::mem::replace(position, log.len());
+    log[from..].iter().filter(move |write| write.place == *place)
+}
+
+/// A document that the index rejects has no keys; the commit fails for it.
+fn keys(index: &Index, body: Option<&Bytes>) -> Vec<Vec<u8>> {
+    body.and_then(|body| index.definition.keys_of(body).ok()).unwrap_or_default()
+}
+
+impl Writes {
+    /// The number of writes, counting each write of the same document.
+    pub fn count(&self) -> usize {
+        self.log.len()
+    }
+
+    /// The size of all ids and bodies written.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// The approximate memory of the index entries derived so far.
+    pub fn entry_bytes(&self) -> usize {
+        self.entry_bytes
+    }
+
+    /// Saves a document, or deletes it if `body` is `None`.
+    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>) {
+        let documents = Arc::make_mut(self.documents.entry(place.clone()).or_default());
+        let previous = documents.insert(id.to_owned(), body.clone());
+        let write = Logged { place: place.clone(), id: id.to_owned(), body, previous };
+        self.bytes += write.bytes();
+        self.log.push(write);
+    }
+
+    /// Undoes all writes after the first `count`. No query may have run since they were made.
+    pub fn truncate(&mut self, count: usize) {
+        for write in self.log.drain(count..).rev() {
+            self.bytes -= write.bytes();
+            let documents = Arc::make_mut(self.documents.entry(write.place).or_default());
+            match write.previous {
+                Some(previous) => documents.insert(write.id, previous),
+                None => documents.remove(&write.id),
+            };
+        }
+    }
+
+    /// The last write of a document, if any; the inner `None` is a deletion.
+    pub fn document(&self, place: &Place, id: &str) -> Option<Option<Bytes>> {
+        self.documents.get(place)?.get(id).cloned()
+    }
+
+    /// The documents written to a collection.
+    pub fn documents(&self, place: &Place) -> Arc<Documents> {
+        self.documents.get(place).cloned().unwrap_or_default()
+    }
+
+    /// Whether any written document has had several keys in `index`.
+    pub fn is_multikey(&mut self, place: &Place, index: &Index) -> bool {
+        let (position, is_multikey) = self.multikey.entry(index.id).or_default();
+        if !*is_multikey {
+            *is_multikey = since(&self.log, place, position).any(|write| keys(index, write.body.as_ref()).len() > 1);
+        }
+        *is_multikey
+    }
+
+    /// The entries of the written documents in `index`.
+    pub fn entries(&mut self, place: &Place, index: &Index) -> Arc<Entries> {
+        let IndexEntries { position, entries } = self.entries.entry(index.id).or_default();
+        for write in since(&self.log, place, position) {
+            let entries = Arc::make_mut(entries);
+            for key in keys(index, write.previous.as_ref().and_then(Option::as_ref)) {
+                self.entry_bytes -= ENTRY_BYTES + key.len() + write.id.len();
+                entries.remove(&(key.into(), write.id.clone()));
+            }
+            for key in keys(index, write.body.as_ref()) {
+                self.entry_bytes += ENTRY_BYTES + key.len() + write.id.len();
+                entries.insert((key.into(), write.id.clone()));
+            }
+        }
+        Arc::clone(entries)
+    }
+
+    /// The change in the number of documents of a collection. `is_stored` says whether an id is in the snapshot.
+    pub fn count_change(&mut self, place: &Place, is_stored: impl Fn(&str) -> bool) -> i64 {
+        let (position, change) = self.counts.entry(place.clone()).or_default();
+        for write in since(&self.log, place, position) {
+            let existed = write.previous.as_ref().map_or_else(|| is_stored(&write.id), Option::is_some);
+            *change += i64::from(write.body.is_some()) - i64::from(existed);
+        }
+        *change
+    }
+
+    /// The last write of each document, in the order of those writes.
+    pub fn last_writes(&self) -> Vec<(&Place, &str, Option<&Bytes>)> {
+        let mut later = HashSet::new();
+        let last = self.log.iter().rev().filter(|write| later.insert((&write.place, &write.id)));
+        let mut last: Vec<_> = last.map(|write| (&write.place, write.id.as_str(), write.body.as_ref())).collect();
+        last.reverse();
+        last
+    }
+}
