@@ -16,8 +16,10 @@ use crate::error::Result;
 use crate::raft::Consensus;
 use crate::state::Op;
 
-/// How long others wait at most.
+/// How long others wait at most, not counting round trips and fsyncs.
 const LIMIT: Duration = Duration::from_millis(500);
+/// How long others wait at most on the slowest links and disks.
+const MAX_LIMIT: Duration = Duration::from_secs(3);
 /// Between two looks whether they still have to.
 const LOOK: Duration = Duration::from_millis(2);
 
@@ -38,8 +40,8 @@ struct Hold {
 pub(super) type Place = (String, String);
 
 impl Holds {
-    pub fn begin(&self, place: Place) {
-        let until = Instant::now() + LIMIT;
+    pub fn begin(&self, place: Place, limit: Duration) {
+        let until = Instant::now() + limit;
         self.change(|held| match held.iter_mut().find(|hold| hold.place == place) {
             Some(hold) => hold.until = until,
             None => held.push(Hold { place, until }),
@@ -89,8 +91,7 @@ fn is_at((db, col): &Place, other_db: &DatabaseName, other_col: &CollectionName)
 }
 
 impl Cluster {
-    /// Has the leader keep other writes of documents away from a collection until one `amend` there is done, half a second at
-    /// most.
+    /// Has the leader keep other writes of documents away from a collection until one `amend` there is done, or the hold expires.
     ///
     /// # Errors
     /// `no_leader`, and what an older leader says, which does not know this.
@@ -110,7 +111,12 @@ impl Cluster {
     ) -> Result<std::result::Result<u64, crate::raft::NotLeader>> {
         let confirmed = consensus.read_index(false).await?;
         if confirmed.is_ok() {
-            self.holds.begin(place);
+            // The hold must outlast the writes that are already in the log, and the holder's read and proposal.
+            let picture = consensus.picture();
+            let round_trip = picture.matched.keys().filter_map(|id| self.peers.round_trips.get(*id)).max();
+            let limit = (LIMIT + 6 * round_trip.unwrap_or_default() + 2 * consensus.log().fsyncs().p99).min(MAX_LIMIT);
+            self.holds.begin(place, limit);
+            consensus.wait_applied(picture.last, limit).await;
         }
         Ok(confirmed)
     }

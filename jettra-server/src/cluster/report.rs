@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::Cluster;
 use crate::clock::now_ms;
-use crate::raft::{Consensus, Envelope};
+use crate::raft::{Consensus, Envelope, log_alarm_bytes};
 use crate::state::MemberDoc;
 use crate::tls;
 
@@ -59,6 +59,37 @@ pub struct Report {
     /// How its certificate is, where it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<tls::Standing>,
+    /// Its timings and log. Version 0.1 does not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub raft: Option<RaftReport>,
+}
+
+/// The part of a [`Report`] about consensus.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RaftReport {
+    /// `HeartbeatMs`.
+    pub heartbeat_ms: u64,
+    /// `ElectionMinMs`.
+    pub election_min_ms: u64,
+    /// The member with the longest measured round trip.
+    pub slowest_link: Option<Link>,
+    /// The size of the log on disk.
+    pub log_bytes: u64,
+    /// The size that the log exceeds only if it cannot be purged.
+    pub log_alarm_bytes: u64,
+    /// Why the node cannot store the snapshot that it is being sent.
+    pub snapshot_error: Option<String>,
+}
+
+/// The network path to another member.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Link {
+    /// The member's `NodeID`.
+    pub peer: String,
+    /// The round-trip time in milliseconds.
+    pub round_trip_ms: u64,
 }
 
 /// What is known of another node.
@@ -105,10 +136,30 @@ impl Cluster {
             fsync_all_us: fsyncs.map_or(0, |f| u64::try_from(f.all.as_micros()).unwrap_or(u64::MAX)),
             applied: consensus.as_ref().map_or(0, |c| c.applied_index()),
             uptime_ms: u64::try_from(STARTED.elapsed().as_millis()).unwrap_or(u64::MAX),
+            raft: consensus.as_ref().map(|c| self.raft_report(c)),
             digest_index: consensus.and_then(|c| c.state().digest_checks().pop()).map(|check| check.index),
             wrong_passwords: self.wrong_passwords.within_a_minute(),
             data_dir: self.full_data_dir(),
             tls: self.tls.standing(),
+        }
+    }
+
+    fn raft_report(&self, consensus: &Consensus) -> RaftReport {
+        let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+        let link =
+            |doc: MemberDoc| Some(Link { round_trip_ms: ms(self.peers.round_trips.get(doc.raft_id)?), peer: doc.id });
+        RaftReport {
+            heartbeat_ms: ms(self.options().raft.heartbeat),
+            election_min_ms: ms(self.options().raft.election_min),
+            slowest_link: consensus
+                .state()
+                .members()
+                .into_iter()
+                .filter_map(link)
+                .max_by_key(|link| link.round_trip_ms),
+            log_bytes: consensus.log().disk_bytes(),
+            log_alarm_bytes: log_alarm_bytes(self.options().retain_bytes),
+            snapshot_error: consensus.contact().snapshot_error(),
         }
     }
 
@@ -122,9 +173,10 @@ impl Cluster {
             let (peer, id) = (self.peers.member(doc.raft_id, &doc.url), doc.raft_id);
             let call =
                 Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
+            let limit = self.peers.round_trips.timeout(id, ASK);
             asked.spawn(async move {
                 let (sent, started) = (now_ms(), Instant::now());
-                let report = peer.call_json::<Report>("/raft/rpc/report", &call, ASK).await.ok();
+                let report = peer.call_json::<Report>("/raft/rpc/report", &call, limit).await.ok();
                 // It read its clock about half way.
                 let then = sent + u64::try_from(started.elapsed().as_millis() / 2).unwrap_or(0);
                 (id, report, then)

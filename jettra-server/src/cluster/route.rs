@@ -14,11 +14,11 @@ use super::audit::deed;
 use super::consistency::Consistency;
 use super::{Cluster, ClusterCall, ClusterRequest};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::peers::PeerError;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus, Envelope, Member, NotLeader};
 use crate::state::{Answer, By, CHANGED, Command, Op, RequestKey, stamp};
+use crate::{feature, limits};
 
 /// The principal of what nodes do by themselves. No user has this name.
 pub(super) const OWN: &str = "_node";
@@ -377,7 +377,7 @@ impl Cluster {
                         tokio::select! {
                             done = sent => done,
                             // Who stands still answers late, or never.
-                            why = follows_another(&consensus, &member), if repeatable => {
+                            why = self.replaced(&consensus, id, &member, repeatable) => {
                                 Err(PeerError::NoAnswer { url: member.url.clone(), why })
                             }
                         }
@@ -440,17 +440,28 @@ impl Cluster {
             },
         };
         // A read's round is repeated anyway: it must not hang on a leader that has just gone.
-        let limit = if path == "/raft/rpc/read-index" { limit.min(Duration::from_secs(1)) } else { limit };
+        let limit = if path == "/raft/rpc/read-index" {
+            limit.min(self.peers.round_trips.timeout(id, limits::LEADER_ROUND))
+        } else {
+            limit
+        };
         peer.call_json(path, &envelope, limit).await
     }
-}
 
-/// Waits until Raft knows another leader than this one.
-async fn follows_another(consensus: &Consensus, leader: &Member) -> String {
-    loop {
-        consensus.changed(Duration::from_secs(1)).await;
-        if let Some((name, _)) = consensus.standing().1.filter(|(name, _)| *name != leader.name) {
-            return format!("{name} leads now");
+    /// Completes when it is no longer worth waiting for the response of `leader`, because another node leads.
+    async fn replaced(&self, consensus: &Consensus, id: u64, leader: &Member, repeatable: bool) -> String {
+        let timings = &self.options().raft;
+        let mut was_silent = false;
+        loop {
+            was_silent |= consensus.contact().silence_of(id).is_some_and(|silence| silence >= timings.election_min);
+            if let Some((name, _)) = consensus.standing().1.filter(|(name, _)| *name != leader.name) {
+                // A leader that handed over still reports the outcome, which a retry could not find out.
+                if !repeatable && !was_silent {
+                    tokio::time::sleep(2 * timings.election_max).await;
+                }
+                return format!("{name} leads now");
+            }
+            consensus.changed(timings.heartbeat).await;
         }
     }
 }

@@ -243,7 +243,10 @@ impl Cluster {
         let peer = self.peers.member(leader.raft_id, &leader.url);
         let (from, to) = (consensus.id(), leader.raft_id);
         let call = Envelope { cluster: consensus.cluster().to_owned(), from, to, body: json!({}) };
-        let nodes = peer.call_json::<Vec<NodeView>>("/raft/rpc/nodes", &call, ASK).await.unwrap_or_default();
+        let nodes = peer
+            .call_json::<Vec<NodeView>>("/raft/rpc/nodes", &call, self.peers.round_trips.timeout(to, ASK))
+            .await
+            .unwrap_or_default();
         *told = Some((Instant::now(), nodes.clone()));
         nodes
     }
@@ -306,12 +309,12 @@ impl Cluster {
                 continue;
             }
             let peer = self.peers.member(doc.raft_id, &doc.url);
-            let id = doc.raft_id;
+            let (id, limit) = (doc.raft_id, self.peers.round_trips.timeout(doc.raft_id, ASK));
             let call =
                 Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
             asked.spawn(async move {
                 let started = Instant::now();
-                let numbers = peer.call_json::<MachineMetrics>("/raft/rpc/machine", &call, ASK).await;
+                let numbers = peer.call_json::<MachineMetrics>("/raft/rpc/machine", &call, limit).await;
                 numbers.ok().map(|n| {
                     let latency = (started.elapsed().as_secs_f64() * 1e6).round() / 1e3;
                     (id, MachineMetrics { latency, ..n })

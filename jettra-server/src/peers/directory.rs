@@ -11,6 +11,7 @@ use rustls::ClientConfig;
 use super::client::Peer;
 use super::clocks::Clocks;
 use super::hearing::Hearing;
+use super::round_trips::RoundTrips;
 use super::secret::Secrets;
 
 /// Who is called.
@@ -43,6 +44,8 @@ pub struct Peers {
     pub hearing: Hearing,
     /// What the clock of each says.
     pub clocks: Clocks,
+    /// The round-trip time to each.
+    pub(crate) round_trips: RoundTrips,
 }
 
 /// Where a member is.
@@ -78,6 +81,7 @@ impl Peers {
             addresses: RwLock::default(),
             hearing: Hearing::default(),
             clocks: Clocks::default(),
+            round_trips: RoundTrips::default(),
         })
     }
 

@@ -12,6 +12,8 @@ use super::seal::SEAL;
 
 /// Bytes of the length before a message.
 const HEAD: usize = 4;
+/// Bytes written between two reports of progress.
+const PROGRESS_BYTES: usize = 256 << 10;
 
 /// Both ends of a line on this node.
 pub struct Line<R, W> {
@@ -40,6 +42,15 @@ impl<W: AsyncWrite + Unpin> Sender<W> {
     /// # Errors
     /// Those of `write` and of the connection, which is of no use then.
     pub async fn send(&mut self, write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> io::Result<()> {
+        self.send_with_progress(write, || {}).await
+    }
+
+    /// Like [`Sender::send`], and calls `progress` whenever the connection has accepted more bytes.
+    pub(crate) async fn send_with_progress(
+        &mut self,
+        write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>,
+        progress: impl Fn(),
+    ) -> io::Result<()> {
         self.message.clear();
         self.message.extend_from_slice(&[0; HEAD]);
         write(&mut self.message)?;
@@ -47,7 +58,10 @@ impl<W: AsyncWrite + Unpin> Sender<W> {
         self.position += 1;
         let length = u32::try_from(self.message.len() - HEAD).map_err(|_| io::Error::other("a message is too long"))?;
         self.message[..HEAD].copy_from_slice(&length.to_be_bytes());
-        self.io.write_all(&self.message).await?;
+        for chunk in self.message.chunks(PROGRESS_BYTES) {
+            self.io.write_all(chunk).await?;
+            progress();
+        }
         // TLS may have kept a part.
         self.io.flush().await?;
         // One large message must not take its room for ever.

@@ -19,6 +19,7 @@
 //! - [`Sessions`]: the called side; [`Pace`]: how fast strangers may try
 //! - [`Handshake`], [`Key`]: the proofs, and what seals the calls
 //! - [`Line`]: sealed messages in both directions, on a connection of its own
+//! - `round_trips`: how far away each member is
 //! - `clocks`: what the members' clocks say
 //! - [`Hearing`]: when each member was last heard, in either direction
 //! - `socket_owner`: whose process is at the other end
@@ -33,6 +34,7 @@ mod line;
 mod own_process;
 mod pace;
 mod proof;
+mod round_trips;
 mod seal;
 mod secret;
 mod sessions;

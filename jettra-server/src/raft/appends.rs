@@ -1,34 +1,21 @@
-//! The connections over which a leader sends entries and heartbeats to a follower: one request at a time, and what comes
-//! meanwhile goes together in the next one.
-//!
-//! Nothing of HTTP is left on the way of a write between two nodes. (Measured: with several requests under way at once there
-//! were more of them, each with less, and fewer writes a second.)
+//! The follower's end of a replication stream: entries and heartbeats from the leader, one request at a time.
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::consensus::Consensus;
+use super::log::{LogId, Vote};
 use super::types::TypeConfig;
-use super::wire::{read_append, write_append};
+use super::wire::read_append;
 use crate::peers::Line;
 
-/// Sends a request to the follower at the other end and waits for its answer. Where this fails, or is given up, the
-/// connection is of no use any more.
-///
-/// # Errors
-/// Those of the connection.
-pub async fn ask<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
-    line: &mut Line<R, W>,
-    request: &AppendEntriesRequest<TypeConfig>,
-) -> io::Result<AppendEntriesResponse<TypeConfig>> {
-    line.sender.send(|out| write_append(out, request)).await?;
-    let answer = line.receiver.next().await?;
-    let answer = answer.ok_or_else(|| io::Error::new(io::ErrorKind::UnexpectedEof, "the follower has hung up"))?;
-    Ok(serde_json::from_slice(&answer)?)
-}
+/// A heartbeat that openraft has not answered within this time is probably waiting for an fsync.
+const HEARTBEAT_WAIT: Duration = Duration::from_millis(10);
 
 /// Answers what `leader` sends over `line`, until either end has ended it. `may_go_on` is asked for each request whether it
 /// still counts. Where the leader has ended it, that may be the end of its process: see `succession`.
@@ -48,7 +35,7 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
                 return Ok(());
             }
             // Raft has stopped: whoever opens the next connection is told why.
-            let Ok(answer) = consensus.raft().append_entries(request).await else { return Ok(()) };
+            let Some(answer) = append(&consensus, request).await else { return Ok(()) };
             line.sender.send(|out| Ok(serde_json::to_writer(out, &answer)?)).await?;
         }
         Err(io::Error::from(io::ErrorKind::UnexpectedEof))
@@ -58,4 +45,37 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
         drop(line);
         consensus.has_hung_up(leader).await;
     }
+}
+
+/// Hands `request` to openraft and returns the response, or `None` if Raft has stopped.
+///
+/// openraft answers a heartbeat only when all earlier appends are on disk, so under load a slow disk would miss every
+/// heartbeat's deadline. A heartbeat only asserts the vote and the entries up to `prev_log_id`, so it is answered as soon
+/// as those are on disk.
+async fn append(
+    consensus: &Consensus,
+    request: AppendEntriesRequest<TypeConfig>,
+) -> Option<AppendEntriesResponse<TypeConfig>> {
+    let (is_heartbeat, vote, prev) = (request.entries.is_empty(), request.vote, request.prev_log_id);
+    let mut appended = pin!(consensus.raft().append_entries(request));
+    if is_heartbeat {
+        let confirmed = async {
+            tokio::time::sleep(HEARTBEAT_WAIT).await;
+            is_durable(consensus, vote, prev).await
+        };
+        tokio::select! {
+            biased;
+            response = &mut appended => return response.ok(),
+            true = confirmed => return Some(AppendEntriesResponse::Success),
+        }
+    }
+    appended.await.ok()
+}
+
+/// Whether this node still follows `vote`, and has that leader's log on disk up to `prev`.
+async fn is_durable(consensus: &Consensus, vote: Vote, prev: Option<LogId>) -> bool {
+    let flushed = consensus.raft().watch_log_progress().get();
+    // This query is queued behind the heartbeat, so openraft has renewed the leader's lease when it returns.
+    flushed.is_some_and(|flushed| flushed.vote == vote && flushed.last_log_id >= prev)
+        && consensus.raft().with_raft_state(move |state| *state.vote_ref() == vote).await.unwrap_or(false)
 }

@@ -1,6 +1,7 @@
 //! What a node has heard of leaders, and of those who would be: it says afterwards why the node was elected itself, and
 //! whether nobody else can be.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -10,6 +11,9 @@ use crate::lasting::Unless;
 
 /// A leader that was asked to hand over is believed to be the reason of an election for so long.
 const HANDED_OVER: Duration = Duration::from_secs(5);
+
+/// A failed snapshot is reported for this long, which is longer than the pause between two attempts.
+const SNAPSHOT_ERROR_AGE: Duration = Duration::from_secs(20);
 
 /// Whom this node has heard as a leader, and when.
 #[derive(Debug, Default)]
@@ -24,6 +28,10 @@ pub struct Contact {
     given_up: Mutex<Vec<u64>>,
     /// Those whose snapshots are being received, the latest last.
     senders: Mutex<Vec<Sender>>,
+    /// The number of snapshots that have started to arrive.
+    snapshots: AtomicU64,
+    /// Why the last snapshot was not installed, and when.
+    snapshot_error: Mutex<Option<(String, Instant)>>,
 }
 
 /// A leader that sends a snapshot: by which vote it leads, its Raft id, and what the snapshot says of it.
@@ -82,6 +90,22 @@ impl Contact {
                 senders.remove(place);
             }
         })
+    }
+
+    /// Counts a snapshot that starts to arrive, and returns a test for whether a later one has started since.
+    pub(super) fn start_snapshot(&self) -> impl Fn() -> bool {
+        let number = self.snapshots.fetch_add(1, Ordering::Relaxed) + 1;
+        move || self.snapshots.load(Ordering::Relaxed) != number
+    }
+
+    /// Records why a snapshot could not be stored, or `None` after one was.
+    pub(super) fn set_snapshot_error(&self, error: Option<String>) {
+        *self.snapshot_error.lock() = error.map(|error| (error, Instant::now()));
+    }
+
+    /// Why this node currently cannot store a snapshot.
+    pub fn snapshot_error(&self) -> Option<String> {
+        self.snapshot_error.lock().clone().filter(|(_, at)| at.elapsed() < SNAPSHOT_ERROR_AGE).map(|(error, _)| error)
     }
 
     /// Those whose snapshots are being received, the latest last.

@@ -1,6 +1,8 @@
 //! The called side of Raft's calls: checked, then handed to openraft.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -19,7 +21,7 @@ use super::store::Fresh;
 use super::types::TypeConfig;
 use super::wire::Envelope;
 use crate::error::{Error, Result};
-use crate::peers::{Admitted, Line, not_let_in};
+use crate::peers::{Admitted, Line, StreamKey, not_let_in};
 use crate::state::{Importer, State};
 
 /// Refuses a call that is not between members of this cluster, before openraft sees it.
@@ -115,21 +117,28 @@ pub async fn call(consensus: &Consensus, name: &str, body: &Bytes, proved: u64) 
             let call = parse::<VoteRequest<TypeConfig>>(body)?;
             check(consensus, &call, proved)?;
             may_vote(consensus, &call.body)?;
-            match consensus.unless_promised(call.body.leadership_transfer, raft.vote(call.body)).await {
-                Some(voted) => answer(&voted.map_err(stopped)?),
-                None => answer(&refusal(consensus)?),
+            let voted = consensus.unless_promised(call.body.leadership_transfer, raft.vote(call.body.clone())).await;
+            let Some(voted) = voted else { return answer(&refusal(consensus)?) };
+            let voted = voted.map_err(stopped)?;
+            if voted.vote_granted {
+                consensus.candidates().note_vote(&call.body);
             }
+            answer(&voted)
         }
         "pre-vote" => {
             let call = parse::<VoteRequest<TypeConfig>>(body)?;
             check(consensus, &call, proved)?;
             may_vote(consensus, &call.body)?;
-            let theirs = call.body.last_log_id;
-            let answered = consensus.unless_promised(call.body.leadership_transfer, raft.pre_vote(call.body)).await;
+            let request = call.body;
+            let answered = consensus.unless_promised(request.leadership_transfer, raft.pre_vote(request.clone())).await;
             let Some(answered) = answered else { return answer(&refusal(consensus)?) };
-            let answered = answered.map_err(stopped)?;
-            if !answered.vote_granted && answered.last_log_id > theirs {
+            let mut answered = answered.map_err(stopped)?;
+            if !answered.vote_granted && answered.last_log_id > request.last_log_id {
                 consensus.contact().refused_one_behind();
+            }
+            answered.vote_granted &= !consensus.candidates().must_wait(&request, consensus.contact().silence());
+            if answered.vote_granted {
+                consensus.candidates().note_pre_vote(&request);
             }
             answer(&answered)
         }
@@ -188,15 +197,51 @@ where
     check(consensus, &call, proved)?;
     let head = call.body;
     head.check().map_err(Error::bad_request)?;
+    let is_deposed =
+        || consensus.log().vote().is_some_and(|own| head.vote.partial_cmp(&own).is_none_or(Ordering::is_lt));
+    let superseded = || Error::conflict("the snapshot is superseded by a later leader or a later snapshot");
+    if is_deposed() {
+        return Err(superseded());
+    }
     tracing::info!(from = proved, at = ?head.meta.last_log_id.map(|id| id.index), "receiving a snapshot");
     let sender = head.meta.last_membership.get_node(&proved).cloned();
     let _receiving = sender.map(|member| consensus.contact().receives_from((head.vote, proved, member)));
 
+    // Only one snapshot is imported at a time, so one whose sender has gone silent must not block the next.
+    let has_successor = consensus.contact().start_snapshot();
+    let obsolete = async {
+        while !has_successor() && !is_deposed() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let (fresh, state) = tokio::select! {
+        imported = import(consensus, &head, reader, key.stream(sequence), body) => imported?,
+        () = obsolete => return Err(superseded()),
+    };
+    consensus.contact().set_snapshot_error(None);
+    let snapshot = Snapshot { meta: head.meta, snapshot: SnapshotData::Received { fresh, state } };
+    let installed = consensus.raft().install_full_snapshot(head.vote, snapshot).await.map_err(stopped)?;
+    answer(&installed)
+}
+
+/// Writes the records of `body` into a fresh store. If this future is dropped, the import ends and the store is removed.
+async fn import<S, E>(
+    consensus: &Consensus,
+    head: &Head,
+    mut reader: Reader,
+    key: StreamKey,
+    mut body: S,
+) -> Result<(Fresh, State)>
+where
+    S: Stream<Item = std::result::Result<Bytes, E>> + Unpin,
+    E: std::fmt::Display,
+{
     let (pieces, mut incoming) = mpsc::channel::<Bytes>(8);
     let store = consensus.store().clone();
-    let key = key.stream(sequence);
+    let head = head.clone();
     let import = tokio::task::spawn_blocking(move || -> std::result::Result<(Fresh, State), String> {
         let fresh = store.fresh().map_err(|e| e.to_string())?;
+        head.check_space(store.dir())?;
         let mut importer = Importer::new(fresh.store().map_err(|e| e.to_string())?).map_err(|e| e.to_string())?;
         reader.import(&key, &mut importer)?;
         while let Some(piece) = incoming.blocking_recv() {
@@ -217,10 +262,10 @@ where
     }
     drop(pieces);
     let imported = import.await.map_err(|e| Error::internal(e.to_string()))?;
-    let (fresh, state) = imported.map_err(Error::bad_request)?;
-    let snapshot = Snapshot { meta: head.meta, snapshot: SnapshotData::Received { fresh, state } };
-    let installed = consensus.raft().install_full_snapshot(head.vote, snapshot).await.map_err(stopped)?;
-    answer(&installed)
+    imported.map_err(|e| {
+        consensus.contact().set_snapshot_error(Some(e.clone()));
+        Error::bad_request(e)
+    })
 }
 
 async fn next<S, E>(body: &mut S) -> Result<Option<Bytes>>
@@ -228,7 +273,7 @@ where
     S: Stream<Item = std::result::Result<Bytes, E>> + Unpin,
     E: std::fmt::Display,
 {
-    let idle = std::time::Duration::from_secs(30);
+    let idle = Duration::from_secs(30);
     let piece = tokio::time::timeout(idle, body.next()).await;
     let piece = piece.map_err(|_| Error::bad_request("the snapshot stopped for 30 s"))?;
     piece.transpose().map_err(|e| Error::bad_request(format!("the snapshot broke off: {e}")))

@@ -8,11 +8,10 @@ use futures_util::{Stream, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
+use super::batch_limit;
 use super::log::{Entry, LogId, LogStore, Vote};
 use super::types::TypeConfig;
 
-/// Bytes that one read for replication returns at most, unless a single entry is larger.
-const REPLICATION_BYTES: usize = 4 << 20;
 /// Bytes that one read for `apply` returns at most, unless a single entry is larger.
 const APPLY_BYTES: usize = 1 << 20;
 
@@ -47,7 +46,7 @@ impl RaftLogReader<TypeConfig> for LogStorage {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.0.read(start, end, REPLICATION_BYTES).await
+        self.0.read(start, end, batch_limit::MAX_BYTES).await
     }
 
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend

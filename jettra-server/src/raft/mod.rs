@@ -3,7 +3,10 @@
 //! - `log`: the log on disk, over the crate `raft-log`, and what entries are made of
 //! - `types`, `log_storage`: what openraft is told about our cluster, and its traits over the log
 //! - `store`, `machine`: the state on disk and openraft's state machine over it
-//! - `snapshot`, `wire`, `network`: what travels between nodes, and at which `pace`; `appends`: the log's own connection
+//! - `snapshot`, `wire`, `network`: what travels between nodes, and at which `pace`
+//! - `append_stream`, `appends`: the leader's and the follower's end of a replication stream; `batch_limit`: request sizes
+//! - `snapshot_sender`, `followers`: sending a snapshot; the replication state of each follower
+//! - `candidates`: tie-breaking between candidates
 //! - [`incoming`]: the called side of it
 //! - [`fetch`]: a whole state from another member
 //! - `fuzzed`: what reads bytes from outside, for `fuzz/`
@@ -13,11 +16,15 @@
 //! - `contact`: why this node was elected
 //! - `succession`: what follows when a leader's process has ended
 
+mod append_stream;
 mod appends;
+mod batch_limit;
+mod candidates;
 mod commits;
 mod consensus;
 mod contact;
 pub mod fetch;
+mod followers;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzed;
 pub mod incoming;
@@ -28,6 +35,7 @@ mod network;
 pub mod offline;
 mod pace;
 mod snapshot;
+mod snapshot_sender;
 mod store;
 mod succession;
 #[cfg(test)]
@@ -35,7 +43,7 @@ mod suite;
 mod types;
 mod wire;
 
-pub use consensus::{Committed, Consensus, NotLeader, Picture, Settings};
+pub use consensus::{Committed, Consensus, NotLeader, Picture, Replication, Settings, log_alarm_bytes};
 pub use contact::Cause;
 pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;

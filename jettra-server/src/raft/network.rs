@@ -1,108 +1,94 @@
 //! openraft's outgoing calls, over [`crate::peers`].
 
 use std::future::Future;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
-use openraft::{EntryPayload, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::{mpsc, watch};
 
-use super::appends;
-use super::log::{Member, Vote};
+use super::append_stream::AppendStream;
+use super::batch_limit::BatchLimit;
+use super::candidates::Candidates;
+use super::followers::{Follower, Followers};
+use super::log::{LogId, Member, Vote};
 use super::machine::{SnapshotData, SnapshotOf};
-use super::pace::{Pace, Sending};
 use super::snapshot;
+use super::snapshot_sender::SnapshotSender;
 use super::types::TypeConfig;
 use super::wire::Envelope;
-use crate::peers::{NOT_LET_IN, OwnLine, Peer, PeerError, Peers, Target};
-use jettra_client::wire::ErrorCode;
+use crate::peers::{NOT_LET_IN, Peer, PeerError, Peers, Target};
 
 type RpcError = RPCError<TypeConfig>;
-/// A snapshot's receiver that takes nothing for so long is given up.
-const SNAPSHOT_IDLE: Duration = Duration::from_secs(30);
-/// An append may take this long: its follower writes up to 4 MiB to disk before it answers.
-const APPEND: Duration = Duration::from_secs(5);
-/// And this much longer for each MiB of a long command: cut off in the middle it would only begin anew, and nothing behind it would
-/// ever be written.
-const PER_MIB: Duration = Duration::from_secs(1);
+
+/// The pause after a snapshot that failed midway doubles from this value, because every attempt is expensive.
+const MIN_SNAPSHOT_PAUSE: Duration = Duration::from_millis(250);
+const MAX_SNAPSHOT_PAUSE: Duration = Duration::from_secs(8);
 
 /// Makes a client for each peer.
-pub struct Network {
-    peers: Arc<Peers>,
-    cluster: String,
-    id: u64,
-    sending: Arc<Sending>,
-    applied: watch::Receiver<u64>,
-}
-
-impl Network {
-    /// The network as node `id` of `cluster` sees it. Snapshots are counted in `sending` and keep the pace of the
-    /// writes that `applied` tells of.
-    pub fn new(
-        peers: Arc<Peers>,
-        cluster: String,
-        id: u64,
-        sending: Arc<Sending>,
-        applied: watch::Receiver<u64>,
-    ) -> Self {
-        Network { peers, cluster, id, sending, applied }
-    }
+#[derive(Clone)]
+pub(super) struct Network {
+    pub peers: Arc<Peers>,
+    pub cluster: String,
+    /// This node's Raft id.
+    pub id: u64,
+    pub followers: Arc<Followers>,
+    pub candidates: Arc<Candidates>,
+    pub snapshots: SnapshotSender,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, target: u64, node: &Member) -> Connection {
-        let peer = self.peers.get(&Target { url: node.url.clone(), raft_id: target });
         Connection {
-            peers: self.peers.clone(),
-            peer,
-            cluster: self.cluster.clone(),
-            from: self.id,
-            to: target,
-            sending: self.sending.clone(),
-            applied: self.applied.clone(),
-            line: Mutex::default(),
+            network: self.clone(),
+            peer: self.peers.get(&Target { url: node.url.clone(), raft_id: target }),
+            head: Envelope { cluster: self.cluster.clone(), from: self.id, to: target, body: () },
+            follower: self.followers.get(target),
+            stream: Mutex::default(),
+            batch_limit: BatchLimit::default(),
+            reported: None,
+            snapshot_pause: Duration::ZERO,
         }
     }
 }
 
-/// The client of one peer.
-pub struct Connection {
-    peers: Arc<Peers>,
+/// The client of one peer. openraft makes separate ones for entries, heartbeats, snapshots and votes.
+pub(super) struct Connection {
+    network: Network,
     /// The client of the peer where it was when this connection was made.
     peer: Arc<Peer>,
-    cluster: String,
-    from: u64,
-    to: u64,
-    sending: Arc<Sending>,
-    applied: watch::Receiver<u64>,
-    /// The connection for entries and heartbeats, and where it leads. Never locked: openraft wants what it sends with to be
-    /// shared between threads, and a connection cannot be.
-    line: Mutex<Option<(String, OwnLine)>>,
+    head: Envelope<()>,
+    follower: Arc<Follower>,
+    /// Never locked: openraft requires `Sync`, and a stream is only `Send`.
+    stream: Mutex<AppendStream>,
+    batch_limit: BatchLimit,
+    /// The last matching entry that this connection has reported to openraft.
+    reported: Option<LogId>,
+    snapshot_pause: Duration,
 }
 
 impl Connection {
     /// The client of the peer where it is now: a member may have moved since this connection was made.
     fn peer(&self) -> Arc<Peer> {
-        match self.peers.moved_from(self.to, &self.peer.target().url) {
-            Some(url) => self.peers.get(&Target { url, raft_id: self.to }),
+        match self.network.peers.moved_from(self.head.to, &self.peer.target().url) {
+            Some(url) => self.network.peers.get(&Target { url, raft_id: self.head.to }),
             None => self.peer.clone(),
         }
     }
 
     fn envelope<T>(&self, body: T) -> Envelope<T> {
-        Envelope { cluster: self.cluster.clone(), from: self.from, to: self.to, body }
+        Envelope { cluster: self.head.cluster.clone(), from: self.head.from, to: self.head.to, body }
     }
 
     async fn call<T: DeserializeOwned>(&self, path: &str, body: impl Serialize, ttl: Duration) -> Result<T, RpcError> {
@@ -114,19 +100,33 @@ impl Connection {
     /// A member that does not answer where it moved to may be back where it was.
     fn failed(&self, peer: &Peer, e: PeerError) -> RpcError {
         if peer.target().url != self.peer.target().url && !matches!(e, PeerError::NoAnswer { .. }) {
-            self.peers.forget_move(self.to, &peer.target().url);
+            self.network.peers.forget_move(self.head.to, &peer.target().url);
         }
         rpc_error(e)
     }
-}
 
-/// Whole MiB of the commands that are sent; nothing for a heartbeat.
-fn mib(rpc: &AppendEntriesRequest<TypeConfig>) -> Option<u32> {
-    let bytes = rpc.entries.iter().map(|entry| match &entry.payload {
-        EntryPayload::Normal(command) => command.0.len(),
-        _ => 0,
-    });
-    (!rpc.entries.is_empty()).then(|| u32::try_from(bytes.sum::<usize>() >> 20).unwrap_or(u32::MAX))
+    /// Sends `request`, which carries `bytes` of commands. Fails as soon as its entries are to be purged, which makes
+    /// openraft purge them and send a snapshot.
+    async fn send(
+        &mut self,
+        request: &AppendEntriesRequest<TypeConfig>,
+        bytes: usize,
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+        let (peer, started) = (self.peer(), Instant::now());
+        let first = request.entries.first().map(|entry| entry.log_id.index);
+        let response = tokio::select! {
+            biased;
+            () = self.network.followers.purged(first.unwrap_or(0)), if first.is_some() => {
+                let e = std::io::Error::other("the follower is too far behind and needs a snapshot");
+                return Err(RPCError::Unreachable(Unreachable::new(&e)));
+            }
+            response = self.stream.get_mut().exchange(&peer, &self.head, &self.follower, request, bytes) => response,
+        };
+        let response = response.map_err(|e| self.failed(&peer, e))?;
+        self.batch_limit.record(bytes, started.elapsed());
+        self.network.peers.hearing.note(self.head.to);
+        Ok(response)
+    }
 }
 
 /// Nobody there, or a node that starts, waits or does not trust this one, makes openraft back off; all else it tries
@@ -146,28 +146,37 @@ impl RaftNetworkV2<TypeConfig> for Connection {
 
     async fn append_entries(
         &mut self,
-        rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        mut rpc: AppendEntriesRequest<TypeConfig>,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let ttl = match mib(&rpc) {
-            None => option.hard_ttl(),
-            Some(mib) => option.hard_ttl().max(APPEND + PER_MIB * mib),
-        };
-        let peer = self.peer();
-        let kept = self.line.get_mut().take().filter(|(url, _)| *url == peer.target().url);
-        let answered = tokio::time::timeout(ttl, async {
-            let mut line = match kept {
-                Some((_, line)) => line,
-                None => peer.connect("/raft/rpc/append", &self.envelope(())).await?,
-            };
-            let answer = appends::ask(&mut line, &rpc).await.map_err(|e| peer.broken(&e))?;
-            Ok((answer, line))
-        });
-        let answered = answered.await.unwrap_or_else(|_| Err(peer.silent(ttl)));
-        let (answer, line) = answered.map_err(|e| self.failed(&peer, e))?;
-        self.peers.hearing.note(self.to);
-        *self.line.get_mut() = Some((peer.target().url.clone(), line));
-        Ok(answer)
+        let (leader, prev) = (*rpc.vote.leader_id(), rpc.prev_log_id);
+        let confirmed = self.follower.matched(leader);
+        // A new leader finds the end of each follower's log by binary search, one round trip per step. A step whose result
+        // is known from the follower's vote is answered here. openraft does not count a response that accepts no entry as
+        // contact with the follower, so this cannot confirm a read.
+        if !rpc.entries.is_empty() && self.reported < prev && prev <= confirmed {
+            self.reported = prev;
+            return Ok(AppendEntriesResponse::PartialSuccess(prev));
+        }
+        let (count, bytes) = self.batch_limit.fit(&rpc.entries);
+        let is_partial = count < rpc.entries.len();
+        rpc.entries.truncate(count);
+        let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
+        let response = self.send(&rpc, bytes).await?;
+        if response.is_success() {
+            self.reported = last;
+            self.follower.note_match(leader, last);
+            if is_partial {
+                return Ok(AppendEntriesResponse::PartialSuccess(last));
+            }
+        } else if response.is_conflict() && prev <= confirmed {
+            tracing::error!(
+                raft_id = self.head.to,
+                "a member has lost log entries that it had acknowledged; they are being replicated again"
+            );
+            self.follower.note_reversion();
+        }
+        Ok(response)
     }
 
     async fn vote(
@@ -175,7 +184,13 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.call("/raft/rpc/vote", rpc, option.hard_ttl()).await
+        let response: VoteResponse<TypeConfig> = self.call("/raft/rpc/vote", &rpc, option.hard_ttl()).await?;
+        // The log of a node that votes for this one is not longer, so it is a prefix if both end in the same term.
+        let term = |id: Option<LogId>| id.map(|id| id.committed_leader_id().term);
+        if response.vote_granted && term(response.last_log_id) == term(rpc.last_log_id) {
+            self.follower.note_match(*rpc.vote.leader_id(), response.last_log_id);
+        }
+        Ok(response)
     }
 
     async fn pre_vote(
@@ -183,6 +198,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        self.network.candidates.note_pre_vote(&rpc);
         self.call("/raft/rpc/pre-vote", rpc, option.hard_ttl()).await
     }
 
@@ -205,56 +221,37 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             let e = std::io::Error::other("only a pinned view can be sent");
             return Err(StreamingError::Unreachable(Unreachable::new(&e)));
         };
-        let head = self.envelope(snapshot::Head::new(vote, snapshot.meta));
+        let (peer, last, pause) = (self.peer(), snapshot.meta.last_log_id, self.snapshot_pause);
+        let head = self.envelope(snapshot::Head::new(vote, snapshot.meta, self.network.snapshots.size().await));
         let head = serde_json::to_vec(&head).map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
-        let (sender, mut receiver) = mpsc::channel::<Result<Bytes, std::io::Error>>(4);
-        // It counts from when somebody takes it: to a node that is down it is tried twice a second, and the log would be held for as long.
-        let (began, counted) = (Instant::now(), Arc::new(OnceLock::new()));
-        let (to, sending, count) = (self.to, self.sending.clone(), Arc::clone(&counted));
-        let begin = move || {
-            tracing::info!(to, "sending a snapshot");
-            sending.begin()
+        let mut cancel = std::pin::pin!(cancel);
+        let started = Instant::now();
+        let sent = tokio::select! {
+            closed = &mut cancel => return Err(StreamingError::Closed(closed)),
+            sent = self.network.snapshots.send(&peer, &self.follower, &head, view) => sent,
         };
-        let mut pace = Pace::new(self.sending.clone(), self.applied.clone());
-        let peer = self.peer();
-        let sent = peer.stream("/raft/rpc/snapshot", &head, |sealed_head, key| {
-            let framed = snapshot::frame_head(&sealed_head);
-            tokio::task::spawn_blocking(move || {
-                let (state, pin) = *view;
-                let runtime = tokio::runtime::Handle::current();
-                let mut working_since = Instant::now();
-                let mut send = |bytes: Bytes| {
-                    let (worked, size) = (working_since.elapsed(), bytes.len());
-                    let idle = async { tokio::time::timeout(SNAPSHOT_IDLE, sender.send(Ok(bytes))).await };
-                    let sent = matches!(runtime.block_on(idle), Ok(Ok(())));
-                    std::thread::sleep(pace.rest(worked, size, Instant::now()));
-                    working_since = Instant::now();
-                    sent
-                };
-                if !send(framed) {
-                    return;
+        let failure = match sent {
+            Ok(response) => {
+                tracing::info!(
+                    to = self.head.to,
+                    seconds = started.elapsed().as_secs_f64(),
+                    "the snapshot is installed"
+                );
+                let response: SnapshotResponse<TypeConfig> =
+                    serde_json::from_slice(&response).map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
+                if response.vote == vote {
+                    self.follower.note_match(*vote.leader_id(), last);
                 }
-                if let Err(e) = snapshot::write(&state, &pin, &key, send) {
-                    tracing::error!(error = %e, "reading the snapshot's view failed");
-                }
-            });
-            let stream = futures_util::stream::poll_fn(move |context| {
-                let guard = count.get_or_init(&begin);
-                receiver.poll_recv(context).map_ok(|chunk| {
-                    guard.add(chunk.len());
-                    chunk
-                })
-            });
-            reqwest::Body::wrap_stream(stream)
-        });
-        tokio::select! {
-            closed = cancel => Err(StreamingError::Closed(closed)),
-            answer = sent => {
-                // Whatever it was: beginning a whole snapshot again at once would not mend it.
-                let answer = answer.map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
-                tracing::info!(to = self.to, seconds = began.elapsed().as_secs_f64(), "the snapshot is installed");
-                serde_json::from_slice(&answer).map_err(|e| StreamingError::Network(NetworkError::new(&e)))
+                return Ok(response);
+            }
+            Err(failure) => failure,
+        };
+        if failure.was_started {
+            self.snapshot_pause = (2 * pause).clamp(MIN_SNAPSHOT_PAUSE, MAX_SNAPSHOT_PAUSE);
+            if let Ok(closed) = tokio::time::timeout(pause, cancel).await {
+                return Err(StreamingError::Closed(closed));
             }
         }
+        Err(StreamingError::Unreachable(Unreachable::new(&failure.error)))
     }
 }

@@ -29,7 +29,7 @@ const VERSION: u32 = 2;
 const HEAD_LIMIT: usize = 1 << 20;
 
 /// What precedes the records.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Head {
     /// Version of the format.
     pub version: u32,
@@ -37,12 +37,32 @@ pub struct Head {
     pub vote: Vote,
     /// Where the state stands.
     pub meta: SnapshotMeta,
+    /// The size of the state on the sender's disk. Version 0.1 neither sends nor reads it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes: Option<u64>,
 }
 
 impl Head {
     /// The head of a snapshot sent under `vote`.
-    pub fn new(vote: Vote, meta: SnapshotMeta) -> Self {
-        Head { version: VERSION, vote, meta }
+    pub fn new(vote: Vote, meta: SnapshotMeta, bytes: Option<u64>) -> Self {
+        Head { version: VERSION, vote, meta, bytes }
+    }
+
+    /// Rejects a snapshot that does not fit on the disk that holds `dir`, before any of it is written. Blocks.
+    ///
+    /// # Errors
+    /// The message names the free and the required space.
+    pub fn check_space(&self, dir: &Path) -> Result<(), String> {
+        let needed = self.bytes.unwrap_or(0).saturating_add(KEPT_FREE);
+        match disk_space(dir) {
+            Some((_, free)) if free < needed => Err(format!(
+                "the disk that holds {} has {} MiB free, and a snapshot needs {} MiB: make room on it",
+                dir.display(),
+                free >> 20,
+                needed.div_ceil(1 << 20)
+            )),
+            _ => Ok(()),
+        }
     }
 
     /// Refuses other versions of the format.

@@ -12,9 +12,11 @@
 //! its connections and refuses new ones. What it sends while a voter takes back its promise is not heard: nothing that the
 //! leader could count on comes between the last look at the time and the end of the promise.
 
-use std::time::Duration;
+use std::io::{self, ErrorKind};
+use std::time::{Duration, Instant};
 
 use openraft::raft::TransferLeaderRequest;
+use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
 use super::consensus::Consensus;
@@ -23,11 +25,8 @@ use crate::feature;
 /// Between those who may follow the leader, so that they do not ask for votes at the same moment.
 const TURN: Duration = Duration::from_millis(30);
 
-/// How often a node asks for votes before it leaves that to the usual time-outs.
-const ROUNDS: usize = 5;
-
-/// A port that refuses does so at once; what does not answer for so long may be anything.
-const REFUSES: Duration = Duration::from_millis(100);
+/// How long a connection attempt may take to be refused. It covers a name lookup and a long round trip.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The longest lease, whatever a node's timings: while they are being raised, others may still promise no more.
 const LONGEST: Duration = Duration::from_millis(100);
@@ -48,7 +47,7 @@ impl Consensus {
         let is_agreed = self.state().feature_level() >= feature::SUCCESSION;
         let is_free = picture.leader == Some(leader) && voters.contains(&self.id()) && !self.is_quiet();
         let Some(url) = url.filter(|_| is_agreed && is_free) else { return };
-        if !refuses(&url).await {
+        if !has_exited(&url).await {
             return;
         }
         let promised = self.promised();
@@ -66,19 +65,19 @@ impl Consensus {
         let turns = voters.iter().filter(|voter| **voter != leader).count();
         let own = voters.iter().filter(|voter| **voter < self.id() && **voter != leader).count();
         tokio::time::sleep(after(own)).await;
-        for _ in 0..ROUNDS {
-            let now = self.picture();
-            if now.leader != Some(leader)
-                || now.term != picture.term
-                || self.contact().silence_of(leader) < Some(promised)
-            {
-                return;
-            }
+        // After one election timeout, openraft's own timer takes over.
+        let (vote, until) = (self.log().vote(), Instant::now() + self.election_min());
+        // The log shows a new vote at once; Raft's metrics show it only after the fsync.
+        while Instant::now() < until && self.log().vote() == vote && self.picture().leader == Some(leader) {
+            // A heartbeat acknowledged between this check and the campaign would give the leader a lease. One that is
+            // acknowledged later cancels the campaign.
+            let Some(given_up) = self.contact().give_up(leader, promised) else { return };
             // Only asks whether votes are to be had: others may not be free yet, or have a longer log.
             if let Err(e) = self.raft().trigger().elect(true).await {
                 tracing::debug!(error = %e, "no election was begun");
                 return;
             }
+            drop(given_up);
             tokio::time::sleep(after(turns)).await;
         }
     }
@@ -122,11 +121,25 @@ fn after(turns: usize) -> Duration {
 
 /// Whether nobody listens at `url`, and its machine says so: the process there has ended.
 pub async fn refuses(url: &str) -> bool {
-    let Ok(url) = url::Url::parse(url) else { return false };
-    let (Some(host), Some(port)) = (url.host_str(), url.port_or_known_default()) else { return false };
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    let connected = tokio::time::timeout(REFUSES, TcpStream::connect((host, port))).await;
-    matches!(connected, Ok(Err(e)) if e.kind() == std::io::ErrorKind::ConnectionRefused)
+    let connected = tokio::time::timeout(PROBE_TIMEOUT, connect(url)).await;
+    matches!(connected, Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused)
+}
+
+/// Whether the process at `url` seems to have exited: its port refuses connections, or a proxy in front of it accepts
+/// and then closes them. A running node waits for a request. A wrong result costs a pre-vote and is never unsafe.
+async fn has_exited(url: &str) -> bool {
+    let read = async { connect(url).await?.read(&mut [0]).await };
+    match tokio::time::timeout(PROBE_TIMEOUT, read).await {
+        Ok(Ok(bytes)) => bytes == 0,
+        Ok(Err(e)) => matches!(e.kind(), ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset),
+        Err(_) => false,
+    }
+}
+
+async fn connect(url: &str) -> io::Result<TcpStream> {
+    let url = url::Url::parse(url).map_err(io::Error::other)?;
+    let (host, port) = url.host_str().zip(url.port_or_known_default()).ok_or(ErrorKind::InvalidInput)?;
+    TcpStream::connect((host.trim_start_matches('[').trim_end_matches(']'), port)).await
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use super::log::{Entry, LogId, Proposal, Vote};
 use super::types::TypeConfig;
 
 /// A call: who, to whom, and what.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Envelope<T> {
     /// The cluster that both belong to.
     pub cluster: String,

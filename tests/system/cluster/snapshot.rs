@@ -382,12 +382,13 @@ async fn a_new_node_says_that_its_data_have_not_come_yet() {
     let refused = new.post("/api/doc?db=shop&col=marks", "{}").await;
     refused.error("unavailable");
     assert!(refused.body.contains("has not received the cluster's data yet"), "{}", refused.body);
-    // It answers local reads from the nothing that it has, unless they say how far behind it may be.
-    assert!(!new.get("/api/dbs?consistency=local").await.ok().to_string().contains("shop"));
+    // It has nothing to answer a local read from.
+    for bound in ["", "&max_lag=1000"] {
+        let empty = new.get(&format!("/api/dbs?consistency=local{bound}")).await;
+        empty.error("unavailable");
+        assert!(empty.body.contains("has not received the cluster's data yet"), "{}", empty.body);
+    }
     new.get("/api/dbs?consistency=local&min_index=1&timeout=0.2").await.error("timeout");
-    let behind = new.get("/api/dbs?consistency=local&max_lag=1000").await;
-    behind.error("unavailable");
-    assert!(behind.body.contains("entries behind"), "{}", behind.body);
 
     old.resume();
     registering.await.unwrap().ok();

@@ -3,6 +3,7 @@
 //! A linearizable read on any node asks the leader up to where it must have applied the log, waits until it has, and is
 //! answered from its own state. Readers that arrive at about the same time share one question: see `rounds`.
 
+mod lag;
 mod rounds;
 
 use std::sync::Arc;
@@ -38,6 +39,7 @@ pub enum Consistency {
 pub(super) struct Reads {
     confirmed: ReadRounds,
     leased: ReadRounds,
+    confirmation: lag::Confirmation,
 }
 
 impl Cluster {
@@ -67,7 +69,12 @@ impl Cluster {
             Consistency::Linearizable if planted::has(Bug::ReadWithoutIndex) => {}
             Consistency::Linearizable => self.catch_up(call, &consensus, false).await?,
             Consistency::Lease => self.catch_up(call, &consensus, true).await?,
-            Consistency::Local { max_lag } => check_lag(&consensus, max_lag)?,
+            Consistency::Local { max_lag } => {
+                check_populated(&consensus)?;
+                if let Some(max) = max_lag {
+                    self.check_lag(&consensus, max, call.left()).await?;
+                }
+            }
         }
         if !matches!(consistency, Consistency::Local { .. }) {
             // Who asks was looked at before this node had caught up.
@@ -128,15 +135,7 @@ impl Cluster {
 
     /// Waits until this node has applied what the leader had committed when it was asked.
     async fn catch_up(self: &Arc<Self>, call: &Call, consensus: &Consensus, lease: bool) -> Result<()> {
-        let node = self.clone();
-        // Shared by all that wait: so neither this reader's time limit nor its wish not to be forwarded
-        // counts, which is about requests and not about confirming who leads.
-        let round = move || {
-            let node = node.clone();
-            async move { node.ask_read_index(&Call::internal(limits::CONFIRMING), lease).await }
-        };
-        let rounds = if lease { &self.reads.leased } else { &self.reads.confirmed };
-        let asked = tokio::time::timeout(call.left(), rounds.join(round)).await;
+        let asked = tokio::time::timeout(call.left(), self.read_index(lease)).await;
         let index = asked.map_err(|_| unconfirmed())??;
         if consensus.wait_applied(index, call.left()).await {
             return Ok(());
@@ -146,6 +145,24 @@ impl Cluster {
             consensus.applied_index()
         ))
         .with("appliedIndex", consensus.applied_index()))
+    }
+
+    /// The commit index, confirmed by a majority or by the leader's lease after this call began.
+    async fn read_index(self: &Arc<Self>, lease: bool) -> Result<u64> {
+        let node = self.clone();
+        // Shared by all that wait: so neither this reader's time limit nor its wish not to be forwarded
+        // counts, which is about requests and not about confirming who leads.
+        let round = move || {
+            let node = node.clone();
+            async move {
+                let requested = Instant::now();
+                let index = node.ask_read_index(&Call::internal(limits::CONFIRMING), lease).await?;
+                node.reads.confirmation.record(index, requested);
+                Ok(index)
+            }
+        };
+        let rounds = if lease { &self.reads.leased } else { &self.reads.confirmed };
+        rounds.join(round).await
     }
 
     async fn ask_read_index(self: &Arc<Self>, call: &Call, lease: bool) -> Result<u64> {
@@ -161,15 +178,12 @@ impl Cluster {
     }
 }
 
-fn check_lag(consensus: &Consensus, max_lag: Option<u64>) -> Result<()> {
-    let Some(max) = max_lag else { return Ok(()) };
-    let picture = consensus.picture();
-    let lag = picture.last.max(picture.committed).saturating_sub(consensus.applied_index());
-    if lag <= max {
+/// Fails on a node that has joined but has not received the data yet. Its own registration is the proof that it has.
+fn check_populated(consensus: &Consensus) -> Result<()> {
+    if consensus.state().has_member(consensus.id()) {
         return Ok(());
     }
-    let message = format!("this node is {lag} entries behind, the request allows {max}: ask another node");
-    Err(Error::unavailable(message).with("lag", lag))
+    Err(Error::unavailable("this node has not received the cluster's data yet: try again, or ask another node"))
 }
 
 fn unconfirmed() -> Error {

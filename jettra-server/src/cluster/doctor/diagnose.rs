@@ -3,10 +3,11 @@
 use jettra_client::wire::{ClusterEvent, Quorum};
 
 use super::memory::Found;
-use super::{guesses, machines, own, replication, second, votes};
+use super::{guesses, machines, own, replication, second, timing, votes};
 use crate::cluster::claim::Claim;
 use crate::cluster::report::Report;
 use crate::peers::Other;
+use crate::raft::Replication;
 
 /// What one node sees of the cluster at one moment.
 #[derive(Debug, Clone)]
@@ -70,6 +71,8 @@ pub(in crate::cluster) struct Patient {
     pub clock_ahead_ms: i64,
     /// The last entry of the log that is known.
     pub last: u64,
+    /// How well it follows the node that looks, if that node leads.
+    pub replication: Replication,
 }
 
 /// One kind of finding.
@@ -83,8 +86,13 @@ const FINDINGS: &[Finding] = &[
     votes::silent,
     votes::absent,
     votes::tolerance,
+    replication::reverted,
+    replication::failed_snapshots,
     replication::lagging,
     replication::learners,
+    replication::oversized_logs,
+    timing::round_trips,
+    timing::votes,
     machines::fsyncs,
     machines::clocks,
     machines::versions,

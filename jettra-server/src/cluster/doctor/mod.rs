@@ -3,7 +3,7 @@
 //!
 //! - `mod`: gathers a [`Sight`]: here, or at the leader, who sees more
 //! - `diagnose`: computes the findings, a pure function: one function a kind, one file a family: `own`, `votes`,
-//!   `replication`, `machines`, `second`, `guesses`
+//!   `replication`, `machines`, `timing`, `second`, `guesses`
 //! - `memory`: since when each of them is so
 
 mod data;
@@ -14,6 +14,7 @@ mod memory;
 mod own;
 mod replication;
 mod second;
+mod timing;
 mod votes;
 
 pub(super) use memory::Memory;
@@ -47,7 +48,10 @@ impl Cluster {
                 let peer = self.peers.member(id, &member.url);
                 let (cluster, from) = (consensus.cluster().to_owned(), consensus.id());
                 let call = Envelope { cluster, from, to: id, body: json!({}) };
-                match peer.call_json::<Diagnosis>("/raft/rpc/doctor", &call, ASK).await {
+                match peer
+                    .call_json::<Diagnosis>("/raft/rpc/doctor", &call, self.peers.round_trips.timeout(id, ASK))
+                    .await
+                {
                     Ok(diagnosis) => return diagnosis,
                     Err(e) => tracing::debug!(error = %e, "the leader's doctor does not answer"),
                 }
@@ -125,6 +129,7 @@ impl Cluster {
                 other: self.peers.hearing.other(doc.raft_id),
                 clock_ahead_ms: told.map_or(0, |t| t.clock_ahead_ms),
                 last: picture.last,
+                replication: consensus.replication(&picture, doc.raft_id),
                 id: doc.id,
                 url: doc.url,
             });

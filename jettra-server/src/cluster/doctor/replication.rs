@@ -1,14 +1,20 @@
 //! Who is behind, and who holds something else.
 
+use std::time::Duration;
+
 use serde_json::Value;
 
-use super::diagnose::{Sight, lasting, shell};
+use super::diagnose::{Sight, gib, lasting, shell};
 use super::memory::{Found, OF_COLLECTION};
 use crate::cluster::duties::digests;
 use crate::cluster::plan::CAUGHT_UP;
 
 /// A voter so many entries behind would need long to take over.
 const LAGS: u64 = 10_000;
+/// A member that lacks an entry of this age is not keeping up, however few entries that is.
+const MAX_DELAY: Duration = Duration::from_secs(10);
+/// The loss of acknowledged entries is reported for this long, although the member usually catches up in seconds.
+const REVERSION_REPORTED: Duration = Duration::from_secs(600);
 /// A learner has so long to catch up before anybody is told.
 const CATCHES_UP_MS: u64 = 60_000;
 
@@ -46,13 +52,19 @@ pub(super) fn digest_alarms(sight: &Sight, found: &mut Vec<Found>) {
 pub(super) fn lagging(sight: &Sight, found: &mut Vec<Found>) {
     for member in sight.members.iter().filter(|m| m.heard && (m.voter || m.replica)) {
         let applied = member.report.as_ref().map(|report| member.last.saturating_sub(report.applied));
-        let Some(behind) = member.lag.max(applied.filter(|_| sight.leads)).filter(|behind| *behind > LAGS) else {
+        let behind = member.lag.max(applied.filter(|_| sight.leads)).unwrap_or(0);
+        let delay = member.replication.delay;
+        if behind <= LAGS && delay < MAX_DELAY {
             continue;
+        }
+        let age = match delay >= MAX_DELAY {
+            true => format!(" and is not catching up: it lacks writes from {} s ago", delay.as_secs()),
+            false => String::new(),
         };
         found.push(Found {
             key: format!("lag {}", member.id),
             since: None,
-            what: format!("{} is {behind} log entries behind", member.id),
+            what: format!("{} is {behind} log entries behind{age}", member.id),
             works: "writes and reads go on; linearizable reads on it wait until it has caught up".to_owned(),
             at_risk: if member.replica {
                 "local reads on it are old, and it may need a whole snapshot"
@@ -60,7 +72,74 @@ pub(super) fn lagging(sight: &Sight, found: &mut Vec<Found>) {
                 "it cannot take over leadership soon, and may need a whole snapshot"
             }
             .to_owned(),
-            next: format!("look at its load, its disk and the network to it: {}", shell(sight, "cluster status")),
+            next: format!(
+                "check its load, its disk and the bandwidth to it: {}; if it cannot keep up with the writes, remove it: {}",
+                shell(sight, "cluster status"),
+                shell(sight, &format!("cluster deregister {}", member.id))
+            ),
+        });
+    }
+}
+
+pub(super) fn reverted(sight: &Sight, found: &mut Vec<Found>) {
+    for member in &sight.members {
+        let Some(age) = member.replication.reverted.filter(|age| *age < REVERSION_REPORTED) else { continue };
+        let progress = match member.lag {
+            Some(lag) if lag <= CAUGHT_UP => "it has received them again",
+            _ => "they are being replicated to it again",
+        };
+        found.push(Found {
+            key: format!("reverted {}", member.id),
+            since: Some(sight.now_ms.saturating_sub(age.as_secs() * 1000)),
+            what: format!("{} lost log entries that it had acknowledged; {progress}", member.id),
+            works: "everything".to_owned(),
+            at_risk: "acknowledged writes, if this happens while another member is down".to_owned(),
+            next: format!(
+                "do not start a member from an older copy or snapshot of its data directory; if that was not the cause, its disk \
+                 loses synced data: deregister it ({}) and register it again with an empty directory on another disk. This \
+                 finding clears after {} min",
+                shell(sight, &format!("cluster deregister {}", member.id)),
+                REVERSION_REPORTED.as_secs() / 60
+            ),
+        });
+    }
+}
+
+pub(super) fn failed_snapshots(sight: &Sight, found: &mut Vec<Found>) {
+    for member in &sight.members {
+        let Some(report) = &member.report else { continue };
+        let Some(error) = report.raft.as_ref().and_then(|raft| raft.snapshot_error.as_ref()) else { continue };
+        found.push(Found {
+            key: format!("snapshot {}", member.id),
+            since: None,
+            what: format!("{} cannot catch up, because it cannot store a snapshot: {error}", member.id),
+            works: "everything on the other members; the leader keeps retrying".to_owned(),
+            at_risk: format!("{} holds no copy of recent writes", member.id),
+            next: format!("check the free space on {} (df -h {}) and its log", member.id, report.data_dir),
+        });
+    }
+}
+
+pub(super) fn oversized_logs(sight: &Sight, found: &mut Vec<Found>) {
+    for member in &sight.members {
+        let Some(report) = &member.report else { continue };
+        let Some(raft) = report.raft.as_ref().filter(|raft| raft.log_bytes > raft.log_alarm_bytes) else { continue };
+        found.push(Found {
+            key: format!("log {}", member.id),
+            since: None,
+            what: format!(
+                "the Raft log of {} is not being purged: it takes {}, and should stay below {}",
+                member.id,
+                gib(raft.log_bytes),
+                gib(raft.log_alarm_bytes)
+            ),
+            works: "everything, while the disk has space".to_owned(),
+            at_risk: "the log fills the disk, and a restart takes longer".to_owned(),
+            next: format!(
+                "a purge needs a checkpoint and spare file descriptors: check the free space and speed of the disk (df -h {}), \
+                 the open-file limit and the log of {}",
+                report.data_dir, member.id
+            ),
         });
     }
 }

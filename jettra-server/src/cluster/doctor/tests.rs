@@ -1,10 +1,13 @@
 //! Each finding from a picture that has just that wrong.
 
+use std::time::Duration;
+
 use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::json;
 
 use super::*;
 use crate::cluster::claim::Claim;
+use crate::cluster::report::{Link, RaftReport};
 
 const NOW: u64 = 1_700_000_000_000;
 const MIB: u64 = 1 << 20;
@@ -12,6 +15,12 @@ const MIB: u64 = 1 << 20;
 fn patient(n: u64) -> Patient {
     let report = Report {
         tls: None,
+        raft: Some(RaftReport {
+            heartbeat_ms: 250,
+            election_min_ms: 1200,
+            log_alarm_bytes: 100 * MIB,
+            ..Default::default()
+        }),
         version: "1.0.0".to_owned(),
         feature_level: 1,
         clock_ms: NOW,
@@ -43,6 +52,7 @@ fn patient(n: u64) -> Patient {
         other: None,
         clock_ahead_ms: 3,
         last: 5_000,
+        replication: Replication::default(),
     }
 }
 
@@ -76,6 +86,10 @@ fn leaderless(sight: &mut Sight) {
 
 fn report(sight: &mut Sight, n: usize) -> &mut Report {
     sight.members[n].report.as_mut().unwrap()
+}
+
+fn raft(sight: &mut Sight, n: usize) -> &mut RaftReport {
+    report(sight, n).raft.as_mut().unwrap()
 }
 
 #[test]
@@ -284,6 +298,36 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             "some members in the clear",
             |s| s.members[1].url = "https://n2:8080".to_owned(),
             &[("reach node1 (http://n1:8080) and node3", "TlsCert")],
+        ),
+        (
+            "a member that falls behind in time",
+            |s| (s.members[1].lag, s.members[1].replication.delay) = (Some(602), Duration::from_secs(40)),
+            &[("node2 is 602 log entries behind and is not catching up", "cluster deregister node2")],
+        ),
+        (
+            "a log that went back",
+            |s| s.members[2].replication.reverted = Some(Duration::from_secs(5)),
+            &[("node3 lost log entries", "cluster deregister node3")],
+        ),
+        (
+            "a snapshot that does not fit",
+            |s| raft(s, 1).snapshot_error = Some("no space".to_owned()),
+            &[("node2 cannot catch up", "df -h /data/node2")],
+        ),
+        (
+            "a log that is not purged",
+            |s| raft(s, 0).log_bytes = 190 * MIB,
+            &[("the Raft log of node1 is not being purged: it takes 190 MiB", "df -h /data/node1")],
+        ),
+        (
+            "a round trip close to the heartbeat",
+            |s| raft(s, 0).slowest_link = Some(Link { peer: "node3".to_owned(), round_trip_ms: 220 }),
+            &[("between node1 and node3 takes 220 ms", "HeartbeatMs to 450")],
+        ),
+        (
+            "fsyncs close to the election timeout",
+            |s| (report(s, 1).fsyncs, report(s, 1).fsync_all_us) = (4, 4_000_000),
+            &[("node2 needs 1000 ms to vote", "ElectionMinMs to 2000")],
         ),
         ("a node that starts", |s| s.standing = Standing::Starts, &[("is opening its stores", "/readyz")]),
     ];

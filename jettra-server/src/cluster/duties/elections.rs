@@ -20,6 +20,8 @@ pub(super) struct Elections {
     has_looked: bool,
     /// The term that is in the journal.
     told: Option<u64>,
+    /// The term that was logged. A new leader accepts no write until a majority has answered, so the event may need retries.
+    logged: Option<u64>,
 }
 
 impl Duty for Elections {
@@ -42,7 +44,9 @@ impl Duty for Elections {
         }
         let name = |id: u64| picture.member(id).map_or_else(|| format!("raft id {id}"), |m| m.name.clone());
         let event = elected(&node.name(), picture.term, consensus.contact().cause(), name);
-        tracing::info!(term = picture.term, why = event.message, "elected");
+        if self.logged.replace(picture.term) != Some(picture.term) {
+            tracing::info!(term = picture.term, why = event.message, "elected");
+        }
         // One who leads no more leaves it: the next leader has its own reason to tell.
         let call = Call { forward: false, ..Call::internal(LIMIT) };
         match node.write_event(&call, format!("elected-{}", picture.term), &event).await {

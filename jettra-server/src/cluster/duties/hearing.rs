@@ -55,8 +55,10 @@ async fn ask(cluster: &Cluster, consensus: &Consensus, docs: &[MemberDoc]) {
         let (from, to) = (consensus.id(), doc.raft_id);
         let peer = cluster.peers.member(to, &doc.url);
         let call = Envelope { cluster: consensus.cluster().to_owned(), from, to, body: json!({}) };
-        asked
-            .spawn(async move { peer.call_json::<serde::de::IgnoredAny>("/raft/rpc/nodes", &call, ASK).await.is_ok() });
+        let limit = cluster.peers.round_trips.timeout(to, ASK);
+        asked.spawn(
+            async move { peer.call_json::<serde::de::IgnoredAny>("/raft/rpc/nodes", &call, limit).await.is_ok() },
+        );
     }
     let answered = asked.join_all().await.into_iter().filter(|answered| *answered).count();
     tracing::debug!(answered, "nobody leads: the members were asked");

@@ -11,6 +11,8 @@
 //! - `copies`: these in a bucket; `missing_backups`: the alarm for those that are gone
 //! - `rules`: the alarm for rules that lack their index
 //! - `hearing`: who answers while nobody leads
+//! - `round_trips`: the round-trip time to the other members
+//! - `full_leader`: leadership leaves a full disk
 //! - `addresses`: where the other members are, kept on disk
 //! - `examination`: the doctor's look, for the metrics
 //!
@@ -28,12 +30,14 @@ pub(super) mod copies;
 pub(super) mod digests;
 mod elections;
 mod examination;
+mod full_leader;
 mod hearing;
 mod indexes;
 pub(super) mod missing_backups;
 pub(super) mod promotion;
 pub(super) mod roles;
 pub(super) mod rules;
+mod round_trips;
 pub(super) mod samples;
 mod scrub;
 
@@ -79,6 +83,8 @@ impl Cluster {
     pub(super) fn take_up_duties(self: &Arc<Self>, consensus: &Arc<Consensus>) {
         self.take_up(consensus, roles::Roles::default());
         self.take_up(consensus, hearing::Hearing);
+        self.take_up(consensus, full_leader::FullLeader);
+        self.take_up(consensus, round_trips::Probes::default());
         self.take_up(consensus, promotion::Promotion::default());
         self.take_up(consensus, addresses::Known::default());
         self.take_up(consensus, samples::Sampler::default());

@@ -18,8 +18,8 @@ const EVERY: Duration = Duration::from_millis(500);
 /// The same for a node that was down already: it is heard only if it has been started again.
 const DOWN: Duration = Duration::from_secs(1);
 
-/// A node that was asked to stop and is silent for so long has stopped.
-const GONE: Duration = Duration::from_millis(300);
+/// A node that was asked to stop has stopped once it misses two heartbeats and this margin.
+const GONE_MARGIN: Duration = Duration::from_millis(200);
 
 /// The nodes that were asked to stop lately, and until when that explains whatever is heard of them.
 pub type Stopping = HashMap<u64, Instant>;
@@ -69,7 +69,7 @@ impl Duty for Roles {
         }
         note_phases(&mut self.since, &docs);
         let stopping = node.stopping_now(&picture, &self.since);
-        let nodes = updates(&picture, &docs, &self.since, &stopping, node.options().inactive_after);
+        let nodes = updates(&picture, &docs, &self.since, &stopping, node.options().inactive_after, node.gone_after());
         if !nodes.is_empty()
             && let Err(e) = node.propose(Op::ClusterUpdateNode { nodes }).await
         {
@@ -99,6 +99,7 @@ fn updates(
     since: &Since,
     stopping: &Stopping,
     silent: Duration,
+    gone_after: Duration,
 ) -> Vec<NodeChange> {
     let mut changed = Vec::new();
     for doc in docs {
@@ -111,7 +112,7 @@ fn updates(
         let silence = heard.unwrap_or_else(known_for);
         let status = match doc.status {
             Status::Inactive if stopping.contains_key(&doc.raft_id) => Status::Inactive,
-            Status::Inactive if heard.is_none_or(|silence| silence >= GONE) => Status::Inactive,
+            Status::Inactive if heard.is_none_or(|silence| silence >= gone_after) => Status::Inactive,
             _ if silence >= silent => Status::Inactive,
             _ if doc.paused => Status::Paused,
             _ => Status::Active,
@@ -132,6 +133,11 @@ fn updates(
 }
 
 impl Cluster {
+    /// The silence after which a node that was asked to stop counts as stopped.
+    fn gone_after(&self) -> Duration {
+        2 * self.options().raft.heartbeat + GONE_MARGIN
+    }
+
     /// Notes that a node was asked to stop.
     pub(in crate::cluster) fn note_stopping(&self, raft_id: u64) {
         self.stopping.lock().insert(raft_id, Instant::now() + limits::STOP);
@@ -146,7 +152,8 @@ impl Cluster {
     fn stopping_now(&self, picture: &Picture, since: &Since) -> Stopping {
         // One that a new leader has not heard at all may still answer.
         let known_for = |id| since.get(&id).map_or(Duration::ZERO, |(_, since)| since.elapsed());
-        let silent = |id| picture.silence.get(&id).copied().flatten().unwrap_or_else(|| known_for(id)) >= GONE;
+        let silent =
+            |id| picture.silence.get(&id).copied().flatten().unwrap_or_else(|| known_for(id)) >= self.gone_after();
         let mut stopping = self.stopping.lock();
         stopping.retain(|id, until| Instant::now() < *until && !silent(*id));
         stopping.clone()

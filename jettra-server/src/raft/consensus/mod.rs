@@ -13,23 +13,27 @@ mod propose;
 mod upkeep;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use openraft::SnapshotPolicy;
 use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::{Semaphore, watch};
 
-pub use self::picture::Picture;
+pub use self::picture::{Picture, Replication};
 pub use self::propose::{Committed, NotLeader};
+pub use self::upkeep::log_alarm_bytes;
+use super::candidates::Candidates;
 use super::commits::Commits;
 use super::contact::Contact;
+use super::followers::Followers;
 use super::log::{LogStore, Member};
 use super::log_storage::LogStorage;
 use super::machine::{Machine, Start};
 use super::network::Network;
 use super::pace::Sending;
+use super::snapshot_sender::SnapshotSender;
 use super::store::StateStore;
 use super::succession;
 use super::types::TypeConfig;
@@ -66,10 +70,14 @@ pub struct Consensus {
     applied: watch::Receiver<u64>,
     in_flight: Arc<Semaphore>,
     commits: Arc<Commits>,
+    election_min: Duration,
     election_max: Duration,
     /// See [`succession::lease`].
     lease: Duration,
     contact: Contact,
+    peers: Arc<Peers>,
+    followers: Arc<Followers>,
+    candidates: Arc<Candidates>,
     /// Until then a node with earlier state votes for nobody, not even itself, and serves no lease read.
     quiet_until: Instant,
     /// The snapshots that this node is sending.
@@ -95,29 +103,22 @@ impl Consensus {
         store: Arc<StateStore>,
         peers: Arc<Peers>,
     ) -> std::result::Result<Arc<Self>, Fault> {
-        let config = openraft::Config {
-            cluster_name: cluster.to_owned(),
-            heartbeat_interval: millis(settings.heartbeat),
-            election_timeout_min: millis(settings.election_min),
-            election_timeout_max: millis(settings.election_max),
-            enable_pre_vote: Some(true),
-            enable_leader_restore: Some(false),
-            install_snapshot_timeout: 60_000,
-            max_payload_entries: 4096,
-            replication_lag_threshold: settings.retain_entries.saturating_mul(2),
-            snapshot_policy: SnapshotPolicy::Never,
-            // `bound_log` decides what is purged.
-            max_in_snapshot_log_to_keep: u64::MAX,
-            backoff: "50ms 100ms 200ms ...500ms".to_owned(),
-            ..openraft::Config::default()
-        };
-        let config = Arc::new(config.validate().map_err(|e| Fault::other(e.to_string()))?);
+        let config = Arc::new(raft_config(cluster, settings).validate().map_err(|e| Fault::other(e.to_string()))?);
         let had_state = !log.is_pristine();
         let (applied_tx, applied) = watch::channel(0);
         let machine = Machine::new(store.clone(), Some(log.clone()), applied_tx);
         let start = machine.start();
         let sending = Arc::new(Sending::default());
-        let network = Network::new(peers, cluster.to_owned(), id, sending.clone(), applied.clone());
+        let (followers, candidates) =
+            (Arc::new(Followers::default()), Arc::new(Candidates::new(settings.election_min)));
+        let network = Network {
+            peers: peers.clone(),
+            cluster: cluster.to_owned(),
+            id,
+            followers: followers.clone(),
+            candidates: candidates.clone(),
+            snapshots: SnapshotSender { store: store.clone(), sending: sending.clone(), applied: applied.clone() },
+        };
         let (failed_log, failed_store) = (log.clone(), store.clone());
         let raft = Raft::new(id, config, network, LogStorage(log.clone()), machine).await.map_err(|e| {
             failed_log
@@ -142,7 +143,7 @@ impl Consensus {
                 raft.runtime_config().elect(!paused.load(Ordering::Relaxed));
             });
         }
-        Ok(Arc::new(Consensus {
+        let consensus = Arc::new(Consensus {
             sending,
             retain_entries: settings.retain_entries,
             paused,
@@ -154,11 +155,17 @@ impl Consensus {
             applied,
             in_flight: Arc::new(Semaphore::new((settings.in_flight_bytes / KIB).min(Semaphore::MAX_PERMITS))),
             commits: Arc::default(),
+            peers,
+            followers,
+            candidates,
+            election_min: settings.election_min,
             election_max: settings.election_max,
             lease: succession::lease(settings.heartbeat, settings.election_min),
             contact: Contact::default(),
             quiet_until: Instant::now() + quiet,
-        }))
+        });
+        tokio::spawn(send_heartbeats(Arc::downgrade(&consensus), settings.heartbeat));
+        Ok(consensus)
     }
 
     /// Makes this node the first and only member of a new cluster. Does nothing on a node that has state.
@@ -217,6 +224,16 @@ impl Consensus {
         self.lease
     }
 
+    /// The shortest election timeout.
+    pub(super) fn election_min(&self) -> Duration {
+        self.election_min
+    }
+
+    /// The campaigns that this node has recently started or supported.
+    pub(super) fn candidates(&self) -> &Candidates {
+        &self.candidates
+    }
+
     /// Whether this node is a member that is not elected.
     pub(super) fn is_paused(&self) -> bool {
         self.paused.load(Ordering::Relaxed)
@@ -257,6 +274,47 @@ impl Consensus {
             Ok(Err(e)) => tracing::warn!(error = %e, "the log's mark could not be written"),
             Err(e) => tracing::warn!(error = %e, "the log's mark could not be written"),
         }
+    }
+}
+
+/// Triggers a heartbeat every `interval` until Raft stops. openraft ignores the trigger unless this node leads.
+async fn send_heartbeats(consensus: Weak<Consensus>, interval: Duration) {
+    loop {
+        tokio::time::sleep(interval).await;
+        let Some(consensus) = consensus.upgrade() else { return };
+        if consensus.raft.trigger().heartbeat().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// openraft's configuration. The options left at their defaults are channel and batch sizes, which `in_flight_bytes`
+/// bounds more tightly, and settings for chunked snapshots, which are not used.
+fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
+    openraft::Config {
+        cluster_name: cluster.to_owned(),
+        // openraft uses this both as the interval and as the timeout of heartbeats, which leaves a long link no margin for
+        // load. It is given the timeout, and `send_heartbeats` keeps the interval.
+        heartbeat_interval: millis(2 * settings.heartbeat).min(millis(settings.election_min) - 1),
+        election_timeout_min: millis(settings.election_min),
+        election_timeout_max: millis(settings.election_max),
+        enable_pre_vote: Some(true),
+        enable_leader_restore: Some(false),
+        // A leader without a majority pauses its heartbeats, or the followers it still reaches would never vote for
+        // another. They need two timeouts to campaign; the third is for the election.
+        quorum_loss_probe_interval: Some(millis(3 * settings.election_max)),
+        // A member that has lost acknowledged entries endangers them until it has them again, so it is brought up to date
+        // and the doctor reports it. Otherwise openraft repeats the rejected request forever.
+        allow_log_reversion: Some(true),
+        // A removed leader must stay until its followers have learned that the removal is committed.
+        removed_leader_step_down: openraft::StepDownPolicy::After(millis(settings.election_min)),
+        max_payload_entries: 4096,
+        replication_lag_threshold: settings.retain_entries.saturating_mul(2),
+        snapshot_policy: SnapshotPolicy::Never,
+        // `bound_log` decides what is purged.
+        max_in_snapshot_log_to_keep: u64::MAX,
+        backoff: "50ms 100ms 200ms ...500ms".to_owned(),
+        ..openraft::Config::default()
     }
 }
 

@@ -49,6 +49,15 @@ pub struct Picture {
     pub halted: Option<Fault>,
 }
 
+/// How well a member follows this leader.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Replication {
+    /// The age of the oldest entry that the member lacks.
+    pub delay: Duration,
+    /// The time since the member was found to have lost entries that it had acknowledged.
+    pub reverted: Option<Duration>,
+}
+
 impl Picture {
     /// The voters' Raft ids.
     pub fn voters(&self) -> Vec<u64> {
@@ -127,8 +136,30 @@ impl Consensus {
             snapshot: m.snapshot.map_or(0, |id| id.index),
             membership: m.membership_config,
             matched: matched.into_iter().map(|(id, at)| (id, at.map(|at| at.index))).collect(),
-            silence: heard.into_iter().map(|(id, at)| (id, at.map(|at| at.elapsed()))).collect(),
+            silence: heard
+                .into_iter()
+                .map(|(id, at)| (id, at.map(|at| self.silence(id, at.elapsed(), quorum_silence))))
+                .collect(),
             halted: m.running_state.err().map(|e| self.fault(&e)),
+        }
+    }
+
+    /// The time since the member `id` was last heard. `acknowledged` is openraft's figure, which counts from when a request
+    /// was sent and ignores late responses.
+    fn silence(&self, id: u64, acknowledged: Duration, quorum_silence: Option<Duration>) -> Duration {
+        // Heartbeats are paused while the leader has no majority, so other calls are the only evidence then.
+        let is_paused = quorum_silence.is_none_or(|silence| silence >= self.election_max);
+        let called = self.peers.hearing.silence(id).filter(|_| is_paused);
+        [self.followers.get(id).silence(), called].into_iter().flatten().fold(acknowledged, Duration::min)
+    }
+
+    /// How well the member `id` follows this node, according to `picture`. The default unless this node leads.
+    pub fn replication(&self, picture: &Picture, id: u64) -> Replication {
+        match picture.matched.get(&id).filter(|_| id != self.id) {
+            Some(matched) => {
+                Replication { delay: self.followers.delay(*matched), reverted: self.followers.get(id).reverted() }
+            }
+            None => Replication::default(),
         }
     }
 

@@ -1,0 +1,49 @@
+//! Moves leadership away from a full disk. Only the leader's disk decides whether a write is accepted, so one full disk
+//! would otherwise stop a cluster whose majority has space.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{Cluster, Due, Duty};
+use crate::cluster::report::Report;
+use crate::raft::Consensus;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Transfers leadership if this node's disk is full and those of a majority are not.
+pub(super) struct FullLeader;
+
+impl Duty for FullLeader {
+    const NAME: &'static str = "the transfer of leadership from a full disk";
+    const ONLY_LEADER: bool = true;
+
+    fn due(&self) -> Due {
+        Due::Every(INTERVAL)
+    }
+
+    async fn look(&mut self, node: &Arc<Cluster>, consensus: &Arc<Consensus>) {
+        if !node.is_disk_full() {
+            return;
+        }
+        let reports = node.reports(consensus, &consensus.state().members()).await;
+        let mut voters = consensus.picture().voters();
+        let majority = voters.len() / 2 + 1;
+        voters.retain(|id| {
+            *id != consensus.id() && reports.get(id).and_then(|told| told.report.as_ref()).is_some_and(has_space)
+        });
+        if voters.len() < majority {
+            return;
+        }
+        // A change of membership that is in progress goes first.
+        let Ok(_queue) = node.changes.try_lock() else { return };
+        if node.hand_over_among(consensus, TRANSFER_TIMEOUT, |id| voters.contains(&id)).await {
+            tracing::warn!("transferred leadership because the disk of this node is full");
+        }
+    }
+}
+
+/// The margin keeps leadership from circling among disks that fill up together.
+fn has_space(report: &Report) -> bool {
+    report.disk_free >= report.disk_reserve.saturating_add(report.disk_reserve / 8)
+}
