@@ -8,6 +8,7 @@ use std::time::Duration;
 use tracing_subscriber::EnvFilter;
 
 use super::keys::{self, Key};
+use super::timings::Timings;
 use super::types::{PASSWORD_BYTES, is_loopback};
 use super::values::{FileText, Flags, Values};
 use super::{Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
@@ -40,6 +41,7 @@ impl Config {
 }
 
 pub(super) fn defaults() -> Config {
+    let timings = Timings::default();
     Config {
         host: "0.0.0.0".to_owned(),
         port: DEFAULT_PORT,
@@ -61,10 +63,10 @@ pub(super) fn defaults() -> Config {
         allowed_hosts: Vec::new(),
         trusted_proxies: Vec::new(),
         metrics_public: false,
-        heartbeat: Duration::from_millis(50),
-        election_min: Duration::from_millis(200),
-        election_max: Duration::from_millis(400),
-        inactive_after: Duration::from_secs(3),
+        heartbeat: timings.heartbeat,
+        election_min: timings.election_min,
+        election_max: timings.election_max,
+        inactive_after: timings.inactive_after,
         request_timeout: Duration::from_secs(10),
         send_timeout: Duration::from_secs(30),
         max_body_bytes: 16 * MIB,
@@ -85,7 +87,7 @@ pub(super) fn defaults() -> Config {
 
 fn build(values: &Values) -> Result<Config, ConfigError> {
     let default = defaults();
-    let timings = timings(values, &default)?;
+    let timings = Timings::resolve(values)?;
     let host = host(values)?.unwrap_or(default.host);
     let port = values.number(keys::PORT, default.port)?;
     let tls_cert = path(values, keys::TLS_CERT, PEM)?;
@@ -271,47 +273,6 @@ fn cluster_secret_before(values: &Values) -> Result<Option<Secret>, ConfigError>
         )),
         Some(_) => Ok(Some(before)),
     }
-}
-
-/// The three Raft timings, which only make sense together.
-struct Timings {
-    heartbeat: Duration,
-    election_min: Duration,
-    election_max: Duration,
-    inactive_after: Duration,
-}
-
-fn timings(values: &Values, default: &Config) -> Result<Timings, ConfigError> {
-    let heartbeat = milliseconds(values, keys::HEARTBEAT_MS, default.heartbeat)?;
-    let election_min = milliseconds(values, keys::ELECTION_MIN_MS, default.election_min)?;
-    let election_max = milliseconds(values, keys::ELECTION_MAX_MS, default.election_max)?;
-    if election_min < heartbeat * 2 {
-        let at_least = (heartbeat * 2).as_millis();
-        return Err(values.wrong_beside(
-            keys::ELECTION_MIN_MS,
-            election_min,
-            format!("at least twice HeartbeatMs, here {at_least}: raise it or lower HeartbeatMs"),
-        ));
-    }
-    if election_max <= election_min {
-        return Err(values.wrong_beside(
-            keys::ELECTION_MAX_MS,
-            election_max,
-            format!("more than ElectionMinMs, here {}: raise it or lower ElectionMinMs", election_min.as_millis()),
-        ));
-    }
-    let inactive_after = milliseconds(values, keys::INACTIVE_AFTER_MS, default.inactive_after.max(heartbeat * 3))?;
-    if inactive_after < heartbeat * 2 {
-        return Err(values.wrong_beside(
-            keys::INACTIVE_AFTER_MS,
-            inactive_after,
-            format!(
-                "at least twice HeartbeatMs, here {}: who is well would pass for silent",
-                (heartbeat * 2).as_millis()
-            ),
-        ));
-    }
-    Ok(Timings { heartbeat, election_min, election_max, inactive_after })
 }
 
 fn max_in_flight_bytes(values: &Values, max_body_bytes: usize, default: usize) -> Result<usize, ConfigError> {

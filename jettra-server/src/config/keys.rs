@@ -87,11 +87,11 @@ keys! {
     METRICS_PUBLIC = "MetricsPublic", "JETTRA_METRICS_PUBLIC", Some("metrics-public"), Kind::Switch,
         "Let other machines read the metrics without credentials [default: false]";
     HEARTBEAT_MS = "HeartbeatMs", "JETTRA_HEARTBEAT_MS", Some("heartbeat-ms"), Kind::Number(5..=MS_MAX),
-        "How often a leader is heard [default: 50]";
+        "Raft heartbeat interval in milliseconds; must exceed the round trip between nodes [default: 250]";
     ELECTION_MIN_MS = "ElectionMinMs", "JETTRA_ELECTION_MIN_MS", Some("election-min-ms"), Kind::Number(10..=MS_MAX),
-        "Shortest silence before an election [default: 200]";
+        "Minimum election timeout in milliseconds; must exceed a round trip plus an fsync [default: 1200]";
     ELECTION_MAX_MS = "ElectionMaxMs", "JETTRA_ELECTION_MAX_MS", Some("election-max-ms"), Kind::Number(10..=MS_MAX),
-        "Longest silence before an election [default: 400]";
+        "Maximum election timeout in milliseconds; unset timings are derived from those that are set [default: 1600]";
     INACTIVE_AFTER_MS = "InactiveAfterMs", "JETTRA_INACTIVE_AFTER_MS", Some("inactive-after-ms"), Kind::Number(100..=MS_MAX),
         "Silence after which a member counts as INACTIVE [default: 3000]";
     REQUEST_TIMEOUT_MS = "RequestTimeoutMs", "JETTRA_REQUEST_TIMEOUT_MS", Some("request-timeout-ms"), Kind::Number(100..=MS_MAX),

@@ -19,6 +19,7 @@ mod keys;
 mod old_keys;
 #[cfg(test)]
 mod tests;
+mod timings;
 mod types;
 mod values;
 

@@ -3,6 +3,7 @@
 mod failover;
 mod health;
 mod membership;
+mod network;
 mod product_example;
 mod recover;
 mod snapshot;
