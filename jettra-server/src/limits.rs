@@ -2,7 +2,15 @@
 //! must fit. What is a file's own business stays in that file. `docs/operations.md` has those for users as a table; what
 //! can be configured is in [`crate::config`], what is replicated in the settings.
 
+use std::sync::LazyLock;
 use std::time::Duration;
+
+/// `timeout`, divided by the environment variable `TEST_TIMEOUT_DIVISOR` in a debug build. It lets a test reach a fixed
+/// timeout without waiting for it in full.
+pub fn shortened_in_tests(timeout: Duration) -> Duration {
+    static DIVISOR: LazyLock<Option<u32>> = LazyLock::new(|| std::env::var("TEST_TIMEOUT_DIVISOR").ok()?.parse().ok());
+    DIVISOR.filter(|_| cfg!(debug_assertions)).and_then(|divisor| timeout.checked_div(divisor)).unwrap_or(timeout)
+}
 
 /// How long a node's stopping takes altogether. Operators are promised 5 s, so the exit has to fit in, too.
 pub const STOP: Duration = Duration::from_millis(4_500);

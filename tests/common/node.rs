@@ -105,6 +105,16 @@ impl Node {
         node
     }
 
+    /// A running node of its own whose fixed timeouts for idle clients are a fifth as long.
+    pub async fn with_short_timeouts() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let mut node = Node::new(dir.path(), "alone", json!({}));
+        node._own_dir = Some(dir);
+        node.set_env("TEST_TIMEOUT_DIVISOR", "5");
+        node.start().await;
+        node
+    }
+
     /// Where clients reach it.
     pub fn url(&self) -> String {
         let scheme = if self.config["TlsCert"].is_string() { "https" } else { "http" };

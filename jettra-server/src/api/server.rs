@@ -47,17 +47,18 @@ pub async fn serve(app: Arc<App>, listener: Listener, stop: impl Future<Output =
     let (greeting, _) = tokio::sync::watch::channel(());
     let (unaccepted, crowded) = (Seldom::default(), Seldom::default());
     let mut http = Builder::new(TokioExecutor::new());
-    http.http1().timer(TokioTimer::new()).header_read_timeout(limits::HEAD).max_buf_size(64 << 10);
+    let head_timeout = limits::shortened_in_tests(limits::HEAD);
+    http.http1().timer(TokioTimer::new()).header_read_timeout(head_timeout).max_buf_size(64 << 10);
     http.http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(limits::STREAMS)
         .max_send_buf_size(STREAM_BYTES)
         // What comes before somebody reads it takes memory: only who is read quickly may send much at once.
         .adaptive_window(true)
-        .keep_alive_interval(Some(limits::HEAD));
+        .keep_alive_interval(Some(head_timeout));
     let http = Arc::new(http);
     let mut stop = std::pin::pin!(stop);
-    let mut overdue = std::pin::pin!(places.clone().cut_overdue(limits::HEAD, send_timeout));
+    let mut overdue = std::pin::pin!(places.clone().cut_overdue(head_timeout, send_timeout));
     loop {
         // Beyond the bound new connections wait in the kernel's queue, which is bounded as well.
         let accepted = async {

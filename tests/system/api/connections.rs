@@ -203,7 +203,7 @@ async fn a_connection_of_http_2_has_its_bounds() {
 #[tokio::test(flavor = "multi_thread")]
 async fn who_asks_nothing_for_half_a_minute_loses_the_connection() {
     raise_own_limit();
-    let node = Node::standalone(json!({})).await;
+    let node = Node::with_short_timeouts().await;
     let before = resident_bytes(&node).await;
     let asked = b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
     let mut held: Vec<TcpStream> = (0..960).map(|_| silent(&node).unwrap()).collect();

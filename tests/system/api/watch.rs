@@ -469,7 +469,7 @@ async fn dropped_and_renamed_collections_are_told_by_the_names_they_had() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_takes_nothing_is_cut_and_can_go_on() {
-    let node = Node::standalone(json!({})).await;
+    let node = Node::with_short_timeouts().await;
     let begin = node.post("/api/doc?db=shop&col=large", r#"{"_id":"begin"}"#).await.ok()["rev"].as_u64().unwrap();
     let mut socket = std::net::TcpStream::connect(SocketAddr::from((Ipv4Addr::LOCALHOST, node.port))).unwrap();
     let host = format!("localhost:{}", node.port);

@@ -349,7 +349,7 @@ impl Watcher {
     }
 
     async fn tell(&mut self, text: Bytes) -> Result<(), End> {
-        if !self.outbox.put(text, limits::WATCH_IDLE).await {
+        if !self.outbox.put(text, limits::shortened_in_tests(limits::WATCH_IDLE)).await {
             return Err(End::Lagging);
         }
         self.told = Some(Instant::now());
