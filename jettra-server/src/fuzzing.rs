@@ -85,7 +85,7 @@ fn rules(input: &[u8]) {
 
 fn text(input: &[u8]) {
     if let Ok(text) = std::str::from_utf8(input) {
-        dialect::parse(text, &[]).ok();
+        dialect::parse(text, &[], 0).ok();
     }
 }
 

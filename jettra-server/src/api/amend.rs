@@ -23,7 +23,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::query::source::Source;
-use crate::query::{Budget, Find, Pinned, find};
+use crate::query::{Budget, Find, Pinned, exists, find};
 use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, RequestKey, Search, State, Write};
 
 /// Between two attempts at documents that somebody else has changed.
@@ -206,6 +206,7 @@ impl Amendment {
         let budget = Budget::new(|| if Instant::now() > until { Err(late()) } else { Ok(()) });
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         let update = self.update()?;
+        self.condition.check_names(col, &|filter, sample| exists(Rc::clone(&source), filter, sample, &budget))?;
         for found in find(Rc::clone(&source), &Find::of(self.condition.filter(), &Sort::default()), &budget)? {
             let found = found?;
             if !self.condition.holds(&found.body)? {
@@ -269,7 +270,7 @@ impl Amendment {
         if !is_for_all || gathered.writes.is_empty() || state.feature_level() < feature::SEARCHES {
             return Ok(None);
         }
-        let filter = self.condition.filter().without_expressions();
+        let filter = self.condition.filter().replicable(state.feature_level());
         let known: HashSet<&str> = gathered.writes.iter().map(|write| write.action.id().as_str()).collect();
         let (mut position, upto) = (Position::after(rev), state.applied().rev);
         while position < Position::after(upto) {

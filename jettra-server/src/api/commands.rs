@@ -9,14 +9,14 @@ use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 use jettra_client::wire::ErrorCode;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer, de};
 use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::amend::{Amendment, amend, check_count};
 use super::answer::Answer;
 use super::documents::{fresh_id, writable, write};
-use super::indexes::{create_index, drop_index};
+use super::indexes::{Creation, create_index, drop_index};
 use super::queries::{Failed, Read, rows, run};
 use super::request::Request;
 use super::{Access, App, Route, route};
@@ -45,14 +45,45 @@ const VALUE: usize = 100;
 struct Body {
     command: Option<String>,
     #[serde(default)]
-    params: Vec<Box<RawValue>>,
+    params: Parameters,
+}
+
+/// The `params` of a command. Parsing stops at the limit, before a long list takes memory.
+#[derive(Default)]
+struct Parameters(Vec<Box<RawValue>>);
+
+impl<'de> Deserialize<'de> for Parameters {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Parameters::default())
+    }
+}
+
+impl<'de> de::Visitor<'de> for Parameters {
+    type Value = Parameters;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a sequence")
+    }
+
+    fn visit_seq<A: de::SeqAccess<'de>>(mut self, mut values: A) -> Result<Parameters, A::Error> {
+        while let Some(value) = values.next_element()? {
+            if self.0.len() == dialect::MAX_PARAMETERS {
+                let limit = dialect::MAX_PARAMETERS;
+                return Err(de::Error::custom(format!(
+                    "params has more than {limit} values, which no command can use"
+                )));
+            }
+            self.0.push(value);
+        }
+        Ok(self)
+    }
 }
 
 async fn command(app: &Arc<App>, request: Request) -> Result<Answer> {
     let db = request.query.database()?;
     let body: Body = request.json()?;
     let text = body.command.ok_or_else(|| Error::bad_request("command is missing from the body"))?;
-    let statement = dialect::parse(&text, &body.params)?;
+    let statement = dialect::parse(&text, &body.params.0, app.cluster.time_ms())?;
     if statement.writes() {
         request.principal.require(Role::WriteReader)?;
     }
@@ -80,17 +111,21 @@ async fn command(app: &Arc<App>, request: Request) -> Result<Answer> {
             let definition = index.definition()?;
             let place =
                 format!("{collection}.{}", definition.as_ref().map_or_else(|| "_id".to_owned(), |one| one.field()));
-            let (status, index) = create_index(app, &request, (db, collection), definition).await?;
+            let Creation { status, index, ttl } = create_index(app, &request, (db, collection), definition).await?;
             let message = match status {
                 "created" => format!("Index created on {place}"),
                 _ => format!("Index on {place} is still being built: GET /api/index tells how far it is"),
             };
-            Ok(Answer::json(&json!({ "message": message }))?.index(index))
+            let body = match ttl {
+                Some(ttl) => json!({ "message": format!("{message}; {ttl}"), "ttl": ttl }),
+                None => json!({ "message": message }),
+            };
+            Ok(Answer::json(&body)?.index(index))
         }
         Statement::DropIndex { collection, index } => {
             request.principal.require(Role::Owner)?;
             let (name, message) = match index {
-                IndexChoice::Name(name) if name == "_id" => {
+                IndexChoice::Name(name) if name == "_id" || name == "_id_" => {
                     return Err(Error::conflict("the index _id is built in, and stays"));
                 }
                 IndexChoice::Name(name) => (name.clone(), format!("Index {name} dropped from {collection}")),

@@ -35,6 +35,7 @@ mod commands;
 mod connection;
 mod databases;
 mod documents;
+mod expiry;
 mod federated;
 mod first_line;
 mod gate;

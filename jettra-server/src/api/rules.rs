@@ -182,7 +182,7 @@ fn missing(read: &Read, budget: &Budget<'_>, rule: &Rule, document: &[u8]) -> Re
     let Some((target, path, values)) = rule.refers(document) else { return Ok(None) };
     for value in values {
         let text = format!(r#"{{"{}":{{"$eq":{}}}}}"#, path.text(), String::from_utf8_lossy(value));
-        let (filter, sort) = (Filter::parse(text.as_bytes())?, Sort::default());
+        let (filter, sort) = (Filter::parse_replicated(text.as_bytes(), crate::feature::LEVEL)?, Sort::default());
         let query = Find { limit: Some(1), ..Find::of(&filter, &sort) };
         let source = read.database.source(target);
         if find(Rc::clone(&source), &query, budget)?.next().transpose()?.is_none() {

@@ -1,7 +1,7 @@
 //! The commands of JQL that are not read as SQL: `INSERT INTO c DOC {…}` and `AGGREGATE IN c PIPELINE […]`.
 
 use super::parameters::Dollars;
-use super::relaxed;
+use super::relaxed::{self, Dates, Position};
 use super::statement::Statement;
 use super::text::Reader;
 use crate::document::names::CollectionName;
@@ -9,7 +9,7 @@ use crate::document::value::{self, Kind};
 use crate::error::Result;
 
 /// `INSERT INTO c DOC {…}`; `None` for SQL's `INSERT`.
-pub(super) fn insert(text: &str, parameters: &[Vec<u8>]) -> Result<Option<Statement>> {
+pub(super) fn insert(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<Option<Statement>> {
     let mut reader = Reader::new(text, parameters);
     if reader.keyword("INSERT").is_err() || reader.keyword("INTO").is_err() {
         return Ok(None);
@@ -18,19 +18,25 @@ pub(super) fn insert(text: &str, parameters: &[Vec<u8>]) -> Result<Option<Statem
     if reader.keyword("DOC").is_err() {
         return Ok(None);
     }
-    let document = value_of(&mut reader, Kind::Object, "a document in braces")?;
+    let document =
+        value_of(&mut reader, Dates { position: Position::Document, now_ms }, Kind::Object, "a document in braces")?;
     Ok(Some(Statement::Insert { collection: collection?, documents: vec![document] }))
 }
 
 /// `AGGREGATE IN c PIPELINE […]`
-pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>]) -> Result<Statement> {
+pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<Statement> {
     let mut reader = Reader::new(text, parameters);
     reader.dollars = Dollars::Paths;
     reader.keyword("AGGREGATE")?;
     reader.keyword("IN")?;
     let collection = collection(&mut reader)?;
     reader.keyword("PIPELINE")?;
-    let pipeline = value_of(&mut reader, Kind::Array, "a list of stages in brackets")?;
+    let pipeline = value_of(
+        &mut reader,
+        Dates { position: Position::Query, now_ms },
+        Kind::Array,
+        "a list of stages in brackets",
+    )?;
     Ok(Statement::Aggregate { collection, pipeline })
 }
 
@@ -46,10 +52,10 @@ fn collection(reader: &mut Reader<'_>) -> Result<CollectionName> {
 }
 
 /// The one value that comes last.
-fn value_of(reader: &mut Reader<'_>, kind: Kind, wanted: &str) -> Result<Vec<u8>> {
+fn value_of(reader: &mut Reader<'_>, dates: Dates, kind: Kind, wanted: &str) -> Result<Vec<u8>> {
     reader.skip_blank();
     let place = reader.place();
-    let json = relaxed::value(reader)?;
+    let json = relaxed::value(reader, dates)?;
     if value::kind(&json) != kind {
         return Err(place.error(format!("expected {wanted}")));
     }

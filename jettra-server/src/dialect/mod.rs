@@ -3,12 +3,13 @@
 //! - `sql`: all of SQL, and `FIND` of JQL, over the syntax tree of `sqlparser`
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
 //!   `parameters`: what stands for `?` in all of them
-//! - `statement`: what they all become
+//! - `statement`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `select`: runs a `SELECT` over the collections, `scalar`: its expressions
 //!
 //! Pure: what a statement reads comes through [`Collections`](crate::query::Collections), and what it writes is done by
 //! who asked for it. Nothing is ignored: what is not served is refused by name.
 
+mod ambiguity;
 mod jql;
 mod mongo;
 mod parameters;
@@ -33,6 +34,8 @@ use text::{Place, Reader};
 
 /// Bytes in the longest command.
 const LONGEST: usize = 64 << 10;
+/// The most parameters that a command can use: each takes a character and a separator.
+pub const MAX_PARAMETERS: usize = LONGEST / 2;
 
 /// What begins legal SQL that is not served, and what to do instead.
 const NOT_SERVED: [(&str, &str); 14] = [
@@ -53,10 +56,11 @@ const NOT_SERVED: [(&str, &str); 14] = [
 ];
 
 /// Parses a command; its language is seen by its first words. `parameters` stand for `?`, or `$1`, `$2` and so on.
+/// `now_ms` is the value of `new Date()`, in milliseconds since 1970.
 ///
 /// # Errors
 /// `bad_request` with `line` and `column`, `too_large` beyond 64 KiB, `invalid_name` for a collection's name.
-pub fn parse(text: &str, parameters: &[Box<RawValue>]) -> Result<Statement> {
+pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64) -> Result<Statement> {
     if text.len() > LONGEST {
         return Err(Error::too_large(format!("the command has {} bytes and {LONGEST} are the most", text.len())));
     }
@@ -67,10 +71,10 @@ pub fn parse(text: &str, parameters: &[Box<RawValue>]) -> Result<Statement> {
     let start = reader.place();
     let first = reader.word().to_ascii_uppercase();
     match &*first {
-        "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(text, &parameters),
-        "AGGREGATE" => jql::aggregate(text, &parameters),
+        "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(text, &parameters, now_ms),
+        "AGGREGATE" => jql::aggregate(text, &parameters, now_ms),
         "FIND" => sql::parse(text, &parameters, Way::Find),
-        "INSERT" => match jql::insert(text, &parameters)? {
+        "INSERT" => match jql::insert(text, &parameters, now_ms)? {
             Some(statement) => Ok(statement),
             None => sql::parse(text, &parameters, Way::Sql),
         },

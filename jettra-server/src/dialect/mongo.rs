@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use jettra_client::nearest;
 
 use super::parameters::Dollars;
-use super::relaxed;
+use super::relaxed::{self, Dates, Position};
 use super::statement::{Change, Condition, Find, Index, IndexChoice, Statement};
 use super::text::{Place, Reader};
 use crate::document::filter::Filter;
@@ -52,10 +52,10 @@ const OTHERS: [(&str, &str); 6] = [
 ///
 /// # Errors
 /// `bad_request`, with line and column.
-pub(super) fn parse(text: &str, parameters: &[Vec<u8>]) -> Result<Statement> {
+pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<Statement> {
     let mut reader = Reader::new(text, parameters);
     reader.keyword("db")?;
-    let (collection, mut call) = target(&mut reader)?;
+    let (collection, mut call) = target(&mut reader, now_ms)?;
     let statement = match &*call.method {
         "find" | "findOne" => {
             let mut find = Find {
@@ -69,7 +69,7 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>]) -> Result<Statement> {
                 is_explained: false,
             };
             if !find.is_one {
-                follow(&mut reader, &mut find)?;
+                follow(&mut reader, &mut find, now_ms)?;
             }
             Statement::Find(Box::new(find))
         }
@@ -110,7 +110,7 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>]) -> Result<Statement> {
 }
 
 /// `.users.find(…)`, `["users"].find(…)` or `.getCollection("users").find(…)`: the collection and the call.
-fn target(reader: &mut Reader<'_>) -> Result<(CollectionName, Call)> {
+fn target(reader: &mut Reader<'_>, now_ms: u64) -> Result<(CollectionName, Call)> {
     let mut names: Vec<String> = Vec::new();
     let start = reader.place();
     loop {
@@ -133,7 +133,7 @@ fn target(reader: &mut Reader<'_>) -> Result<(CollectionName, Call)> {
             names.push(name.to_owned());
             continue;
         }
-        let mut call = Call::read(reader, name, place)?;
+        let mut call = Call::read(reader, name, place, now_ms)?;
         if names.is_empty() && name == "getCollection" {
             names.push(call.text("a name")?.1);
             call.end()?;
@@ -148,13 +148,13 @@ fn target(reader: &mut Reader<'_>) -> Result<(CollectionName, Call)> {
 }
 
 /// What stands behind `find()`, each at most once.
-fn follow(reader: &mut Reader<'_>, find: &mut Find) -> Result<()> {
+fn follow(reader: &mut Reader<'_>, find: &mut Find, now_ms: u64) -> Result<()> {
     let mut seen: Vec<&str> = Vec::new();
     while reader.take('.') {
         reader.skip_blank();
         let place = reader.place();
         let name = reader.word();
-        let mut call = Call::read(reader, name, place)?;
+        let mut call = Call::read(reader, name, place, now_ms)?;
         if seen.contains(&name) {
             return Err(place.error(format!("{name}() is there twice")));
         }
@@ -183,7 +183,7 @@ struct Call {
 }
 
 impl Call {
-    fn read(reader: &mut Reader<'_>, method: &str, place: Place) -> Result<Call> {
+    fn read(reader: &mut Reader<'_>, method: &str, place: Place, now_ms: u64) -> Result<Call> {
         let mut arguments = VecDeque::new();
         reader.expect('(')?;
         reader.dollars = match method {
@@ -193,7 +193,12 @@ impl Call {
         };
         while !reader.take(')') {
             let place = reader.place();
-            arguments.push_back((place, relaxed::value(reader)?));
+            let position = match (method, arguments.len()) {
+                ("insert" | "insertOne" | "insertMany", _) | ("replaceOne", 1) => Position::Document,
+                ("updateOne" | "updateMany", 1) => Position::Update,
+                _ => Position::Query,
+            };
+            arguments.push_back((place, relaxed::value(reader, Dates { position, now_ms })?));
             if !reader.take(',') && reader.peek() != Some(')') {
                 return Err(reader.unexpected("',' or ')'"));
             }
@@ -290,7 +295,9 @@ impl Call {
         if value::kind(&json) == Kind::Object {
             return Ok(vec![json]);
         }
-        let documents: Vec<Vec<u8>> = value::elements(&json).map(<[u8]>::to_vec).collect();
+        // One more than the limit is enough for the caller to reject the list.
+        let documents = value::elements(&json).take(crate::limits::BULK_DOCUMENTS + 1);
+        let documents: Vec<Vec<u8>> = documents.map(<[u8]>::to_vec).collect();
         if documents.is_empty() || documents.iter().any(|document| value::kind(document) != Kind::Object) {
             return Err(place.error(format!("{} takes a list of documents, one at least", self.method)));
         }
@@ -342,7 +349,8 @@ impl Call {
             (value::kind(json) == Kind::Number).then(|| Number::of(json).to_i64()).flatten()?.try_into().ok()
         };
         index.expire_after_seconds = options.read("expireAfterSeconds", "a whole number from 0 on", seconds)?;
-        let filter = value::member(&options.json, "partialFilterExpression").map(Filter::parse).transpose();
+        let filter = value::member(&options.json, "partialFilterExpression");
+        let filter = filter.map(|filter| Filter::parse_replicated(filter, crate::feature::LEVEL)).transpose();
         index.filter = filter.map_err(|error| options.place.named_in(error))?;
         Ok(index)
     }

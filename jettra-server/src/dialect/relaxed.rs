@@ -4,33 +4,67 @@
 use super::parameters::Dollars;
 use super::scalar::number;
 use super::text::Reader;
+use crate::document::date_literal;
 use crate::document::json::{self, push_string};
 use crate::document::value::{self, Kind};
 use crate::error::Result;
 
 /// How deep objects and arrays may nest: documents may not nest deeper either.
 const DEEPEST: usize = 100;
+/// How a typed date begins. The line feed, which nothing else here writes and compaction removes, distinguishes it from
+/// an object with the name `$date` in the text.
+const CONSTRUCTED_DATE: &[u8] = b"{\n\"$date\":";
+
+/// What is needed to write `ISODate(…)` and `new Date(…)`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Dates {
+    pub position: Position,
+    /// The value of `new Date()`, in milliseconds since 1970.
+    pub now_ms: u64,
+}
+
+/// The role of the value that is being read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Position {
+    /// Data to store. A date becomes its canonical string.
+    Document,
+    /// A filter or a pipeline. A date stays typed, as `{"$date":…}`.
+    Query,
+    /// An object of update operators, which decide for their operands.
+    Update,
+}
+
+impl Position {
+    /// The position of an object's member.
+    fn of_member(self, name: &str) -> Position {
+        match (self, name) {
+            (Position::Update, "$pull" | "$addToSet" | "$min" | "$max") => Position::Query,
+            (Position::Update, _) | (Position::Query, "$literal") => Position::Document,
+            (position, _) => position,
+        }
+    }
+}
 
 /// Reads one value.
 ///
 /// # Errors
 /// `bad_request`, with line and column.
-pub(super) fn value(reader: &mut Reader<'_>) -> Result<Vec<u8>> {
+pub(super) fn value(reader: &mut Reader<'_>, dates: Dates) -> Result<Vec<u8>> {
     reader.skip_blank();
     let start = reader.place();
     let mut out = Vec::new();
-    write(reader, &mut out, 0)?;
+    write(reader, &mut out, 0, dates)?;
     let checked = json::compact(&out).map(std::borrow::Cow::into_owned);
     checked.map_err(|error| start.error(format!("this is not JSON: {}", error.what)))
 }
 
-fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Result<()> {
+fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates) -> Result<()> {
     if depth > DEEPEST {
         return Err(reader.place().error(format!("nested deeper than {DEEPEST} levels")));
     }
     match reader.peek() {
-        Some('{') => write_object(reader, out, depth),
-        Some('[') => write_array(reader, out, depth),
+        Some('{') => write_object(reader, out, depth, dates),
+        Some('[') => write_array(reader, out, depth, dates),
         Some('"' | '\'') => {
             push_string(out, &reader.quoted()?);
             Ok(())
@@ -41,12 +75,12 @@ fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Result<()>
             Ok(())
         }
         Some('0'..='9' | '.' | '-' | '+') => write_number(reader, out),
-        Some(c) if c.is_alphabetic() => write_word(reader, out, depth),
+        Some(c) if c.is_alphabetic() => write_word(reader, out, depth, dates),
         _ => Err(reader.unexpected("a value")),
     }
 }
 
-fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Result<()> {
+fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates) -> Result<()> {
     reader.expect('{')?;
     out.push(b'{');
     let mut is_first = true;
@@ -61,6 +95,7 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Res
                 name => name.to_owned(),
             },
         };
+        let start = out.len();
         push_string(out, &name);
         reader.expect(':')?;
         out.push(b':');
@@ -71,8 +106,15 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Res
             "$literal" if around == Dollars::Paths => Dollars::Plain,
             _ => around,
         };
-        write(reader, out, depth + 1)?;
+        let operand = out.len();
+        write(reader, out, depth + 1, Dates { position: dates.position.of_member(&name), ..dates })?;
         reader.dollars = around;
+        // In a filter the operand of `$eq` is data, even `{"$date":…}`. `$all` with one value means the same and is typed.
+        let is_filter = dates.position == Position::Query && around == Dollars::Operators;
+        if is_filter && name == "$eq" && has_constructed_date(&out[operand..]) {
+            out.splice(start..operand, *br#""$all":["#);
+            out.push(b']');
+        }
         if !reader.take(',') && reader.peek() != Some('}') {
             return Err(reader.unexpected("',' or '}'"));
         }
@@ -81,7 +123,7 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Res
     Ok(())
 }
 
-fn write_array(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Result<()> {
+fn write_array(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates) -> Result<()> {
     reader.expect('[')?;
     out.push(b'[');
     let mut is_first = true;
@@ -89,7 +131,7 @@ fn write_array(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Resu
         if !std::mem::take(&mut is_first) {
             out.push(b',');
         }
-        write(reader, out, depth + 1)?;
+        write(reader, out, depth + 1, dates)?;
         if !reader.take(',') && reader.peek() != Some(']') {
             return Err(reader.unexpected("',' or ']'"));
         }
@@ -107,7 +149,7 @@ fn write_number(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
 }
 
 /// `true`, `false`, `null`, and what a shell makes of a text or a number.
-fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Result<()> {
+fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates) -> Result<()> {
     let place = reader.place();
     let mut word = reader.word();
     if let "true" | "false" | "null" = word {
@@ -130,9 +172,12 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Resul
     reader.expect('(')?;
     let mut inside = Vec::new();
     if reader.peek() != Some(')') {
-        write(reader, &mut inside, depth + 1)?;
+        write(reader, &mut inside, depth + 1, Dates { position: Position::Document, ..dates })?;
     }
     reader.expect(')')?;
+    if let "ISODate" | "Date" = word {
+        return write_date(&inside, out, dates).map_err(|message| place.error(message));
+    }
     match (value::kind(&inside), wants_number) {
         (Kind::String, false) | (Kind::Number, true) => out.extend_from_slice(&inside),
         (Kind::String, true) => {
@@ -145,6 +190,23 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Resul
         }
     }
     Ok(())
+}
+
+/// Writes the date for the argument of a constructor, which is empty for the current time.
+fn write_date(argument: &[u8], out: &mut Vec<u8>, dates: Dates) -> Result<(), String> {
+    let now = dates.now_ms.to_string();
+    let date = date_literal::parse(if argument.is_empty() { now.as_bytes() } else { argument })?.to_json();
+    if dates.position == Position::Query {
+        out.extend([CONSTRUCTED_DATE, date.as_slice(), b"}"].concat());
+    } else {
+        out.extend(date);
+    }
+    Ok(())
+}
+
+/// Whether JSON that is not compacted yet contains the output of [`write_date`].
+fn has_constructed_date(json: &[u8]) -> bool {
+    json.windows(CONSTRUCTED_DATE.len()).any(|bytes| bytes == CONSTRUCTED_DATE)
 }
 
 /// `/text/flags` as `{"$regex":"text","$options":"flags"}`.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::ambiguity::{Ambiguity, Exists};
 use super::scalar::Scalar;
 use super::select::Select;
 use crate::document::filter::Filter;
@@ -112,11 +113,20 @@ pub struct Condition {
     filter: Filter,
     /// What decides; `None` where the filter does.
     exact: Option<Scalar>,
+    pub(super) ambiguities: Vec<Ambiguity>,
 }
 
 impl Condition {
     pub(super) fn exact(filter: Filter, exact: Scalar) -> Condition {
-        Condition { filter, exact: Some(exact) }
+        Condition { filter, exact: Some(exact), ambiguities: Vec::new() }
+    }
+
+    /// Checks the ambiguous words of the statement against the documents of its collection.
+    ///
+    /// # Errors
+    /// `bad_request` if a word was probably meant differently, and the errors of `exists`.
+    pub fn check_names(&self, collection: &CollectionName, exists: Exists<'_>) -> Result<()> {
+        self.ambiguities.iter().try_for_each(|word| word.check(collection.as_str(), &self.filter, exists))
     }
 
     /// All documents that are meant pass it; maybe others, too. It is there for the sake of indexes, and, in an upsert,
@@ -139,7 +149,7 @@ impl Condition {
 
 impl From<Filter> for Condition {
     fn from(filter: Filter) -> Self {
-        Condition { filter, exact: None }
+        Condition { filter, exact: None, ambiguities: Vec::new() }
     }
 }
 

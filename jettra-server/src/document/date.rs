@@ -63,6 +63,23 @@ impl Moment {
         Moment::of_ms(day + hour * HOUR + minute * MINUTE + second * SECOND + ms - offset)
     }
 
+    /// Parses the ISO 8601 forms of `ISODate()` and `new Date()`: a year, a month or a day, and after a day optionally a
+    /// time and an offset, with or without separators. A time without an offset is UTC.
+    pub fn parse_iso(text: &str) -> Option<Moment> {
+        Moment::parse(text).or_else(|| Moment::parse(&to_rfc_3339(text)?))
+    }
+
+    /// Parses a string in a document as [`Moment::parse_iso`] does, but only if it begins with `YYYY-MM-DD`. Index bounds
+    /// rely on that prefix, and it keeps strings such as `"2024"` from counting as dates.
+    pub fn parse_stored(text: &str) -> Option<Moment> {
+        matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..]).then(|| Moment::parse_iso(text)).flatten()
+    }
+
+    /// The canonical form as a JSON string.
+    pub fn to_json(self) -> Vec<u8> {
+        format!("\"{self}\"").into_bytes()
+    }
+
     /// Milliseconds since the start of 1970.
     pub fn ms(self) -> i64 {
         self.ms
@@ -101,16 +118,54 @@ impl Moment {
 }
 
 impl fmt::Display for Moment {
-    /// As RFC 3339 writes it, with milliseconds where there are any.
+    /// The canonical form: RFC 3339 in UTC with three fraction digits, so that text order is chronological.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (year, month, day) = self.date();
         let (hour, minute, second) = (self.within(DAY, HOUR), self.within(HOUR, MINUTE), self.within(MINUTE, SECOND));
-        write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")?;
-        match self.within(SECOND, 1) {
-            0 => f.write_str("Z"),
-            ms => write!(f, ".{ms:03}Z"),
+        write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z", self.within(SECOND, 1))
+    }
+}
+
+/// Completes an abbreviated ISO 8601 date. The ranges of its fields are not checked.
+fn to_rfc_3339(text: &str) -> Option<String> {
+    let mut rest = text.as_bytes();
+    let year = digits(&mut rest, 4)?;
+    let is_extended = rest.starts_with(b"-");
+    let (month, day) = (optional(&mut rest, b"-"), optional(&mut rest, b"-"));
+    // Six digits could be a month or a day with a two-digit year.
+    if month.is_some() && day.is_none() && !is_extended {
+        return None;
+    }
+    let (mut hour, mut minute, mut second, mut fraction) = (0, None, None, "");
+    let mut zone = "Z".to_owned();
+    if day.is_some() && !rest.is_empty() {
+        hour = after(&mut rest, b"Tt ", 2)?;
+        (minute, second) = (optional(&mut rest, b":"), optional(&mut rest, b":"));
+        if let (Some(_), [b'.', places @ ..]) = (second, rest) {
+            let (taken, left) = rest.split_at(1 + places.iter().take_while(|byte| byte.is_ascii_digit()).count());
+            (fraction, rest) = (std::str::from_utf8(taken).ok()?, left);
+        }
+        match rest {
+            [b'Z' | b'z', left @ ..] => rest = left,
+            [sign @ (b'+' | b'-'), left @ ..] => {
+                rest = left;
+                let (hours, minutes) = (digits(&mut rest, 2)?, optional(&mut rest, b":").unwrap_or(0));
+                zone = format!("{}{hours:02}:{minutes:02}", char::from(*sign));
+            }
+            _ => {}
         }
     }
+    let (month, day, minute, second) = (month.unwrap_or(1), day.unwrap_or(1), minute.unwrap_or(0), second.unwrap_or(0));
+    rest.is_empty().then(|| format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}{zone}"))
+}
+
+/// Takes two digits, and the separator if it precedes them. Takes nothing if there are no such digits.
+fn optional(rest: &mut &[u8], separator: &[u8]) -> Option<i64> {
+    let whole = *rest;
+    let mut left = whole.strip_prefix(separator).unwrap_or(whole);
+    let number = digits(&mut left, 2)?;
+    *rest = left;
+    Some(number)
 }
 
 /// Days from the start of 1970 to a date.
@@ -161,13 +216,13 @@ mod tests {
     #[test]
     fn moments_are_read_and_written_as_rfc_3339_says() {
         for (text, ms, written) in [
-            ("1970-01-01T00:00:00Z", 0, "1970-01-01T00:00:00Z"),
+            ("1970-01-01T00:00:00Z", 0, "1970-01-01T00:00:00.000Z"),
             ("1985-04-12T23:20:50.52Z", 482_196_050_520, "1985-04-12T23:20:50.520Z"),
-            ("1996-12-19T16:39:57-08:00", 851_042_397_000, "1996-12-20T00:39:57Z"),
-            ("1990-12-31T23:59:60Z", 662_688_000_000, "1991-01-01T00:00:00Z"),
-            ("2024-02-29 00:00:00.0009+00:00", 1_709_164_800_000, "2024-02-29T00:00:00Z"),
+            ("1996-12-19T16:39:57-08:00", 851_042_397_000, "1996-12-20T00:39:57.000Z"),
+            ("1990-12-31T23:59:60Z", 662_688_000_000, "1991-01-01T00:00:00.000Z"),
+            ("2024-02-29 00:00:00.0009+00:00", 1_709_164_800_000, "2024-02-29T00:00:00.000Z"),
             ("1969-12-31t23:59:59.999z", -1, "1969-12-31T23:59:59.999Z"),
-            ("0000-01-01T00:00:00Z", -62_167_219_200_000, "0000-01-01T00:00:00Z"),
+            ("0000-01-01T00:00:00Z", -62_167_219_200_000, "0000-01-01T00:00:00.000Z"),
             ("9999-12-31T23:59:59.999Z", 253_402_300_799_999, "9999-12-31T23:59:59.999Z"),
         ] {
             let moment = Moment::parse(text).unwrap();

@@ -1,4 +1,7 @@
-//! Arithmetic on decimals: exact up to 34 digits, and an error beyond rather than a wrong result.
+//! Arithmetic on decimals, exact up to 34 digits.
+//!
+//! A longer result of exact operands is an error. If an operand is already inexact, such as the quotient `10/3`, the
+//! result is rounded to 34 digits, half to even, as in decimal128.
 
 use std::cmp::Ordering;
 
@@ -8,6 +11,8 @@ use crate::error::{Error, Result};
 /// Digits that a result may have.
 const DIGITS: u32 = 34;
 const LIMIT: i128 = 10i128.pow(DIGITS);
+/// Digits of an intermediate result that is rounded afterwards. With one more digit it still fits in an `i128`.
+const WIDE_DIGITS: u32 = 37;
 
 /// `coefficient × 10^exponent`. The exponent says how many digits stand behind the point, so `12.50 + 18` is `30.50`.
 #[derive(Debug, Clone, Copy)]
@@ -99,8 +104,49 @@ impl Decimal {
     }
 
     pub fn add(self, other: Decimal) -> Result<Decimal> {
-        let (a, b, exponent) = self.aligned(other)?;
-        Decimal::checked(a + b, exponent)
+        match self.aligned(other).and_then(|(a, b, exponent)| Decimal::checked(a + b, exponent)) {
+            Err(_) if self.is_inexact() || other.is_inexact() => Ok(self.rounded_sum(other)),
+            sum => sum,
+        }
+    }
+
+    /// Whether the value looks like the result of a rounding. Numbers travel as JSON text, so only the digits can tell:
+    /// there are more places than a quantity is written with, or nearly all 34 digits are used and it is not a plain integer.
+    fn is_inexact(self) -> bool {
+        let Decimal { coefficient, exponent } = self.shortest();
+        exponent <= -16 || (digit_count(coefficient) >= 30 && exponent != 0)
+    }
+
+    fn rounded_sum(self, other: Decimal) -> Decimal {
+        let (high, low) = if self.exponent >= other.exponent { (self, other) } else { (other, self) };
+        let distance = high.exponent.abs_diff(low.exponent);
+        let shift = distance.min(WIDE_DIGITS - digit_count(high.coefficient));
+        let (kept, dropped) = match 10i128.checked_pow(distance - shift) {
+            Some(power) => (low.coefficient / power, low.coefficient % power),
+            None => (0, low.coefficient),
+        };
+        Decimal::nearest(high.coefficient * 10i128.pow(shift) + kept, dropped, high.exponent - shift as i32)
+    }
+
+    /// Multiplies in two halves of 17 digits, since the full product has up to 68.
+    fn rounded_product(self, other: Decimal) -> Decimal {
+        const HALF: i128 = 10i128.pow(DIGITS / 2);
+        let (a, b) = (self.coefficient.abs(), other.coefficient.abs());
+        let middle = (a / HALF) * (b % HALF) + (a % HALF) * (b / HALF);
+        let low = middle % HALF * HALF + (a % HALF) * (b % HALF);
+        let (high, low) = ((a / HALF) * (b / HALF) + middle / HALF + low / LIMIT, low % LIMIT);
+        let shift = DIGITS.min(WIDE_DIGITS - digit_count(high));
+        let power = 10i128.pow(DIGITS - shift);
+        let exponent = self.exponent + other.exponent + (DIGITS - shift) as i32;
+        let product = Decimal::nearest(high * 10i128.pow(shift) + low / power, low % power, exponent);
+        if (self.coefficient < 0) == (other.coefficient < 0) { product } else { product.negated() }
+    }
+
+    /// Rounds a wide coefficient to 34 digits. `dropped` is what was already cut off below it; its sign breaks ties.
+    fn nearest(coefficient: i128, dropped: i128, exponent: i32) -> Decimal {
+        let wide = Decimal { coefficient: coefficient * 10 + dropped.signum(), exponent: exponent - 1 };
+        let excess = digit_count(wide.coefficient).saturating_sub(DIGITS) as i32;
+        wide.rounded(-wide.exponent - excess, Rounding::HalfEven).shortest()
     }
 
     pub fn subtract(self, other: Decimal) -> Result<Decimal> {
@@ -108,6 +154,13 @@ impl Decimal {
     }
 
     pub fn multiply(self, other: Decimal) -> Result<Decimal> {
+        match self.exact_product(other) {
+            Err(_) if self.is_inexact() || other.is_inexact() => Ok(self.rounded_product(other)),
+            product => product,
+        }
+    }
+
+    fn exact_product(self, other: Decimal) -> Result<Decimal> {
         let exponent = self.exponent + other.exponent;
         if let Some(product) = self.coefficient.checked_mul(other.coefficient) {
             return Decimal::checked(product, exponent);
@@ -152,8 +205,16 @@ impl Decimal {
         if other.coefficient == 0 {
             return Ok(None);
         }
-        let (a, b, exponent) = self.aligned(other)?;
-        Ok(Some(Decimal { coefficient: a % b, exponent }))
+        if let Ok((a, b, exponent)) = self.aligned(other) {
+            return Ok(Some(Decimal { coefficient: a % b, exponent }));
+        }
+        // The operands do not align within 34 digits, but their remainder always fits.
+        let Ok(distance) = u32::try_from(self.exponent - other.exponent) else { return Ok(Some(self)) };
+        if distance > 2 * DIGITS {
+            return Err(too_long());
+        }
+        let rest = (0..distance).fold(self.coefficient % other.coefficient, |rest, _| rest * 10 % other.coefficient);
+        Ok(Some(Decimal { coefficient: rest, exponent: other.exponent }))
     }
 
     pub fn negated(self) -> Decimal {
@@ -239,6 +300,10 @@ impl From<i64> for Decimal {
     fn from(value: i64) -> Self {
         Decimal { coefficient: value.into(), exponent: 0 }
     }
+}
+
+fn digit_count(coefficient: i128) -> u32 {
+    coefficient.unsigned_abs().checked_ilog10().map_or(0, |log| log + 1)
 }
 
 fn too_long() -> Error {

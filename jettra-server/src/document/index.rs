@@ -1,6 +1,6 @@
 //! What an index is: which documents it has, and under which keys.
 
-use super::date::Moment;
+use super::expiry::date_ms;
 use super::filter::Filter;
 use super::index_key::{self, Missing};
 use super::json::push_string;
@@ -128,7 +128,8 @@ impl IndexDefinition {
         if keys.is_empty() {
             return Err(Error::bad_request("an index has a path at least"));
         }
-        let filter = given("filter").map(Filter::parse).transpose()?.filter(|filter| !filter.is_all());
+        let filter = given("filter").map(|filter| Filter::parse_replicated(filter, crate::feature::LEVEL));
+        let filter = filter.transpose()?.filter(|filter| !filter.is_all());
         if filter.as_ref().is_some_and(Filter::has_expression) {
             return Err(Error::bad_request("the filter of an index takes no $expr"));
         }
@@ -186,8 +187,8 @@ impl IndexDefinition {
     }
 
     /// When a document's time is over, in milliseconds since 1970; `None` where nothing at the path says so, or the index does not
-    /// have the document.
-    pub(crate) fn due_ms(&self, document: &[u8]) -> Option<u64> {
+    /// have the document. `level` is the feature level, which decides which numbers are dates.
+    pub(crate) fn due_ms(&self, document: &[u8], level: u64) -> Option<u64> {
         let (part, seconds) = (self.keys.first()?, self.expire_after?);
         if self.filter.as_ref().is_some_and(|filter| !filter.matches(document).unwrap_or(false)) {
             return None;
@@ -195,7 +196,7 @@ impl IndexDefinition {
         let moments = part.path.values(document).into_iter().flat_map(|value| {
             let mut elements = value::elements(value).peekable();
             let itself = elements.peek().is_none().then_some(value);
-            elements.chain(itself).filter_map(moment_ms).collect::<Vec<_>>()
+            elements.chain(itself).filter_map(|value| date_ms(value, level)).collect::<Vec<_>>()
         });
         let earliest = moments.min()?.saturating_add_unsigned(seconds.saturating_mul(1_000));
         Some(u64::try_from(earliest).unwrap_or(0))
@@ -232,15 +233,6 @@ impl IndexDefinition {
             out.extend_from_slice(if part.is_descending { b",-1]" } else { b",1]" });
         }
         out.push(b']');
-    }
-}
-
-/// The moment that a value says: a number of milliseconds since 1970, or a string as in RFC 3339.
-fn moment_ms(value: &[u8]) -> Option<i64> {
-    match value::kind(value) {
-        Kind::Number => super::decimal::Decimal::of(value).ok()?.rounded(0, super::decimal::Rounding::Down).to_i64(),
-        Kind::String => Moment::parse(&value::text(value)).map(Moment::ms),
-        _ => None,
     }
 }
 

@@ -7,6 +7,7 @@
 //! - [`json`]: JSON that stays as it was written
 //! - `body`: a whole document on its way in
 //! - [`value`], [`number`]: what stands in it, in its one total order; [`decimal`]: arithmetic; [`date`]: moments
+//! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
 //! - [`path`]: where something stands in it
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`]: in which order an answer has them, and which of their fields it shows
@@ -18,7 +19,9 @@
 mod body;
 pub mod compose;
 pub mod date;
+pub mod date_literal;
 pub mod decimal;
+mod expiry;
 pub mod expression;
 pub mod filter;
 pub mod index;
@@ -26,6 +29,7 @@ pub mod index_key;
 pub mod json;
 pub mod names;
 pub mod number;
+pub mod numeric_id;
 pub mod order_key;
 mod patch;
 pub mod path;

@@ -2,7 +2,9 @@
 
 use std::cmp::Ordering;
 
-use crate::document::filter::{Comparison, Condition, ElementTest, Operand, Test, TypeName};
+use crate::document::date::{DAY, Moment};
+use crate::document::date_literal;
+use crate::document::filter::{Comparison, Condition, DateCondition, ElementTest, Operand, Test, TypeName};
 use crate::document::order_key;
 use crate::document::path::Path;
 use crate::document::value::Kind;
@@ -109,6 +111,7 @@ impl Bounds {
             Condition::Equal(operand) => Some(Bounds::points(std::slice::from_ref(operand))),
             Condition::In(operands) if operands.len() <= MOST => Some(Bounds::points(operands)),
             Condition::Compare(comparison, operand) => Bounds::compared(*comparison, operand),
+            Condition::Date(date) => Bounds::dated(date),
             Condition::Exists(false) => Some(Bounds::exact(vec![missing()])),
             Condition::Exists(true) => Some(Bounds::exact(vec![Range::from(&[order_key::MISSING + 1], "(missing")])),
             Condition::Type(names) => Bounds::typed(names),
@@ -171,6 +174,26 @@ impl Bounds {
         }
         let ranges = if range.is_empty() { Vec::new() } else { vec![range] };
         Some(Bounds::exact(ranges))
+    }
+
+    /// A superset of the strings that satisfy a date condition.
+    fn dated(condition: &DateCondition) -> Option<Bounds> {
+        let ranges = match condition {
+            DateCondition::Compare(comparison, moment) if comparison.is_below() => {
+                vec![Range::of_dates(None, Some(*moment))]
+            }
+            DateCondition::Compare(_, moment) => vec![Range::of_dates(Some(*moment), None)],
+            DateCondition::In(_) if condition.accepts_null() => return None,
+            DateCondition::In(set) => {
+                let mut ranges = Bounds::points(&set.plain).ranges;
+                for operand in &set.dated {
+                    let moment = date_literal::instant(&operand.0)?;
+                    ranges.push(Range::of_dates(Some(moment), Some(moment)));
+                }
+                ranges
+            }
+        };
+        Some(Bounds { ranges: in_order(ranges), are_exact: false, are_points: false })
     }
 
     fn typed(names: &[TypeName]) -> Option<Bounds> {
@@ -253,6 +276,23 @@ impl Range {
         // Without the byte that ends a string.
         from.pop();
         Range { to: after_prefix(&from), from, shown: [format!("[{prefix:?}"), format!("{prefix:?}…)")] }
+    }
+
+    /// The strings that may spell an instant from `first` to `last`. A date string begins with its local day, which is at
+    /// most one day from the day in UTC.
+    fn of_dates(first: Option<Moment>, last: Option<Moment>) -> Range {
+        let day = |moment: Option<Moment>, days: i64| {
+            let (year, month, day) = Moment::of_ms(moment?.ms() + days * DAY)?.date();
+            Some(format!("\"{year:04}-{month:02}-{day:02}\""))
+        };
+        let mut range = Range::of_kind(Kind::String);
+        if let Some(from) = day(first, -1) {
+            (range.from, range.shown[0]) = (order_key::of(from.as_bytes()), format!("[{from}"));
+        }
+        if let Some(to) = day(last, 2) {
+            (range.to, range.shown[1]) = (Some(order_key::of(to.as_bytes())), format!("{to})"));
+        }
+        range
     }
 
     fn is_empty(&self) -> bool {

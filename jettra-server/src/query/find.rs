@@ -3,13 +3,14 @@
 //! Where documents do not come in the order that is wanted, only ids and what they are sorted by are kept, within the
 //! request's memory.
 
-use std::cell::Cell;
-use std::collections::BinaryHeap;
+use std::cell::{Cell, RefCell};
+use std::collections::{BinaryHeap, HashMap};
 use std::iter::Peekable;
 use std::ops::Bound;
 use std::rc::Rc;
 
 use super::Budget;
+use super::budget::Held;
 use super::cursor::Cursor;
 use super::plan::{Access, IdRange, IndexAccess, KeyRange, Plan, plan};
 use super::source::{Entry, Found, Items, Source};
@@ -23,6 +24,10 @@ use crate::storage::keys::after_prefix;
 
 /// What an id and a key take of memory beside their bytes.
 const ITEM: usize = 64;
+/// A document with more entries than this in the scanned part of an index is remembered instead of read for each.
+const MAX_REREADS: usize = 8;
+/// Memory for remembering such documents.
+const MAX_REMEMBERED_BYTES: usize = 16 << 20;
 
 /// Which documents are wanted, and in which order.
 #[derive(Debug, Clone, Copy)]
@@ -121,6 +126,41 @@ pub fn count(source: Rc<dyn Source>, filter: &Filter, hint: Option<&str>, budget
     Ok(count)
 }
 
+/// Whether a document matches `filter`. With `sample`, only that many documents from the start are examined.
+///
+/// # Errors
+/// As [`find`].
+pub fn exists(source: Rc<dyn Source>, filter: &Filter, sample: Option<usize>, budget: &Budget<'_>) -> Result<bool> {
+    let (all, sort) = (Filter::all(), Sort::default());
+    let query = match sample {
+        Some(_) => Find { limit: sample, ..Find::of(&all, &sort) },
+        None => Find { limit: Some(1), ..Find::of(filter, &sort) },
+    };
+    for found in find(source, &query, budget)? {
+        if filter.matches(&found?.body)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The documents with many entries that a scan of a multikey index has met.
+struct Remembered<'a> {
+    /// By id: the key at which the document is still to be returned, if any.
+    pending: HashMap<String, Option<Vec<u8>>>,
+    held: Held<'a>,
+}
+
+impl Remembered<'_> {
+    /// Remembers a document if there is memory for it; otherwise it is read again.
+    fn insert(&mut self, id: &str, key: Option<&Vec<u8>>) {
+        let bytes = id.len() + key.map_or(0, Vec::len) + 2 * ITEM;
+        if self.held.bytes() + bytes <= MAX_REMEMBERED_BYTES && self.held.take(bytes, String::new).is_ok() {
+            self.pending.insert(id.to_owned(), key.cloned());
+        }
+    }
+}
+
 #[derive(Clone)]
 struct Run<'a> {
     source: Rc<dyn Source>,
@@ -132,6 +172,7 @@ struct Run<'a> {
     most: usize,
     budget: &'a Budget<'a>,
     figures: Rc<Figures>,
+    remembered: Rc<RefCell<Remembered<'a>>>,
 }
 
 impl<'a> Run<'a> {
@@ -148,6 +189,7 @@ impl<'a> Run<'a> {
             most: find.limit.map_or(usize::MAX, |limit| limit.saturating_add(find.offset)),
             budget,
             figures: Rc::default(),
+            remembered: Rc::new(RefCell::new(Remembered { pending: HashMap::new(), held: budget.held() })),
         })
     }
 
@@ -229,24 +271,29 @@ impl<'a> Run<'a> {
 
     /// The document of an entry, if it passes; of several keys that are looked for it counts at the first.
     fn document(&self, access: &IndexAccess, entry: &Entry) -> Result<Option<Found>> {
-        let Some(body) = self.source.document(&entry.id)? else { return Ok(None) };
-        let found = Found { id: entry.id.clone(), body };
-        if !self.passes(&found, &access.rest)? {
+        let is_here = |key: Option<&Vec<u8>>| key.is_some_and(|key| entry.key == key[..]);
+        if self.remembered.borrow().pending.get(&entry.id).is_some_and(|key| !is_here(key.as_ref())) {
             return Ok(None);
         }
+        let Some(body) = self.source.document(&entry.id)? else { return Ok(None) };
+        let found = Found { id: entry.id.clone(), body };
+        let passes = self.passes(&found, &access.rest)?;
         if !access.index.is_multikey {
-            return Ok(Some(found));
+            return Ok(passes.then_some(found));
         }
-        let keys = access.index.definition.keys_of(&found.body)?;
+        let mut keys = access.index.definition.keys_of(&found.body)?;
+        if access.order == Order::Descending {
+            keys.reverse();
+        }
         let is_wanted = |key: &&Vec<u8>| {
             access.ranges.iter().any(|(from, to)| *key >= from && to.as_ref().is_none_or(|to| *key < to))
         };
-        let first = if access.order == Order::Ascending {
-            keys.iter().find(is_wanted)
-        } else {
-            keys.iter().rev().find(is_wanted)
-        };
-        Ok(first.is_some_and(|key| entry.key == key[..]).then_some(found))
+        let mut wanted = keys.iter().filter(is_wanted);
+        let first = wanted.next().filter(|_| passes);
+        if wanted.nth(MAX_REREADS - 1).is_some() {
+            self.remembered.borrow_mut().insert(&entry.id, first.filter(|_| !is_here(first)));
+        }
+        Ok(is_here(first).then_some(found))
     }
 
     /// By an index that gives the order.

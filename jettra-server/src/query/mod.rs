@@ -31,5 +31,5 @@ pub use budget::Budget;
 pub use collections::Collections;
 pub use cursor::Cursor;
 pub use explain::explain;
-pub use find::{Find, count, find};
+pub use find::{Find, count, exists, find};
 pub use view::{Database, Held, Pinned};

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use crate::document::compose::{ArrayWriter, ObjectWriter};
-use crate::document::date::Moment;
+use crate::document::date_literal;
 use crate::document::json::{compact, push_string};
 use crate::document::value::{self, Kind};
 
@@ -64,19 +64,7 @@ fn single(json: &[u8], out: &mut Vec<u8>) -> Result<bool, String> {
             }
             out.extend_from_slice(digits.as_bytes());
         }
-        "$date" => {
-            let ms = match value::kind(value) {
-                Kind::String => {
-                    push_string(out, &text);
-                    return Ok(true);
-                }
-                Kind::Object => value::member(value, "$numberLong").map(|ms| value::text(ms).into_owned()),
-                _ => Some(String::from_utf8_lossy(value).into_owned()),
-            };
-            let moment = ms.as_deref().and_then(|ms| ms.parse().ok()).and_then(Moment::of_ms);
-            let moment = moment.ok_or_else(|| "$date is no moment of the years 0 to 9999".to_owned())?;
-            push_string(out, &moment.to_string());
-        }
+        "$date" => out.extend(date_literal::parse(value).map_err(|message| format!("$date: {message}"))?.to_json()),
         "$symbol" if is_text => push_string(out, &text),
         "$undefined" => out.extend_from_slice(b"null"),
         _ => return Ok(false),
@@ -95,7 +83,7 @@ mod tests {
             (r#"{"_id":{"$oid":"5f1e0a2b3c4d5e6f70819203"}}"#, r#"{"_id":"5f1e0a2b3c4d5e6f70819203"}"#),
             (r#"{"a":[{"$numberLong":"9007199254740993"}]}"#, r#"{"a":[9007199254740993]}"#),
             (r#"{"a":{"$numberDecimal":"1.50"},"b":{"$numberDouble":"0.1"}}"#, r#"{"a":1.50,"b":0.1}"#),
-            (r#"{"a":{"$date":"2024-02-29T12:00:00Z"}}"#, r#"{"a":"2024-02-29T12:00:00Z"}"#),
+            (r#"{"a":{"$date":"2024-02-29T12:00:00Z"}}"#, r#"{"a":"2024-02-29T12:00:00.000Z"}"#),
             (r#"{"a":{"$date":{"$numberLong":"1709208000123"}}}"#, r#"{"a":"2024-02-29T12:00:00.123Z"}"#),
             (
                 r#"{"a":{"$binary":{"base64":"AA==","subType":"00"}}}"#,

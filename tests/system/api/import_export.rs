@@ -46,7 +46,7 @@ async fn a_file_comes_in_and_goes_out_in_each_format() {
     import(&node, "col=m&format=json", mongo).await.ok();
     assert_eq!(
         node.get("/api/query?db=t&col=m").await.body,
-        r#"[{"_id":"5f1e0a2b3c4d5e6f70819203","at":"2024-02-29T12:00:00Z","n":9007199254740993}]"#
+        r#"[{"_id":"5f1e0a2b3c4d5e6f70819203","at":"2024-02-29T12:00:00.000Z","n":9007199254740993}]"#
     );
 }
 

@@ -2,14 +2,17 @@
 
 mod commands;
 mod connections;
+mod dates;
 mod documents;
 mod import_export;
 mod indexes;
 mod queries;
+mod query_semantics;
 mod requests;
 mod rules;
 mod serializability;
 mod settings;
+mod statements;
 mod transactions;
 mod watch;
 mod wrong_input;

@@ -467,7 +467,7 @@ async fn pipelines_answer_as_written_here() {
     let dates = r#"[{"$replaceWith":{"y":{"$year":"$born"},"m":{"$month":"$born"},"day":{"$dateTrunc":{"date":"$born","unit":"day"}},"text":{"$dateToString":{"date":"$born","format":"%Y-%m-%d"}}}}]"#;
     assert_eq!(
         node.post("/api/aggregate?db=t&col=users", dates).await.body,
-        r#"[{"y":1990,"m":3,"day":"1990-03-01T00:00:00Z","text":"1990-03-01"},{"y":1990,"m":3,"day":636508800000,"text":"1990-03-04"}]"#
+        r#"[{"y":1990,"m":3,"day":"1990-03-01T00:00:00.000Z","text":"1990-03-01"},{"y":1990,"m":3,"day":636508800000,"text":"1990-03-04"}]"#
     );
     let sample = r#"[{"$sample":{"size":2,"seed":3}}]"#;
     let (one, other) = (

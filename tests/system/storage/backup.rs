@@ -347,6 +347,7 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
     // A rule and its index go, and another index deletes documents.
     node.delete("/api/doc?db=db1&col=_rules&id=r").await.ok();
     node.delete("/api/index?db=db1&col=names&name=at").await.ok();
+    node.post("/api/command?db=db1", sql("UPDATE c SET n = 1000000000000 WHERE n >= 0")).await.ok();
     node.post("/api/index", r#"{"database":"db1","collection":"c","field":"n","expireAfterSeconds":1}"#).await.ok();
     eventually(LIMIT, "the documents are over", async || {
         let left = node.try_get("/api/count?db=db1&col=c").await?.success()?;

@@ -9,6 +9,7 @@ use super::{Scalar, Type, Value, quoted};
 use crate::document::decimal::{Decimal, Rounding};
 use crate::document::json::push_string;
 use crate::document::number::Number;
+use crate::document::numeric_id;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
 
@@ -42,6 +43,8 @@ pub(in crate::dialect) enum Function {
     Floor,
     Ceiling,
     Absolute,
+    /// The operand as it is compared with `_id`. The binder inserts it; it has no name in SQL.
+    AsId,
     Cast {
         to: Type,
         /// Whether it is NULL where it cannot be done.
@@ -127,6 +130,7 @@ impl Function {
                 let places = places.first().map_or(Ok(0), |places| self.whole(places))?.clamp(-100, 100);
                 Ok(self.number(number)?.rounded(places as i32, Rounding::HalfUp).to_json())
             }
+            (Function::AsId, [value]) => Ok(numeric_id::of_each(value).into_owned()),
             (Function::Joined, values) => self.joined(values),
             (Function::Lower, [text]) => Ok(string(&self.text(text)?.to_lowercase())),
             (Function::Upper, [text]) => Ok(string(&self.text(text)?.to_uppercase())),
@@ -209,7 +213,7 @@ impl Function {
             Function::Floor => "FLOOR",
             Function::Ceiling => "CEILING",
             Function::Absolute => "ABS",
-            Function::Cast { .. } => "CAST",
+            Function::AsId | Function::Cast { .. } => "CAST",
         };
         Error::bad_request(format!("{name} takes {wanted}, not {}; CAST turns one into the other", quoted(value)))
     }

@@ -119,6 +119,11 @@ impl Scalar {
         size_of::<Scalar>() + own + self.operands().iter().map(Scalar::size).sum::<usize>()
     }
 
+    /// Whether it is the `_id` of a document.
+    pub fn is_id(&self) -> bool {
+        matches!(self, Scalar::Field { path, .. } if path.is_id())
+    }
+
     /// Whether its value depends on the row.
     pub fn reads_row(&self) -> bool {
         self.has(&|part| matches!(part, Scalar::Field { .. } | Scalar::Whole(_)))

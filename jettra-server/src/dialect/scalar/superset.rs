@@ -11,6 +11,9 @@ use crate::document::json::push_string;
 use crate::document::path::Path;
 use crate::document::value;
 
+/// The longest array of `= ANY(…)` that becomes a filter. Each element then takes far more memory than its text.
+const MAX_ELEMENTS: usize = 100_000;
+
 /// What all documents pass that stand at `place` of a row for which `condition` is true.
 pub(in crate::dialect) fn superset(condition: &Scalar, place: usize) -> Filter {
     test(condition, place).map_or_else(Filter::all, Filter)
@@ -45,7 +48,8 @@ fn test(condition: &Scalar, at: usize) -> Option<FilterTest> {
         (Test::AnyOf(Relation::Equal), [one, array]) => match (constant(one), field(array)) {
             (Some(constant), Some(path)) => here(path, Condition::Equal(operand(constant))),
             _ => {
-                let elements = value::elements(constant(array)?).filter(|element| *element != b"null");
+                let array = constant(array).filter(|array| value::elements(array).nth(MAX_ELEMENTS).is_none())?;
+                let elements = value::elements(array).filter(|element| *element != b"null");
                 let elements = elements.map(|element| Some(element.into())).collect();
                 here(field(one)?, among(&Constants::new(elements)))
             }

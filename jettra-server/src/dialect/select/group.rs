@@ -43,6 +43,19 @@ pub(in crate::dialect) enum Summary {
     Greatest,
 }
 
+impl Aggregate {
+    /// The value to aggregate. In `SUM` and `AVG` a computed truth value, such as `a > 1`, counts as 1 or 0.
+    fn summand<'v>(&self, value: &'v [u8]) -> &'v [u8] {
+        let is_summed = matches!(self.summary, Summary::Sum | Summary::Average);
+        match value {
+            _ if !is_summed || matches!(self.of, Scalar::Field { .. }) => value,
+            b"true" => b"1",
+            b"false" => b"0",
+            _ => value,
+        }
+    }
+}
+
 struct Group<'a> {
     keys: Row,
     totals: Vec<Total<'a>>,
@@ -91,7 +104,7 @@ impl Groups {
             let Some(group) = groups.get_mut(place) else { continue };
             for (aggregate, total) in self.aggregates.iter().zip(&mut group.totals) {
                 if let Some(value) = aggregate.of.value(&row)? {
-                    total.add(aggregate.summary, &value, budget)?;
+                    total.add(aggregate.summary, aggregate.summand(&value), budget)?;
                 }
             }
         }

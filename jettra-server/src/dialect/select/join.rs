@@ -8,9 +8,9 @@ use jettra_client::wire::ErrorCode;
 use super::{Row, Rows, Source};
 use crate::dialect::scalar::Scalar;
 use crate::document::filter::{Condition, Filter, Operand, Test};
-use crate::document::order_key;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
+use crate::document::{numeric_id, order_key};
 use crate::error::Result;
 use crate::query::collections::Documents;
 use crate::query::{Budget, Collections};
@@ -30,6 +30,8 @@ pub(in crate::dialect) struct Join {
     pub field: Path,
     /// … that equals this, worked out of the row so far.
     pub value: Scalar,
+    /// Whether `value` is an `_id`, so that a number in `field` stands for its text.
+    pub is_value_id: bool,
     /// All that `ON` asks for.
     pub condition: Scalar,
 }
@@ -154,7 +156,8 @@ impl<'a> Partners<'a> {
             for document in self.collections.find(name, &self.source.filter, &Sort::default(), self.budget)? {
                 let document = document?;
                 let Some(value) = self.join.field.value(&document) else { continue };
-                let key = order_key::of(value);
+                let key =
+                    if self.join.is_value_id { order_key::of(&numeric_id::of(value)) } else { order_key::of(value) };
                 let bytes = document.len() + key.len() + OVERHEAD;
                 self.budget
                     .take(bytes, || format!("JOIN {name} ON {}, which has no index that helps,", self.join.field))?;
@@ -175,6 +178,10 @@ impl<'a> Partners<'a> {
 
 /// What passes for one value; `ON` itself looks at it again.
 fn lookup(join: &Join, source: &Source, value: &[u8]) -> Filter {
-    let is_equal = Test::At(join.field.clone(), Condition::Equal(Operand(value.into())));
+    let condition = match numeric_id::number(value).filter(|_| join.is_value_id) {
+        Some(number) => Condition::In(vec![Operand(number.into()), Operand(value.into())]),
+        None => Condition::Equal(Operand(value.into())),
+    };
+    let is_equal = Test::At(join.field.clone(), condition);
     if source.filter.is_all() { Filter(is_equal) } else { Filter(Test::All(vec![is_equal, source.filter.0.clone()])) }
 }

@@ -16,6 +16,7 @@ pub(super) use join::Join;
 pub(super) use order::Order;
 pub(super) use output::{Column, Output};
 
+use super::ambiguity::Ambiguity;
 use super::scalar::Scalar;
 use crate::document::filter::Filter;
 use crate::document::json::push_string;
@@ -45,6 +46,7 @@ pub struct Select {
     pub(super) order: Vec<Order>,
     pub(super) offset: usize,
     pub(super) limit: Option<usize>,
+    pub(super) ambiguities: Vec<Ambiguity>,
 }
 
 /// A collection that is read.
@@ -63,6 +65,7 @@ impl Select {
     /// # Errors
     /// Those of [`Collections::find`], `bad_request` for what cannot be worked out, and `too_large`, naming the clause.
     pub fn rows<'a>(&'a self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<Documents<'a>> {
+        self.check_names(collections, budget)?;
         let (mut rows, is_in_order) = self.documents(collections, budget)?;
         for source in &self.sources {
             if let Some(join) = &source.join {
@@ -91,6 +94,22 @@ impl Select {
             self.offset,
             self.limit,
         ))
+    }
+
+    /// Checks the ambiguous words of the statement against the documents of its collection.
+    fn check_names<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<()> {
+        let Some(source) = self.sources.first() else { return Ok(()) };
+        let (name, all) = (source.collection.as_str(), Filter::all());
+        let exists = |filter: &Filter, sample: Option<usize>| -> Result<bool> {
+            let (scanned, limit) = sample.map_or((filter, 1), |sample| (&all, sample));
+            for document in collections.find_first(name, scanned, &Sort::default(), limit, budget)? {
+                if filter.matches(&document?)? {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        };
+        self.ambiguities.iter().try_for_each(|word| word.check(name, &source.filter, &exists))
     }
 
     /// What it reads first: the collection, a filter that may let more pass than `WHERE`, and the order that it takes

@@ -6,6 +6,7 @@
 use sqlparser::ast::{Expr, Ident, ObjectName, ObjectNamePart};
 
 use super::syntax;
+use crate::dialect::ambiguity::{Ambiguity, Usage};
 use crate::dialect::parameters::Parameters;
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::Aggregate;
@@ -18,6 +19,8 @@ use crate::error::{Error, Result};
 const DEEPEST: usize = 64;
 /// Columns of a list, names of an `INSERT`, fields that are set, parts of an order.
 const MOST: usize = 1_000;
+/// Ambiguous words that are checked per statement. Each check may scan the collection.
+const MAX_AMBIGUITIES: usize = 16;
 
 /// Resolves the names of one statement.
 pub(super) struct Binder<'a> {
@@ -41,6 +44,10 @@ pub(super) struct Binder<'a> {
     pub plain_names: usize,
     /// The fields by which groups are made: HAVING means them, and not columns of their names.
     pub grouped: Vec<Scalar>,
+    /// Words to check against the documents before the statement runs.
+    pub ambiguities: Vec<Ambiguity>,
+    /// Whether a field was named in double quotes, which suggests that other double-quoted words are names too.
+    pub quotes_names: bool,
     /// The last place that is known.
     here: Place,
 }
@@ -100,6 +107,8 @@ impl<'a> Binder<'a> {
             seen: 0,
             plain_names: 0,
             grouped: Vec::new(),
+            ambiguities: Vec::new(),
+            quotes_names: false,
             here: Place::START,
         }
     }
@@ -208,9 +217,47 @@ impl<'a> Binder<'a> {
             {
                 return Ok(scalar);
             }
+            if self.is_hidden_alias(&name.value) {
+                self.note_name(name, Usage::Alias);
+            }
         }
+        self.quotes_names |= names.last().is_some_and(|name| name.quote_style == Some('"'));
         let (place, names) = self.source_of(names)?;
         Ok(Scalar::Field { place, path: self.path(names)? })
+    }
+
+    /// Whether `name` is an alias that this clause cannot see, and not also a field that its expression reads.
+    fn is_hidden_alias(&self, name: &str) -> bool {
+        let is_field = |part: &Scalar| matches!(part, Scalar::Field { path, .. } if path.text() == name);
+        let is_operand = self.clause == Clause::Where || (self.clause == Clause::List && self.depth > 1);
+        is_operand
+            && self
+                .columns
+                .iter()
+                .any(|column| column.is_renamed && column.name == name && !column.scalar.has(&is_field))
+    }
+
+    /// Records `expression` for a check against the documents, if it is a single word with the quotes of `usage`.
+    pub fn note(&mut self, mut expression: &Expr, usage: Usage) {
+        while let Expr::Nested(inside) = expression {
+            expression = inside;
+        }
+        let quote = matches!(usage, Usage::QuotedOperand | Usage::QuotedValue).then_some('"');
+        if let Expr::Identifier(name) = expression
+            && name.quote_style == quote
+        {
+            self.note_name(name, usage);
+        }
+    }
+
+    fn note_name(&mut self, name: &Ident, usage: Usage) {
+        // In a join every field is qualified, so a single word has only one reading.
+        let (Ok(word), [_]) = (Path::parse(&name.value), &self.sources[..]) else { return };
+        let is_known = self.ambiguities.iter().any(|known| known.word == word && known.usage == usage);
+        if !is_known && self.ambiguities.len() < MAX_AMBIGUITIES {
+            let place = Place::of(name.span.start).unwrap_or(self.here);
+            self.ambiguities.push(Ambiguity { word, usage, place });
+        }
     }
 
     /// Names as a path.

@@ -2,9 +2,12 @@
 
 use sqlparser::ast::{BinaryOperator, CaseWhen, Expr, InTarget, Query, SetExpr, UnaryOperator, Value, ValueWithSpan};
 
-use super::binder::Binder;
+use super::binder::{Binder, Clause};
+use crate::dialect::ambiguity::Usage;
 use crate::dialect::scalar::{Constants, Function, Like, Operator, Relation, Scalar, Test, number};
 use crate::dialect::text::Place;
+use crate::document::numeric_id;
+use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
 
 impl Binder<'_> {
@@ -34,6 +37,8 @@ impl Binder<'_> {
             Expr::Between { expr, negated, low, high } => {
                 let one = self.scalar(expr)?;
                 let (low, high) = (self.against(low, &one)?, self.against(high, &one)?);
+                self.check_id_order(&one, &low)?;
+                self.check_id_order(&one, &high)?;
                 Ok(negated_if(*negated, Scalar::Test(Test::Between, vec![one, low, high])))
             }
             Expr::In { expr, target, negated, global: false } => {
@@ -52,6 +57,8 @@ impl Binder<'_> {
                 }
                 let array = self.scalar(right)?;
                 let one = self.against(left, &array)?;
+                let array =
+                    if matches!(relation, Relation::Equal | Relation::NotEqual) { as_id(array, &one) } else { array };
                 Ok(Scalar::Test(Test::AnyOf(relation), vec![one, self.folded(array)?]))
             }
             Expr::Case { case_token: _, end_token: _, operand, conditions, else_result } => {
@@ -136,13 +143,34 @@ impl Binder<'_> {
     fn comparison(&mut self, relation: Relation, left: &Expr, right: &Expr) -> Result<Scalar> {
         let (left, right) = if self.lone_quoted(left).is_some() && self.lone_quoted(right).is_none() {
             let right = self.scalar(right)?;
+            if right.reads_row() {
+                // On the left, a double-quoted word is usually a name.
+                self.note(left, Usage::QuotedOperand);
+            }
             (self.against(left, &right)?, self.folded(right)?)
         } else {
             let left = self.folded_scalar(left)?;
             let right = self.against(right, &left)?;
             (left, right)
         };
+        if !matches!(relation, Relation::Equal | Relation::NotEqual) {
+            self.check_id_order(&left, &right)?;
+            self.check_id_order(&right, &left)?;
+            return Ok(Scalar::Test(Test::Compare(relation), vec![left, right]));
+        }
+        let left = self.folded(as_id(left, &right))?;
+        let right = self.folded(as_id(right, &left))?;
         Ok(Scalar::Test(Test::Compare(relation), vec![left, right]))
+    }
+
+    /// Rejects an ordering comparison of `_id` with a number, which would never be true.
+    fn check_id_order(&self, field: &Scalar, bound: &Scalar) -> Result<()> {
+        match bound {
+            Scalar::Literal(Some(json)) if field.is_id() && value::kind(json) == Kind::Number => {
+                Err(self.error(numeric_id::range_message(json)))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// An expression, worked out already where no row is needed for it.
@@ -158,8 +186,18 @@ impl Binder<'_> {
     /// What stands against `other`: a lone double-quoted word is text where the other one is a field.
     fn against(&mut self, expression: &Expr, other: &Scalar) -> Result<Scalar> {
         match self.lone_quoted(expression) {
-            Some(text) if other.reads_row() => Ok(Scalar::text(text)),
-            _ => self.folded_scalar(expression),
+            Some(text) if other.reads_row() => {
+                if self.quotes_names {
+                    self.note(expression, Usage::QuotedOperand);
+                }
+                Ok(Scalar::text(text))
+            }
+            _ => {
+                if let (Scalar::Field { path, .. }, Clause::Where) = (other, self.clause) {
+                    self.note(expression, Usage::BareOperand(path.clone()));
+                }
+                self.folded_scalar(expression)
+            }
         }
     }
 
@@ -175,7 +213,10 @@ impl Binder<'_> {
         let (mut constants, mut operands) = (Vec::new(), vec![one]);
         for item in items {
             let item = match operands.first() {
-                Some(one) => self.against(item, one)?,
+                Some(one) => {
+                    let item = self.against(item, one)?;
+                    self.folded(as_id(item, one))?
+                }
                 None => continue,
             };
             match item {
@@ -208,7 +249,7 @@ impl Binder<'_> {
         let mut operands = Vec::with_capacity(2 * conditions.len() + 2);
         for CaseWhen { condition, .. } in conditions {
             operands.push(match &operand {
-                Some(operand) => self.against(condition, operand)?,
+                Some(operand) => as_id(self.against(condition, operand)?, operand),
                 None => self.scalar(condition)?,
             });
         }
@@ -268,6 +309,11 @@ impl Binder<'_> {
         }
         self.not_served(name, instead)
     }
+}
+
+/// Wraps the other side of an equality with `_id`, so that a number stands for its text.
+fn as_id(scalar: Scalar, other: &Scalar) -> Scalar {
+    if other.is_id() && !scalar.is_id() { Scalar::Call(Function::AsId, vec![scalar]) } else { scalar }
 }
 
 /// The first operand, and each further one behind its operator.

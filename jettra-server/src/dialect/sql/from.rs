@@ -4,7 +4,7 @@ use sqlparser::ast::{Expr, Join as JoinClause, JoinConstraint, JoinOperator, Tab
 
 use super::binder::{Binder, Clause, Named};
 use super::syntax::Way;
-use crate::dialect::scalar::{Relation, Scalar, Test, superset};
+use crate::dialect::scalar::{Function, Relation, Scalar, Test, superset};
 use crate::dialect::select::{Join, Source};
 use crate::error::Result;
 
@@ -123,15 +123,19 @@ impl Binder<'_> {
             let (Some(a), Some(b)) = (sides.first(), sides.last()) else { return None };
             [(a, b), (b, a)].into_iter().find_map(|(field, value)| match field {
                 Scalar::Field { place: at, path } if *at == place && is_before(value) => {
-                    Some((path.clone(), value.clone()))
+                    Some((path.clone(), value.clone(), false))
                 }
+                Scalar::Call(Function::AsId, operands) if is_before(value) => match &operands[..] {
+                    [Scalar::Field { place: at, path }] if *at == place => Some((path.clone(), value.clone(), true)),
+                    _ => None,
+                },
                 _ => None,
             })
         });
-        let Some((field, value)) = equality else {
+        let Some((field, value, is_value_id)) = equality else {
             return Err(self.error("JOIN takes an equality between both collections: ON a.x = b.y"));
         };
-        Ok(Join { keeps_all, field, value, condition })
+        Ok(Join { keeps_all, field, value, is_value_id, condition })
     }
 
     /// The collections, each with the filter for its documents.

@@ -66,6 +66,7 @@ impl Binder<'_> {
         self.group(&mut select)?;
         self.check_distinct(&select)?;
         (select.offset, select.limit) = self.within(Clause::Constant, |binder| binder.limits(limit_clause.as_ref()))?;
+        select.ambiguities = std::mem::take(&mut self.ambiguities);
         Ok(select)
     }
 
@@ -148,6 +149,7 @@ impl Binder<'_> {
             order: Vec::new(),
             offset: 0,
             limit: None,
+            ambiguities: Vec::new(),
         })
     }
 

@@ -19,7 +19,12 @@ const DEEPEST: usize = 50;
 
 /// Our SQL. What it does not serve is read too where that is easy, so that it can be refused by name.
 #[derive(Debug)]
-struct Sql;
+struct Sql {
+    /// Whether a keyword that begins an invalid expression is an error instead of a name.
+    reserves_keywords: bool,
+}
+
+const SQL: Sql = Sql { reserves_keywords: false };
 
 impl Dialect for Sql {
     fn is_identifier_start(&self, c: char) -> bool {
@@ -31,7 +36,7 @@ impl Dialect for Sql {
     }
 
     fn is_reserved_for_identifier(&self, keyword: Keyword) -> bool {
-        keyword == Keyword::EXISTS
+        self.reserves_keywords || keyword == Keyword::EXISTS
     }
 
     /// `price + tax || ' EUR'`: the sum first.
@@ -81,7 +86,21 @@ pub(super) fn parse(text: &str, way: Way) -> Result<Statement> {
         turn_into_select(text, &mut tokens)?;
     }
     let end = Place::after(text.trim_end());
-    let mut parser = Parser::new(&Sql).with_recursion_limit(DEEPEST).with_tokens_with_locations(tokens);
+    parse_tokens(tokens.clone(), end).map_err(|error| {
+        // At its recursion limit the parser retries keywords such as NOT and CASE as names, and then reports a syntax error.
+        match parser(&Sql { reserves_keywords: true }, tokens).parse_statement() {
+            Err(limit @ ParserError::RecursionLimitExceeded) => of_parser(limit, end),
+            _ => error,
+        }
+    })
+}
+
+fn parser(dialect: &Sql, tokens: Vec<TokenWithSpan>) -> Parser<'_> {
+    Parser::new(dialect).with_recursion_limit(DEEPEST).with_tokens_with_locations(tokens)
+}
+
+fn parse_tokens(tokens: Vec<TokenWithSpan>, end: Place) -> Result<Statement> {
+    let mut parser = parser(&SQL, tokens);
     let statement = parser.parse_statement().map_err(|error| of_parser(error, end))?;
     let has_ended = parser.consume_token(&Token::SemiColon);
     let next = parser.peek_token_ref();
@@ -102,7 +121,7 @@ pub(super) fn place_of(text: &str, keyword: &str) -> Option<Place> {
 
 /// The tokens of a text. Each `?` becomes `$1`, `$2` and so on, and numbers in paths become names.
 fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
-    let tokenized = Tokenizer::new(&Sql, text).tokenize_with_location();
+    let tokenized = Tokenizer::new(&SQL, text).tokenize_with_location();
     let mut tokens = tokenized
         .map_err(|error| Place::of(error.location).unwrap_or(Place::START).error(in_our_words(&error.message)))?;
     let (mut parameters, mut is_after_point) = (0, false);
@@ -190,7 +209,8 @@ fn of_parser(error: ParserError, end: Place) -> Error {
     let text = match error {
         ParserError::TokenizerError(text) | ParserError::ParserError(text) => text,
         ParserError::RecursionLimitExceeded => {
-            return end.error("the statement nests too deeply: use fewer brackets and functions inside each other");
+            let limit = format!("the limit is {DEEPEST} levels of brackets, functions and operators such as NOT");
+            return end.error(format!("the statement nests too deeply: {limit}"));
         }
     };
     let (message, place) = text.rsplit_once(" at Line: ").unwrap_or((&text, ""));

@@ -6,6 +6,7 @@ use sqlparser::ast::{
 };
 
 use super::binder::{Binder, Clause};
+use crate::dialect::ambiguity::Usage;
 use crate::dialect::scalar::{Scalar, superset};
 use crate::dialect::statement::{Assignments, Change, Condition, Statement};
 use crate::document::json::push_string;
@@ -173,8 +174,9 @@ impl Binder<'_> {
         if collection.as_str().eq_ignore_ascii_case("in") {
             return Err(self.error("leave IN out: UPDATE c SET …"));
         }
-        let condition = self.condition("update", selection.as_ref())?;
+        let mut condition = self.condition("update", selection.as_ref())?;
         let change = self.within(Clause::Set, |binder| binder.assignments(assignments))?;
+        condition.ambiguities = std::mem::take(&mut self.ambiguities);
         Ok(Statement::Update { collection, condition, change, is_many: true, is_upsert: false })
     }
 
@@ -200,8 +202,14 @@ impl Binder<'_> {
                 return Err(self.error(format!("{path} is set twice, or inside another one")));
             }
             let value = match self.lone_quoted(value) {
-                Some(text) => Scalar::text(text),
-                None => self.folded_scalar(value)?,
+                Some(text) => {
+                    self.note(value, Usage::QuotedValue);
+                    Scalar::text(text)
+                }
+                None => {
+                    self.note(value, Usage::BareValue);
+                    self.folded_scalar(value)?
+                }
             };
             all.push((path, value));
         }
@@ -239,7 +247,8 @@ impl Binder<'_> {
             return Err(self.not_served("DELETE from many collections", "use one command for each"));
         };
         let collection = self.only_source(table)?;
-        let condition = self.condition("delete", selection.as_ref())?;
+        let mut condition = self.condition("delete", selection.as_ref())?;
+        condition.ambiguities = std::mem::take(&mut self.ambiguities);
         Ok(Statement::Delete { collection, condition, is_many: true })
     }
 

@@ -113,7 +113,7 @@ fn quotes_are_read_as_they_were_meant() {
     }
     let memory = shop();
     let bound = r#"SELECT _id AS "Bob" FROM users WHERE name = "Bob""#;
-    assert_eq!(run(&memory, bound, &[]).unwrap(), "", "a name that a column has is no text");
+    assert!(run(&memory, bound, &[]).unwrap_err().message().contains("Bob is a column alias"));
     assert!(
         run(&memory, r#"FIND IN users WHERE 'Bob' = name AND "x" = "x""#, &[]).unwrap().starts_with(r#"{"_id":"u2""#),
         "JQL has no names in quotes"

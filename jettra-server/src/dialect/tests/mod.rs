@@ -79,7 +79,7 @@ impl Collections for Memory {
 pub(super) fn parsed(text: &str, parameters: &[&str]) -> Result<Statement> {
     let parameters: Vec<Box<RawValue>> =
         parameters.iter().map(|json| RawValue::from_string((*json).to_owned()).unwrap()).collect();
-    parse(text, &parameters)
+    parse(text, &parameters, 0)
 }
 
 /// The rows of a `SELECT` or a `FIND`, one after the other.

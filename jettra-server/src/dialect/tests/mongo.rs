@@ -19,7 +19,7 @@ fn documents_are_found() {
         ),
         (
             "db.a.b.find({d: {$gte: ISODate(\"2024-01-01T00:00:00Z\")}, n: NumberLong('5')})",
-            r#"a.b {"d":{"$gte":"2024-01-01T00:00:00Z"},"n":5} {} 0 None false false"#,
+            r#"a.b {"d":{"$gte":{"$date":"2024-01-01T00:00:00.000Z"}},"n":5} {} 0 None false false"#,
         ),
         (
             "db.c.find({name: /^a\\/b/i, // who\n 'b': .5, /* x */ c: null,})",
@@ -124,7 +124,7 @@ fn whatever_is_wrong_is_named() {
         db.c.find({a: 1, a: 2}) → stands twice
         db.c.find({a: NaN}) → NaN is no value that is taken
         db.c.find({a: -Infinity}) → -Infinity is no number
-        db.c.find({a: ISODate()}) → ISODate takes a text
+        db.c.find({a: ObjectId()}) → ObjectId takes a text
         db.c.find({a: /x/g}) → the flag g
         db.c.find({a: 1) → ',' or '}'
         db.c.find({a: 'x}) → without its closing quote

@@ -3,12 +3,13 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
-use super::{Call, Node, Value, is_true};
+use super::{Call, Coercion, Node, Value, is_true};
 use crate::document::decimal::Decimal;
 use crate::document::filter::{Pattern, quoted};
 use crate::document::json::push_string;
 use crate::document::number::Number;
 use crate::document::value::{self, Kind};
+use crate::document::{date_literal, numeric_id};
 use crate::error::{Error, Result};
 
 /// Bytes that all expressions of a request may go through for one document: loops inside loops have to end in a time.
@@ -108,6 +109,15 @@ impl<'a, 'w> Arguments<'a, 'w> {
 
     pub fn value(&self, n: usize) -> Result<Value<'a>> {
         self.node(n).map_or(Ok(None), |node| node.evaluate(self.scope))
+    }
+
+    /// Converts an argument of a comparison to the form in which it is compared.
+    pub fn comparable<'v>(&self, value: &'v [u8]) -> Cow<'v, [u8]> {
+        match self.call.coercion {
+            Coercion::None => Cow::Borrowed(value),
+            Coercion::Dates => Cow::Owned(date_literal::canonical(value)),
+            Coercion::Ids => numeric_id::of(value),
+        }
     }
 
     /// A value that is neither missing nor null.

@@ -15,7 +15,10 @@ pub(super) static OPERATORS: [Operator; 8] = [
     }),
     list("$arrayElemAt", 2, 2, element_at),
     list("$in", 2, 2, |args| match (args.value(0)?, args.array(1)?) {
-        (Some(wanted), Some(array)) => truth(value::elements(&array).any(|element| value::equal(element, &wanted))),
+        (Some(wanted), Some(array)) => {
+            let wanted = args.comparable(&wanted);
+            truth(value::elements(&array).any(|element| value::equal(&args.comparable(element), &wanted)))
+        }
         (None, Some(_)) => truth(false),
         (_, None) => Err(args.wrong("a value and an array", args.value(1)?.as_deref())),
     }),

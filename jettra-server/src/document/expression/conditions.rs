@@ -30,7 +30,7 @@ pub(super) static OPERATORS: [Operator; 13] = [
 /// What is missing comes before all values.
 fn compared(args: Arguments<'_, '_>) -> Result<Ordering> {
     Ok(match (args.value(0)?, args.value(1)?) {
-        (Some(a), Some(b)) => value::compare(&a, &b),
+        (Some(a), Some(b)) => value::compare(&args.comparable(&a), &args.comparable(&b)),
         (a, b) => a.is_some().cmp(&b.is_some()),
     })
 }

@@ -51,6 +51,8 @@ pub struct Expression {
 #[derive(Debug, Clone)]
 enum Node {
     Literal(Box<[u8]>),
+    /// A date literal, as its canonical string.
+    Date(Box<[u8]>),
     /// `$$REMOVE`.
     Missing,
     Path(FieldPath),
@@ -69,6 +71,17 @@ struct Call {
     arguments: Box<[Option<Node>]>,
     /// That of `$regexMatch`.
     pattern: Option<Pattern>,
+    coercion: Coercion,
+}
+
+/// How the arguments of a comparison are converted before they are compared.
+#[derive(Debug, Clone, Copy)]
+enum Coercion {
+    None,
+    /// One argument is a date, so date strings compare as instants.
+    Dates,
+    /// One argument is the `_id` of a stored document, so a number stands for its text.
+    Ids,
 }
 
 impl Expression {
@@ -126,10 +139,25 @@ fn is_true(value: Option<&[u8]>) -> bool {
 }
 
 impl Node {
+    /// Whether the value is known to be a date, or to contain one.
+    fn has_date(&self) -> bool {
+        match self {
+            Node::Date(_) => true,
+            Node::Array(nodes) => nodes.iter().any(Node::has_date),
+            Node::Object(members) => members.iter().any(|(_, node)| node.has_date()),
+            Node::Call(call) => match call.operator.name {
+                "$dateTrunc" => true,
+                "$cond" | "$ifNull" | "$switch" => call.arguments.iter().flatten().any(Node::has_date),
+                _ => false,
+            },
+            Node::Literal(_) | Node::Missing | Node::Path(_) => false,
+        }
+    }
+
     /// It recurses no deeper than expressions nest, which was checked.
     fn evaluate<'a>(&'a self, scope: Scope<'a, '_>) -> Result<Value<'a>> {
         let value = match self {
-            Node::Literal(json) => Some(Cow::Borrowed(&**json)),
+            Node::Literal(json) | Node::Date(json) => Some(Cow::Borrowed(&**json)),
             Node::Missing => None,
             Node::Path(path) => return path.value(scope),
             Node::Object(members) => {

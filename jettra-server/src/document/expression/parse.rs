@@ -6,7 +6,8 @@ use std::sync::atomic::Ordering;
 
 use super::arguments::{MANY, Operator, Scope, Takes};
 use super::path::{FieldPath, Start};
-use super::{Call, Node, arithmetic, arrays, conditions, dates, strings, values};
+use super::{Call, Coercion, Node, arithmetic, arrays, conditions, dates, strings, values};
+use crate::document::date_literal;
 use crate::document::filter::{Pattern, Place, quoted, regex, unknown};
 use crate::document::names::shown;
 use crate::document::value::{self, Kind};
@@ -129,13 +130,18 @@ impl Parser {
         if name == LITERAL {
             return Ok(Node::Literal(operand.into()));
         }
+        if name == "$date" {
+            let moment = date_literal::parse(operand).map_err(|message| here.error(message))?;
+            return Ok(Node::Date(moment.to_json().into()));
+        }
         let Some(operator) = operators().find(|operator| operator.name == name) else {
             let known: Vec<&str> = operators().map(|operator| operator.name).chain([LITERAL]).collect();
             return Err(unknown(&name, at, &here, &known));
         };
         let arguments = self.arguments(operator, operand, &here)?;
         let pattern = if operator.name == "$regexMatch" { Some(pattern(&arguments, &here)?) } else { None };
-        Ok(Node::Call(Box::new(Call { operator, at: here.text.into(), arguments, pattern })))
+        let coercion = coercion(operator, &arguments, at);
+        Ok(Node::Call(Box::new(Call { operator, at: here.text.into(), arguments, pattern, coercion })))
     }
 
     fn arguments(&mut self, operator: &Operator, operand: &[u8], at: &Place) -> Result<Box<[Option<Node>]>> {
@@ -256,6 +262,18 @@ impl Parser {
             arguments.push(Some(self.node(then, &here.below("then"))?));
         }
         Ok(arguments.into())
+    }
+}
+
+fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Coercion {
+    let is_id = |node: &Node| matches!(node, Node::Path(path) if path.is_id());
+    if arguments.iter().flatten().any(Node::has_date) {
+        Coercion::Dates
+    } else if at.has_text_ids && matches!(operator.name, "$eq" | "$ne" | "$in") && arguments.iter().flatten().any(is_id)
+    {
+        Coercion::Ids
+    } else {
+        Coercion::None
     }
 }
 

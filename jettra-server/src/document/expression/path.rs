@@ -47,6 +47,11 @@ impl FieldPath {
         FieldPath::parse(Start::Document, text)
     }
 
+    /// Whether it is `"$_id"`.
+    pub fn is_id(&self) -> bool {
+        matches!((self.from, &*self.names), (Start::Document, [name]) if &*name.text == "_id")
+    }
+
     pub fn value<'a>(&self, scope: Scope<'a, '_>) -> Result<Value<'a>> {
         let start = match self.from {
             Start::Document => scope.document,

@@ -73,6 +73,7 @@ impl Condition {
             {
                 own.is_below() == wanted.is_below() && is_inside(*own, value, *wanted, bound)
             }
+            (Condition::Date(own), Condition::Date(wanted)) => own.implies(wanted),
             _ => json(self) == json(wanted),
         }
     }
@@ -83,6 +84,7 @@ impl Condition {
             Condition::Equal(value) => !value.is_null(),
             Condition::In(values) => !values.iter().any(Operand::is_null),
             Condition::Compare(comparison, value) => !(value.is_null() && comparison.takes_equal()),
+            Condition::Date(date) => !date.accepts_null(),
             Condition::Exists(wanted) => *wanted,
             Condition::All(conditions) => conditions.iter().any(Condition::excludes_missing),
             Condition::Not(condition) => match &**condition {
@@ -126,7 +128,7 @@ impl Filter {
         fn rank(condition: &Condition) -> Option<u8> {
             match condition {
                 Condition::Equal(_) | Condition::In(_) => Some(0),
-                Condition::Compare(..) | Condition::Regex(_) => Some(2),
+                Condition::Compare(..) | Condition::Date(_) | Condition::Regex(_) => Some(2),
                 Condition::All(conditions) => conditions.iter().filter_map(rank).min(),
                 _ => None,
             }

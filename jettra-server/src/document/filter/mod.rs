@@ -3,6 +3,7 @@
 //! A filter is parsed once (`parse`) and then looks at raw JSON; no tree is made of a document. `implies` says whether
 //! whatever passes one filter passes another, `show` writes it as JSON again.
 
+mod dates;
 mod implies;
 mod parse;
 mod show;
@@ -10,6 +11,7 @@ mod show;
 #[allow(clippy::unwrap_used)]
 mod tests;
 
+pub(crate) use dates::{DateCondition, DateSet, sorted};
 pub(crate) use parse::{Place, Together, quoted, regex, unknown};
 
 use std::cmp::Ordering;
@@ -51,6 +53,8 @@ pub(crate) enum Condition {
     In(Vec<Operand>),
     /// One is of its type and compares so.
     Compare(Comparison, Operand),
+    /// One satisfies a condition with date literals.
+    Date(DateCondition),
     /// There is one, or there is none.
     Exists(bool),
     /// One is of one of these types.
@@ -176,27 +180,12 @@ impl Filter {
 
     /// Whether it looks for a regular expression.
     pub fn has_regex(&self) -> bool {
-        fn in_condition(condition: &Condition) -> bool {
-            match condition {
-                Condition::Regex(_) => true,
-                Condition::All(conditions) => conditions.iter().any(in_condition),
-                Condition::Not(condition) => in_condition(condition),
-                Condition::Element(test) => match &**test {
-                    ElementTest::Value(condition) => in_condition(condition),
-                    ElementTest::Object(test) => in_test(test),
-                },
-                _ => false,
-            }
-        }
-        fn in_test(test: &Test) -> bool {
-            match test {
-                Test::All(tests) | Test::Any(tests) => tests.iter().any(in_test),
-                Test::Not(test) => in_test(test),
-                Test::At(_, condition) => in_condition(condition),
-                Test::Expression(_) => false,
-            }
-        }
-        in_test(&self.0)
+        self.0.has(|condition| matches!(condition, Condition::Regex(_)))
+    }
+
+    /// Whether it has a date literal outside `$expr`.
+    pub fn has_date(&self) -> bool {
+        self.0.has(|condition| matches!(condition, Condition::Date(_)))
     }
 
     /// Whether it works an expression out, which may fail.
@@ -204,10 +193,12 @@ impl Filter {
         self.0.has_expression()
     }
 
-    /// What is left without the parts that hold expressions, regular ones too. All that passes this filter passes that one.
-    pub fn without_expressions(&self) -> Filter {
+    /// The conjuncts that `apply` can evaluate at feature level `level`. The result matches every document that this
+    /// filter matches.
+    pub fn replicable(&self, level: u64) -> Filter {
         let parts = self.conjuncts().into_iter().map(|test| Filter(test.clone()));
         let parts = parts.filter(|part| !part.has_regex() && !part.has_expression());
+        let parts = parts.filter(|part| level >= crate::feature::DATES || !part.has_date());
         Filter(Test::All(parts.map(|part| part.0).collect()))
     }
 }
@@ -244,6 +235,16 @@ impl Test {
         }
     }
 
+    /// Whether `wanted` accepts a condition at any depth.
+    fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
+        match self {
+            Test::All(tests) | Test::Any(tests) => tests.iter().any(|test| test.has(wanted)),
+            Test::Not(test) => test.has(wanted),
+            Test::At(_, condition) => condition.has(wanted),
+            Test::Expression(_) => false,
+        }
+    }
+
     fn has_expression(&self) -> bool {
         match self {
             Test::All(tests) | Test::Any(tests) => tests.iter().any(Test::has_expression),
@@ -258,6 +259,18 @@ impl Test {
 type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(&'a [u8]) -> bool) -> bool + 'f;
 
 impl Condition {
+    fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
+        match self {
+            Condition::All(conditions) => conditions.iter().any(|condition| condition.has(wanted)),
+            Condition::Not(condition) => condition.has(wanted),
+            Condition::Element(test) => match &**test {
+                ElementTest::Value(condition) => condition.has(wanted),
+                ElementTest::Object(test) => test.has(wanted),
+            },
+            condition => wanted(condition),
+        }
+    }
+
     fn has_expression(&self) -> bool {
         match self {
             Condition::Element(test) => match &**test {
@@ -300,6 +313,7 @@ impl Condition {
             Condition::Compare(comparison, operand) if operand.is_null() && comparison.takes_equal() => {
                 none_or(any, elements, |value| operand.equals(value))
             }
+            Condition::Date(date) if date.accepts_null() => none_or(any, elements, |value| date.is_met_by(value)),
             Condition::Regex(pattern) => one(any, |value| pattern.holds(value, elements))?,
             Condition::Element(test) => one(any, |value| {
                 for element in value::elements(value) {
@@ -319,6 +333,7 @@ impl Condition {
             Condition::Equal(operand) => operand.equals(value),
             Condition::In(operands) => is_in(operands, value),
             Condition::Compare(comparison, operand) => comparison.holds(value, operand),
+            Condition::Date(date) => date.is_met_by(value),
             Condition::Type(names) => names.iter().any(|name| name.is_of(value)),
             Condition::Size(size) => {
                 return value::kind(value) == Kind::Array && value::elements(value).count() as u64 == *size;
@@ -403,10 +418,12 @@ impl Comparison {
     }
 
     fn holds(self, value: &[u8], operand: &Operand) -> bool {
-        if !value::kind(value).is_comparable(operand.kind()) {
-            return false;
-        }
-        match value::compare(value, &operand.0) {
+        value::kind(value).is_comparable(operand.kind()) && self.accepts(value::compare(value, &operand.0))
+    }
+
+    /// Whether a value with this order relative to the operand passes.
+    fn accepts(self, order: Ordering) -> bool {
+        match order {
             Ordering::Equal => self.takes_equal(),
             Ordering::Less => self.is_below(),
             Ordering::Greater => !self.is_below(),

@@ -6,14 +6,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use jettra_client::nearest;
 use regex::RegexBuilder;
 
-use super::{Comparison, Condition, ElementTest, Filter, Operand, Pattern, Test, TypeName};
+use super::{
+    Comparison, Condition, DateCondition, DateSet, ElementTest, Filter, Operand, Pattern, Test, TypeName, sorted,
+};
 use crate::document::expression::Expression;
-use crate::document::json;
 use crate::document::names::shown;
 use crate::document::number::Number;
 use crate::document::path::Path;
 use crate::document::value::{self, Kind};
+use crate::document::{date_literal, json, numeric_id};
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// Bytes in the longest filter.
 const LONGEST: usize = 64 << 10;
@@ -52,12 +55,20 @@ const OF_VALUES: [&str; 17] = [
 ];
 
 impl Filter {
-    /// Parses a filter.
+    /// Parses the filter of a query over stored documents.
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`.
     pub fn parse(text: &[u8]) -> Result<Filter> {
-        Filter::parse_beside(text, &Place::default())
+        Filter::parse_beside(text, &Place { has_text_ids: true, ..Place::default() })
+    }
+
+    /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.
+    ///
+    /// # Errors
+    /// As [`Filter::parse`].
+    pub fn parse_replicated(text: &[u8], level: u64) -> Result<Filter> {
+        Filter::parse_beside(text, &Place { rejects_dates: level < feature::DATES, ..Place::default() })
     }
 
     /// The same for one that stands beside others, such as a stage's; its own places begin anew.
@@ -67,7 +78,7 @@ impl Filter {
         }
         let json =
             json::compact(text).map_err(|error| Error::bad_request(format!("the filter is not JSON: {error}")))?;
-        let top = Place { together: Arc::clone(&others.together), is_bound: others.is_bound, ..Place::default() };
+        let top = Place { text: String::new(), depth: 0, ..others.clone() };
         Parser { conditions: 0 }.filter(&json, &top).map(Filter)
     }
 }
@@ -90,6 +101,10 @@ pub(crate) struct Place {
     pub together: Arc<Together>,
     /// Whether values were put in, which may be as long as they are.
     pub is_bound: bool,
+    /// Whether `_id` is the id of a stored document, and therefore a string.
+    pub has_text_ids: bool,
+    /// Whether `$date` is an unknown operator, as it is for `apply` below [`feature::DATES`].
+    pub rejects_dates: bool,
 }
 
 impl Place {
@@ -100,12 +115,12 @@ impl Place {
     pub fn below(&self, name: &str) -> Place {
         let dot = if self.text.is_empty() { "" } else { "." };
         let text = format!("{}{dot}{name}", self.text);
-        Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), is_bound: self.is_bound }
+        Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
     }
 
     /// The same place for what is parsed later, by itself, with values put in.
     pub fn anew(&self) -> Place {
-        Place { text: self.text.clone(), depth: self.depth, together: Arc::default(), is_bound: true }
+        Place { text: self.text.clone(), together: Arc::default(), is_bound: true, ..*self }
     }
 
     pub fn error(&self, message: impl Into<String>) -> Error {
@@ -161,7 +176,9 @@ impl Parser {
                 name if name.starts_with('$') => return Err(unknown(name, at, &here, &OF_FILTERS)),
                 name => {
                     let path = Path::parse(name).map_err(|error| here.error(error.message()))?;
-                    Test::At(path, self.condition(operand, &here)?)
+                    let condition = self.condition(operand, &here)?;
+                    let condition = if at.has_text_ids && path.is_id() { on_id(condition, &here)? } else { condition };
+                    Test::At(path, condition)
                 }
             });
         }
@@ -178,11 +195,11 @@ impl Parser {
 
     /// What stands under a path: a value, or operators.
     fn condition(&mut self, json: &[u8], at: &Place) -> Result<Condition> {
-        if is_operators(json) {
+        if is_operators(json) && !is_date(json, at) {
             return self.operators(json, at);
         }
         self.count(at)?;
-        Ok(Condition::Equal(literal(json, at)?))
+        equal(json, at)
     }
 
     fn operators(&mut self, json: &[u8], at: &Place) -> Result<Condition> {
@@ -209,17 +226,17 @@ impl Parser {
     }
 
     fn operator(&mut self, name: &str, operand: &[u8], at: &Place, here: &Place) -> Result<Condition> {
-        let compare = |comparison| Ok(Condition::Compare(comparison, literal(operand, here)?));
+        let compare = |comparison| compared(comparison, operand, here);
         let not = |condition| Condition::Not(Box::new(condition));
         match name {
             "$eq" => Ok(Condition::Equal(Operand(operand.into()))),
-            "$ne" => Ok(not(Condition::Equal(literal(operand, here)?))),
+            "$ne" => equal(operand, here).map(not),
             "$gt" => compare(Comparison::Greater),
             "$gte" => compare(Comparison::GreaterOrEqual),
             "$lt" => compare(Comparison::Less),
             "$lte" => compare(Comparison::LessOrEqual),
-            "$in" => Ok(Condition::In(literals(operand, here)?)),
-            "$nin" => Ok(not(Condition::In(literals(operand, here)?))),
+            "$in" => among(&list(operand, here, "values")?, here),
+            "$nin" => among(&list(operand, here, "values")?, here).map(not),
             "$exists" => match operand {
                 b"true" => Ok(Condition::Exists(true)),
                 b"false" => Ok(Condition::Exists(false)),
@@ -240,8 +257,7 @@ impl Parser {
                     // As in MongoDB: nothing has all of nothing.
                     return Ok(Condition::In(Vec::new()));
                 }
-                let equal = |value: &&[u8]| Ok(Condition::Equal(literal(value, here)?));
-                Ok(Condition::All(values.iter().map(equal).collect::<Result<_>>()?))
+                Ok(Condition::All(values.iter().map(|value| equal(value, here)).collect::<Result<_>>()?))
             }
             "$mod" => {
                 let whole =
@@ -276,9 +292,9 @@ impl Parser {
     fn element(&mut self, json: &[u8], at: &Place) -> Result<ElementTest> {
         let of_filters = value::members(json).next().is_some_and(|(name, _)| OF_FILTERS.contains(&&*name));
         Ok(if is_operators(json) && !of_filters {
-            ElementTest::Value(self.operators(json, at)?)
+            ElementTest::Value(self.condition(json, at)?)
         } else {
-            ElementTest::Object(self.filter(json, at)?)
+            ElementTest::Object(self.filter(json, &Place { has_text_ids: false, ..at.clone() })?)
         })
     }
 }
@@ -325,13 +341,68 @@ fn dollar(json: &[u8]) -> Option<String> {
     }
 }
 
-/// Values in order, each once.
-fn literals(json: &[u8], at: &Place) -> Result<Vec<Operand>> {
-    let mut values: Vec<Operand> =
-        list(json, at, "values")?.into_iter().map(|value| literal(value, at)).collect::<Result<_>>()?;
-    values.sort_by(|a, b| value::compare(&a.0, &b.0));
-    values.dedup_by(|a, b| value::equal(&a.0, &b.0));
-    Ok(values)
+fn is_date(json: &[u8], at: &Place) -> bool {
+    !at.rejects_dates && date_literal::operand(json).is_some()
+}
+
+fn has_date(json: &[u8], at: &Place) -> bool {
+    !at.rejects_dates && date_literal::occurs_in(json)
+}
+
+/// An operand with its date literals replaced by canonical strings.
+fn dated_literal(json: &[u8], at: &Place) -> Result<Operand> {
+    literal(&date_literal::stored(json).map_err(|message| at.error(message))?, at)
+}
+
+fn equal(json: &[u8], at: &Place) -> Result<Condition> {
+    if has_date(json, at) { among(&[json], at) } else { literal(json, at).map(Condition::Equal) }
+}
+
+fn compared(comparison: Comparison, json: &[u8], at: &Place) -> Result<Condition> {
+    if !has_date(json, at) {
+        return Ok(Condition::Compare(comparison, literal(json, at)?));
+    }
+    let Some(operand) = date_literal::operand(json) else {
+        return Ok(Condition::Compare(comparison, dated_literal(json, at)?));
+    };
+    let moment = date_literal::parse(operand).map_err(|message| at.error(message))?;
+    Ok(Condition::Date(DateCondition::Compare(comparison, moment)))
+}
+
+fn among(values: &[&[u8]], at: &Place) -> Result<Condition> {
+    let (mut plain, mut dated) = (Vec::new(), Vec::new());
+    for value in values {
+        if has_date(value, at) {
+            dated.push(Operand(date_literal::canonical(&dated_literal(value, at)?.0).into()));
+        } else {
+            plain.push(literal(value, at)?);
+        }
+    }
+    if dated.is_empty() {
+        return Ok(Condition::In(sorted(plain)));
+    }
+    let written = values.iter().map(|value| Operand((*value).into())).collect();
+    Ok(Condition::Date(DateCondition::In(DateSet { written, plain: sorted(plain), dated: sorted(dated) })))
+}
+
+/// Adapts a condition on the `_id` of a stored document, which is a string: a number stands for its text.
+fn on_id(condition: Condition, at: &Place) -> Result<Condition> {
+    let id = |operand: &Operand| Operand(numeric_id::of(&operand.0).into());
+    Ok(match condition {
+        Condition::Equal(operand) => Condition::Equal(id(&operand)),
+        Condition::In(operands) => Condition::In(sorted(operands.iter().map(id).collect())),
+        Condition::Compare(_, operand) if operand.kind() == Kind::Number => {
+            return Err(at.error(numeric_id::range_message(&operand.0)));
+        }
+        Condition::Remainder { .. } => {
+            return Err(at.error("_id is a string, so $mod never matches it: convert it with $toInt in $expr"));
+        }
+        Condition::All(conditions) => {
+            Condition::All(conditions.into_iter().map(|condition| on_id(condition, at)).collect::<Result<_>>()?)
+        }
+        Condition::Not(condition) => Condition::Not(Box::new(on_id(*condition, at)?)),
+        other => other,
+    })
 }
 
 fn list<'a>(json: &'a [u8], at: &Place, of: &str) -> Result<Vec<&'a [u8]>> {

@@ -1,6 +1,6 @@
 //! A filter as JSON again, for people who read a plan.
 
-use super::{Comparison, Condition, ElementTest, Filter, Test, TypeName};
+use super::{Comparison, Condition, DateCondition, ElementTest, Filter, Test, TypeName};
 use crate::document::json::push_string;
 
 impl Filter {
@@ -73,14 +73,12 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
         Condition::In(values) => {
             member("$in", out, |out| list(values, out, |value, out| out.extend_from_slice(&value.0)))
         }
-        Condition::Compare(comparison, value) => {
-            let name = match comparison {
-                Comparison::Less => "$lt",
-                Comparison::LessOrEqual => "$lte",
-                Comparison::Greater => "$gt",
-                Comparison::GreaterOrEqual => "$gte",
-            };
-            operand(name, out, &value.0);
+        Condition::Compare(comparison, value) => operand(comparison_name(*comparison), out, &value.0),
+        Condition::Date(DateCondition::Compare(comparison, moment)) => {
+            operand(comparison_name(*comparison), out, format!("{{\"$date\":\"{moment}\"}}").as_bytes());
+        }
+        Condition::Date(DateCondition::In(set)) => {
+            member("$in", out, |out| list(&set.written, out, |value, out| out.extend_from_slice(&value.0)));
         }
         Condition::Exists(wanted) => operand("$exists", out, wanted.to_string().as_bytes()),
         Condition::Type(names) => {
@@ -115,6 +113,15 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
             }
             condition => member("$not", out, |out| object(out, &parts(condition), |part, out| operator_of(part, out))),
         },
+    }
+}
+
+fn comparison_name(comparison: Comparison) -> &'static str {
+    match comparison {
+        Comparison::Less => "$lt",
+        Comparison::LessOrEqual => "$lte",
+        Comparison::Greater => "$gt",
+        Comparison::GreaterOrEqual => "$gte",
     }
 }
 

@@ -9,7 +9,7 @@ use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
 use crate::document::decimal::Decimal;
 use crate::document::filter::quoted;
-use crate::document::json::{Fields, push_string};
+use crate::document::json::Fields;
 use crate::document::path::place;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
@@ -168,8 +168,8 @@ impl Action {
             (Action::Increase { written, .. }, None) => set(written),
             (Action::Multiply { by }, Some(old)) => worked_out(old, |old| old.multiply(*by)),
             (Action::Multiply { .. }, None) => set(b"0"),
-            (Action::Least(value), old) => set_if(old.is_none_or(|old| value::compare(value, old).is_lt()), value),
-            (Action::Greatest(value), old) => set_if(old.is_none_or(|old| value::compare(value, old).is_gt()), value),
+            (Action::Least(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_lt()), &limit.value),
+            (Action::Greatest(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_gt()), &limit.value),
             (Action::MovedFrom(path), _) => path.value(context.document).map_or(Ok(Outcome::Kept), set),
             (Action::Now { in_ms }, _) => now(context.now_ms, *in_ms).map(Cow::Owned).map(Outcome::Set),
             (Action::Push(push), old) => push.outcome(array(old)?),
@@ -204,7 +204,5 @@ fn now(ms: u64, in_ms: bool) -> Result<Vec<u8>> {
     }
     let moment = i64::try_from(ms).ok().and_then(Moment::of_ms);
     let moment = moment.ok_or_else(|| Error::bad_request("the clock is beyond the year 9999"))?;
-    let mut out = Vec::new();
-    push_string(&mut out, &moment.to_string());
-    Ok(out)
+    Ok(moment.to_json())
 }

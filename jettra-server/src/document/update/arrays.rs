@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use super::MAX_OPERANDS;
 use super::apply::Outcome;
 use crate::document::compose::ArrayWriter;
 use crate::document::filter::{ElementTest, Place, quoted};
 use crate::document::number::Number;
-use crate::document::order_key;
 use crate::document::sort::Sort;
 use crate::document::value::{self, Kind};
+use crate::document::{date_literal, order_key};
 use crate::error::Result;
 
 /// What `$push` adds, and what it does with the array then.
@@ -99,6 +100,9 @@ fn place(position: i64, length: usize) -> usize {
 /// The values of `$each`, where it is there.
 fn each(json: &[u8], at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
     match value::member(json, "$each") {
+        Some(values) if value::elements(values).nth(MAX_OPERANDS).is_some() => Err(at
+            .below("$each")
+            .error(format!("$each has more than {MAX_OPERANDS} values: add them in several updates"))),
         Some(values) if value::kind(values) == Kind::Array => {
             Ok(Some(value::elements(values).map(Into::into).collect()))
         }
@@ -134,10 +138,20 @@ fn appended<'a>(old: &[u8], values: impl Iterator<Item = &'a [u8]>) -> Outcome<'
 pub(super) struct Addition {
     values: Box<[Box<[u8]>]>,
     places: HashMap<Vec<u8>, usize>,
+    /// Whether a value was written with a date literal, so that date strings compare as instants.
+    has_date: bool,
+}
+
+/// Bytes that are equal for values that `$addToSet` treats as equal.
+fn set_key(value: &[u8], has_date: bool) -> Vec<u8> {
+    if has_date { order_key::of(&date_literal::canonical(value)) } else { order_key::of(value) }
 }
 
 impl Addition {
     pub fn parse(json: &[u8], at: &Place) -> Result<Addition> {
+        let has_date = date_literal::occurs_in(json);
+        let stored = has_date.then(|| date_literal::stored(json)).transpose().map_err(|message| at.error(message))?;
+        let json = stored.as_deref().unwrap_or(json);
         let mut values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
         if let Some((other, _)) = value::members(json).find(|(name, _)| name.starts_with('$') && name != "$each") {
             return Err(at.below(&other).error(format!("$addToSet knows $each only, not {other}")));
@@ -146,20 +160,19 @@ impl Addition {
         values.retain(|value| {
             let place = places.len();
             let mut is_new = false;
-            places.entry(order_key::of(value)).or_insert_with(|| {
+            places.entry(set_key(value, has_date)).or_insert_with(|| {
                 is_new = true;
                 place
             });
             is_new
         });
-        Ok(Addition { values: values.into(), places })
+        Ok(Addition { values: values.into(), places, has_date })
     }
 
     pub fn outcome<'a>(&'a self, old: &'a [u8]) -> Outcome<'a> {
-        let (mut are_there, mut key) = (vec![false; self.values.len()], Vec::new());
+        let mut are_there = vec![false; self.values.len()];
         for element in value::elements(old) {
-            key.clear();
-            order_key::push(&mut key, Some(element), false);
+            let key = set_key(element, self.has_date);
             if let Some(is_there) = self.places.get(&key).and_then(|place| are_there.get_mut(*place)) {
                 *is_there = true;
             }
@@ -180,6 +193,9 @@ impl Removal {
     pub fn parse(json: &[u8], at: &Place) -> Result<Removal> {
         Ok(match value::kind(json) {
             Kind::Object => Removal::Passing(Box::new(ElementTest::parse(json, at)?)),
+            _ if date_literal::occurs_in(json) => {
+                Removal::Passing(Box::new(ElementTest::parse(&[br#"{"$in":["#.as_slice(), json, b"]}"].concat(), at)?))
+            }
             _ => Removal::Equal(json.into()),
         })
     }

@@ -20,13 +20,16 @@ use std::collections::BTreeMap;
 use apply::Context;
 use arrays::{Addition, Push, Removal};
 
-use super::compose;
 use super::decimal::Decimal;
-use super::filter::{Condition, Filter, Operand, Test, quoted};
+use super::filter::{Condition, DateCondition, Filter, Test, quoted};
 use super::json::is_object;
 use super::path::Path;
 use super::value;
+use super::{compose, date_literal};
 use crate::error::{Error, Result};
+
+/// Paths of one operator, and values of one `$each`. Parsed, each takes far more memory than its text.
+const MAX_OPERANDS: usize = 100_000;
 
 /// An update, parsed.
 #[derive(Debug, Clone)]
@@ -70,9 +73,9 @@ enum Action {
         by: Decimal,
     },
     /// The value, unless what is there is less.
-    Least(Box<[u8]>),
+    Least(Limit),
     /// The value, unless what is there is greater.
-    Greatest(Box<[u8]>),
+    Greatest(Limit),
     /// `$rename` takes it away from here.
     MovedAway,
     /// `$rename` brings it from there.
@@ -87,6 +90,26 @@ enum Action {
     Pop {
         first: bool,
     },
+}
+
+/// The operand of `$min` or `$max`.
+#[derive(Debug, Clone)]
+struct Limit {
+    /// The value to store.
+    value: Box<[u8]>,
+    /// Whether it was written with a date literal, and therefore compares as an instant.
+    has_date: bool,
+}
+
+impl Limit {
+    /// The order of the operand relative to the stored value.
+    fn compare(&self, stored: &[u8]) -> std::cmp::Ordering {
+        if self.has_date {
+            value::compare(&date_literal::canonical(&self.value), &date_literal::canonical(stored))
+        } else {
+            value::compare(&self.value, stored)
+        }
+    }
 }
 
 impl Update {
@@ -104,15 +127,16 @@ impl Update {
     /// # Errors
     /// As [`Update::apply`], and where two equalities contradict each other.
     pub fn upserted(&self, filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
-        let mut equalities: Vec<(&Path, &Operand)> = filter.conjuncts().into_iter().filter_map(equality).collect();
+        let mut fixed = Vec::new();
+        equalities(&filter.0, &mut fixed);
         // The id comes first.
-        equalities.sort_by_key(|(path, _)| !path.is_id());
+        fixed.sort_by_key(|(path, _)| !path.is_id());
         if let Form::Replacement(_) = &self.0 {
-            equalities.retain(|(path, _)| path.is_id());
+            fixed.retain(|(path, _)| path.is_id());
         }
         let mut changes = Changes::default();
-        for (path, value) in equalities {
-            changes.insert(path, "filter", Action::Set(value.0.clone()))?;
+        for (path, value) in fixed {
+            changes.insert(path, "filter", Action::Set(value))?;
         }
         let start = Update(Form::Changes(changes)).applied(b"{}", now_ms, true)?;
         self.applied(&start, now_ms, true)
@@ -143,17 +167,31 @@ impl Update {
     }
 }
 
-/// What a test says that a new document has at a path.
-fn equality(test: &Test) -> Option<(&Path, &Operand)> {
-    let Test::At(path, condition) = test else { return None };
+/// Collects the paths for which a test allows only one value, with that value.
+fn equalities<'a>(test: &'a Test, found: &mut Vec<(&'a Path, Box<[u8]>)>) {
+    match test {
+        Test::All(tests) => tests.iter().for_each(|test| equalities(test, found)),
+        Test::Any(tests) if tests.len() == 1 => tests.iter().for_each(|test| equalities(test, found)),
+        Test::At(path, condition) => {
+            let Some(only) = only_value(condition) else { return };
+            if !found.iter().any(|(known, value)| *known == path && value::equal(value, &only)) {
+                found.push((path, only));
+            }
+        }
+        Test::Any(_) | Test::Not(_) | Test::Expression(_) => {}
+    }
+}
+
+fn only_value(condition: &Condition) -> Option<Box<[u8]>> {
     match condition {
-        Condition::Equal(value) => Some((path, value)),
+        Condition::Equal(operand) => Some(operand.0.clone()),
+        Condition::In(operands) if operands.len() == 1 => operands.first().map(|operand| operand.0.clone()),
+        Condition::Date(DateCondition::In(set)) if set.plain.is_empty() && set.dated.len() == 1 => {
+            date_literal::stored(&set.written.first()?.0).ok().map(Into::into)
+        }
         Condition::All(conditions) => {
-            let mut equal = conditions.iter().filter_map(|condition| match condition {
-                Condition::Equal(value) => Some((path, value)),
-                _ => None,
-            });
-            equal.next().filter(|_| equal.next().is_none())
+            let mut values = conditions.iter().filter_map(only_value);
+            values.next().filter(|first| values.all(|other| value::equal(first, &other)))
         }
         _ => None,
     }

@@ -1,13 +1,13 @@
 //! From JSON to what happens at which place. Nothing is ignored, and no place is changed twice.
 
 use super::arrays::{Addition, Push, Removal};
-use super::{Action, Change, Changes, Form, Update};
+use super::{Action, Change, Changes, Form, Limit, MAX_OPERANDS, Update};
 use crate::document::decimal::Decimal;
 use crate::document::filter::{Place, quoted, unknown};
-use crate::document::json;
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::value::{self, Kind};
+use crate::document::{date_literal, json};
 use crate::error::{Error, Result};
 
 const OPERATORS: [&str; 13] = [
@@ -63,6 +63,11 @@ impl Update {
                     here.error(format!("{name} takes an object such as {{\"path\":…}}, not {}", quoted(operand)))
                 );
             }
+            if value::members(operand).nth(MAX_OPERANDS).is_some() {
+                return Err(
+                    here.error(format!("{name} has more than {MAX_OPERANDS} paths: replace the document instead"))
+                );
+            }
             for (path, operand) in value::members(operand) {
                 let here = here.below(&path);
                 let path = parse_path(&path).map_err(|error| here.error(error.message()))?;
@@ -93,6 +98,13 @@ fn parse_path(text: &str) -> Result<Path> {
     Path::parse(text)
 }
 
+fn limit(operand: &[u8], at: &Place) -> Result<Limit> {
+    if !date_literal::occurs_in(operand) {
+        return Ok(Limit { value: operand.into(), has_date: false });
+    }
+    Ok(Limit { value: date_literal::stored(operand).map_err(|message| at.error(message))?.into(), has_date: true })
+}
+
 fn action(name: &str, operand: &[u8], at: &Place) -> Result<Action> {
     let number = || {
         if value::kind(operand) != Kind::Number {
@@ -106,8 +118,8 @@ fn action(name: &str, operand: &[u8], at: &Place) -> Result<Action> {
         "$unset" => Action::Unset,
         "$inc" => Action::Increase { by: number()?, written: operand.into() },
         "$mul" => Action::Multiply { by: number()? },
-        "$min" => Action::Least(operand.into()),
-        "$max" => Action::Greatest(operand.into()),
+        "$min" => Action::Least(limit(operand, at)?),
+        "$max" => Action::Greatest(limit(operand, at)?),
         "$push" => Action::Push(Push::parse(operand, at)?),
         "$addToSet" => Action::AddToSet(Addition::parse(operand, at)?),
         "$pull" => Action::Pull(Removal::parse(operand, at)?),

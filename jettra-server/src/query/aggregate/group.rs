@@ -8,8 +8,8 @@ use crate::document::compose::{self, ObjectWriter};
 use crate::document::expression::{Expression, Value};
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
-use crate::document::order_key;
 use crate::document::value::{self, Kind};
+use crate::document::{date_literal, order_key};
 use crate::error::{Error, Result};
 use crate::query::collections::Documents;
 
@@ -30,6 +30,8 @@ struct Buckets {
     bounds: Box<[Box<[u8]>]>,
     /// The name of the bucket for all the rest.
     default: Option<Box<[u8]>>,
+    /// Whether the bounds are date literals, so that date strings compare as instants.
+    has_dates: bool,
     /// Where the stage stands.
     at: Box<str>,
 }
@@ -64,8 +66,13 @@ impl Group {
                 .error(format!("$bucket has no {}; it takes groupBy, boundaries, default, output", shown(&other))));
         }
         let key = value::member(json, "groupBy").ok_or_else(|| at.error("$bucket needs groupBy"))?;
+        let stored = |name: &str| {
+            let stored = value::member(json, name).map(date_literal::stored);
+            stored.transpose().map_err(|message| at.below(name).error(message))
+        };
         let bounds: Box<[Box<[u8]>]> =
-            value::member(json, "boundaries").into_iter().flat_map(value::elements).map(Into::into).collect();
+            value::elements(&stored("boundaries")?.unwrap_or_default()).map(Into::into).collect();
+        let has_dates = value::member(json, "boundaries").is_some_and(date_literal::occurs_in);
         let are_bounds = bounds.len() > 1 && bounds.windows(2).all(|pair| {
             matches!(pair, [a, b] if value::kind(a).is_comparable(value::kind(b)) && value::compare(a, b).is_lt())
         });
@@ -74,8 +81,8 @@ impl Group {
                 .below("boundaries")
                 .error("$bucket takes two boundaries or more, of one type, each greater than the one before"));
         }
-        let default: Option<Box<[u8]>> = value::member(json, "default").map(Into::into);
-        let buckets = Buckets { bounds, default, at: (&*at.text).into() };
+        let default: Option<Box<[u8]>> = stored("default")?.map(Into::into);
+        let buckets = Buckets { bounds, default, has_dates, at: (&*at.text).into() };
         if let Some(default) = buckets.default.as_deref().filter(|default| buckets.start(default).is_some()) {
             return Err(at
                 .below("default")
@@ -150,6 +157,8 @@ impl Group {
 impl Buckets {
     /// The start of the bucket that a value is in.
     fn start(&self, value: &[u8]) -> Option<&[u8]> {
+        let canonical = self.has_dates.then(|| date_literal::canonical(value));
+        let value = canonical.as_deref().unwrap_or(value);
         let place = self.bounds.partition_point(|bound| value::compare(bound, value).is_le());
         let start = self.bounds.get(place.checked_sub(1)?)?;
         (place < self.bounds.len()).then_some(start)

@@ -4,17 +4,18 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 
+use super::lookup_table::{ForeignKey, LookupTable};
 use super::memory::Held;
 use super::shape::Shape;
-use super::{Context, Pipeline, bind, parse};
+use super::{Context, Pipeline, bind, both, parse};
 use crate::document::compose::ArrayWriter;
 use crate::document::expression::Expression;
-use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted};
+use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted, sorted};
 use crate::document::names::shown;
-use crate::document::order_key;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
 use crate::document::value::{self, Kind};
+use crate::document::{numeric_id, order_key};
 use crate::error::Result;
 use crate::query::collections::Documents;
 
@@ -25,13 +26,32 @@ const NAMES: [&str; 6] = ["from", "localField", "foreignField", "let", "pipeline
 #[derive(Debug, Clone)]
 pub(super) struct Lookup {
     from: Box<str>,
-    /// What stands here in a document is what stands there in those that belong to it.
-    on: Option<(Expression, Path)>,
+    on: Option<On>,
+    equality: Option<Equality>,
     /// Values of the document that the pipeline sees.
     variables: Box<[(Box<str>, Expression)]>,
     pipeline: Option<Inner>,
     /// Puts what was found into the document.
     into: Shape,
+}
+
+/// `localField` and `foreignField`.
+#[derive(Debug, Clone)]
+struct On {
+    local: Path,
+    foreign: Path,
+    /// Whether `local` is the `_id` of a stored document.
+    is_local_id: bool,
+}
+
+/// `{"$eq":["$field","$$variable.path"]}` in the `$match` that begins the pipeline.
+#[derive(Debug, Clone)]
+struct Equality {
+    foreign: Expression,
+    is_foreign_id: bool,
+    /// The position of the variable in `let`.
+    variable: usize,
+    path: Option<Expression>,
 }
 
 /// What the documents found go through.
@@ -63,8 +83,8 @@ impl Lookup {
         };
         let on = match (text("localField")?, text("foreignField")?) {
             (Some(local), Some(foreign)) => {
-                let local = Expression::of_path(path("localField", &local)?.text())?;
-                Some((local, path("foreignField", &foreign)?))
+                let (local, foreign) = (path("localField", &local)?, path("foreignField", &foreign)?);
+                Some(On { is_local_id: at.has_text_ids && local.is_id(), local, foreign })
             }
             (None, None) => None,
             _ => return Err(at.error("$lookup takes localField and foreignField together")),
@@ -77,7 +97,7 @@ impl Lookup {
         let variables: Box<[(Box<str>, Expression)]> = variables.collect::<Result<_>>()?;
         let pipeline = match value::member(json, "pipeline") {
             Some(pipeline) => {
-                let at = at.below("pipeline");
+                let at = Place { has_text_ids: true, ..at.below("pipeline") };
                 let nulls: Vec<_> = variables.iter().map(|(name, _)| (&**name, Some(b"null".as_slice()))).collect();
                 let parsed = parse::pipeline(&bind::pipeline(pipeline, &nulls)?, &at)?;
                 Some(Inner { at, json: pipeline.into(), pipeline: parsed })
@@ -87,19 +107,23 @@ impl Lookup {
         if on.is_none() && pipeline.is_none() {
             return Err(at.error("$lookup needs localField and foreignField, or a pipeline"));
         }
-        Ok(Lookup { from: from.into(), on, variables, pipeline, into: Shape::putting(path("as", &into)?) })
+        let first_stage = pipeline.as_ref().and_then(|inner| value::elements(&inner.json).next());
+        let equality = first_stage
+            .and_then(|stage| Equality::find(value::member(value::member(stage, "$match")?, "$expr")?, &variables));
+        Ok(Lookup { from: from.into(), on, equality, variables, pipeline, into: Shape::putting(path("as", &into)?) })
     }
 
     pub fn run<'a>(&'a self, input: Documents<'a>, context: Context<'a>, mut held: Held<'a>) -> Documents<'a> {
         let mut known: HashMap<Vec<u8>, Bytes> = HashMap::new();
-        let mut remembered = 0;
+        let (mut remembered, mut searches, mut table) = (0, 0_usize, None);
         Box::new(input.map(move |document| {
             let document = document?;
-            let local = self.on.as_ref().map(|(local, _)| local.evaluate(&document)).transpose()?.flatten();
+            let local = self.on.as_ref().map(|on| on.local_values(&document)).unwrap_or_default();
             let variables = self.variables.iter().map(|(name, value)| Ok((&**name, value.evaluate(&document)?)));
             let variables: Vec<_> = variables.collect::<Result<_>>()?;
             let mut key = Vec::new();
-            order_key::push(&mut key, local.as_deref(), false);
+            local.iter().for_each(|value| order_key::push(&mut key, Some(&value.0), false));
+            key.push(0);
             // The pipeline may show how a variable is written, so 1 and 1.0 are two. No JSON has these bytes.
             for (_, value) in &variables {
                 key.push(u8::from(value.is_some()));
@@ -108,9 +132,15 @@ impl Lookup {
             if let Some(found) = known.get(&key) {
                 return self.into.apply(&document, Some(found), held.at());
             }
+            // A single search costs no more than building the table.
+            searches += 1;
+            if searches == 2 {
+                table = self.table(context, &mut held)?;
+            }
             let before = held.bytes();
             let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_deref())).collect();
-            let found = Bytes::from(self.found(local.as_deref(), &variables, context, &mut held)?);
+            let filter = self.filter(local, &variables, table.as_ref())?;
+            let found = Bytes::from(self.found(filter, &variables, context, &mut held)?);
             let joined = self.into.apply(&document, Some(&found), held.at());
             let bytes = found.len() + key.len() + 64;
             held.give_back(held.bytes() - before);
@@ -122,16 +152,47 @@ impl Lookup {
         }))
     }
 
+    /// A hash table on the join key, unless an index serves the join or there is no such key.
+    fn table(&self, context: Context<'_>, held: &mut Held<'_>) -> Result<Option<LookupTable>> {
+        let key = match (&self.on, &self.equality) {
+            (Some(on), _) => {
+                // The planner's choice does not depend on the value.
+                let probe = Filter(Test::At(on.foreign.clone(), Condition::Equal(Operand(br#""""#.as_slice().into()))));
+                if on.foreign.is_id() || context.collections.access(&self.from, &probe, &Sort::default())?.is_narrowed {
+                    return Ok(None);
+                }
+                ForeignKey::Field(&on.foreign)
+            }
+            (None, Some(equality)) => ForeignKey::Expression(&equality.foreign),
+            (None, None) => return Ok(None),
+        };
+        LookupTable::build(&self.from, key, context, held)
+    }
+
+    /// The filter that selects the foreign documents before the pipeline runs.
+    fn filter(
+        &self,
+        mut local: Vec<Operand>,
+        variables: &[bind::Variable<'_>],
+        table: Option<&LookupTable>,
+    ) -> Result<Filter> {
+        let Some(on) = &self.on else {
+            let (Some(table), Some(equality)) = (table, &self.equality) else { return Ok(Filter::all()) };
+            return table.candidates(std::iter::once(equality.local_value(variables)?.as_deref()));
+        };
+        let candidates = table.map(|table| table.candidates(local.iter().map(|value| Some(&*value.0)))).transpose()?;
+        let condition = if local.len() == 1 { Condition::Equal(local.remove(0)) } else { Condition::In(local) };
+        Ok(both(candidates.unwrap_or_else(Filter::all), Filter(Test::At(on.foreign.clone(), condition))))
+    }
+
     /// The documents that belong to one, as an array.
     fn found(
         &self,
-        local: Option<&[u8]>,
+        filter: Filter,
         variables: &[bind::Variable<'_>],
         context: Context<'_>,
         held: &mut Held<'_>,
     ) -> Result<Vec<u8>> {
-        let filter =
-            self.on.as_ref().map_or_else(Filter::all, |(_, path)| Filter(Test::At(path.clone(), equal_to(local))));
         let bound;
         let documents = match &self.pipeline {
             None => context.collections.find(&self.from, &filter, &Sort::default(), context.budget)?,
@@ -153,14 +214,59 @@ impl Lookup {
     }
 }
 
-/// As in MongoDB: the elements of an array count one by one, and what is missing as null.
-fn equal_to(local: Option<&[u8]>) -> Condition {
-    let local = local.unwrap_or(b"null");
-    if value::kind(local) != Kind::Array {
-        return Condition::Equal(Operand(local.into()));
+impl On {
+    /// The values to search for, sorted. As in MongoDB, the elements of arrays count one by one, at any depth of the
+    /// path, and no value at all counts as null.
+    fn local_values(&self, document: &[u8]) -> Vec<Operand> {
+        let mut found = self.local.values(document);
+        found.retain(|value| *value != b"[]");
+        if found.is_empty() {
+            found.push(b"null");
+        }
+        let mut values = Vec::new();
+        for whole in found {
+            let itself = (value::kind(whole) != Kind::Array).then_some(whole);
+            for one in value::elements(whole).chain(itself) {
+                if self.foreign.is_id() {
+                    values.push(Operand(numeric_id::of(one).into()));
+                    continue;
+                }
+                values.push(Operand(one.into()));
+                if self.is_local_id {
+                    values.extend(numeric_id::number(one).map(|number| Operand(number.into())));
+                }
+            }
+        }
+        sorted(values)
     }
-    let mut values: Vec<Operand> = value::elements(local).map(|element| Operand(element.into())).collect();
-    values.sort_by(|a, b| value::compare(&a.0, &b.0));
-    values.dedup_by(|a, b| value::equal(&a.0, &b.0));
-    Condition::In(values)
+}
+
+impl Equality {
+    /// Finds an equality that an expression requires, alone or inside `$and`.
+    fn find(expression: &[u8], variables: &[(Box<str>, Expression)]) -> Option<Equality> {
+        if let Some(parts) = value::member(expression, "$and") {
+            return value::elements(parts).find_map(|part| Equality::find(part, variables));
+        }
+        let sides: Vec<_> = value::elements(value::member(expression, "$eq")?).map(value::text).collect();
+        let [a, b] = &sides[..] else { return None };
+        [(a, b), (b, a)].into_iter().find_map(|(field, reference)| {
+            let (field, reference) = (field.strip_prefix('$')?, reference.strip_prefix("$$")?);
+            let (name, path) = reference.split_once('.').map_or((reference, None), |(name, path)| (name, Some(path)));
+            Some(Equality {
+                foreign: Expression::of_path(field).ok()?,
+                is_foreign_id: field == "_id",
+                variable: variables.iter().position(|(known, _)| **known == *name)?,
+                path: path.map(Expression::of_path).transpose().ok()?,
+            })
+        })
+    }
+
+    /// The value that the foreign field must have; `None` if it must be missing.
+    fn local_value(&self, variables: &[bind::Variable<'_>]) -> Result<Option<Vec<u8>>> {
+        let value = match (variables.get(self.variable).and_then(|(_, value)| *value), &self.path) {
+            (Some(value), Some(path)) => path.evaluate(value)?,
+            (value, _) => value.map(Into::into),
+        };
+        Ok(value.map(|value| if self.is_foreign_id { numeric_id::of(&value).into_owned() } else { value.into_owned() }))
+    }
 }

@@ -8,7 +8,7 @@
 //! - `shape`: `$project $addFields $unset`, and whatever else puts a value into a document
 //! - `group`, `accumulator`: `$group $bucket $sortByCount`
 //! - `sort`: `$sort $sample`
-//! - `unwind`, `lookup` with `bind`, `facet`: the stages of these names
+//! - `unwind`, `lookup` with `bind` and `lookup_table`, `facet`: the stages of these names
 //! - `memory`: what a stage holds
 
 mod accumulator;
@@ -16,6 +16,7 @@ mod bind;
 mod facet;
 mod group;
 mod lookup;
+mod lookup_table;
 mod memory;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -61,7 +61,7 @@ impl Pipeline {
         }
         let json =
             json::compact(text).map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        pipeline(&json, &Place::default())
+        pipeline(&json, &Place { has_text_ids: true, ..Place::default() })
     }
 }
 
@@ -77,6 +77,7 @@ pub(super) fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
         return Err(at.error(format!("pipelines stand inside each other, more than {DEEPEST} deep")));
     }
     let mut stages: Vec<Stage> = Vec::new();
+    let mut has_text_ids = at.has_text_ids;
     for (n, json) in value::elements(json).enumerate() {
         if n == MOST {
             return Err(at.error(format!("the pipeline has more than {MOST} stages")));
@@ -89,7 +90,8 @@ pub(super) fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
                 quoted(json)
             )));
         };
-        let here = here.below(&name);
+        let here = Place { has_text_ids, ..here.below(&name) };
+        has_text_ids &= keeps_id(&name, operand);
         for work in works(&name, operand, &here)? {
             match (stages.last_mut(), work) {
                 (Some(Stage { work: Work::Match(before), .. }), Work::Match(filter)) => {
@@ -101,6 +103,19 @@ pub(super) fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
     }
     note_what_is_wanted(&mut stages);
     Ok(Pipeline { stages: stages.into() })
+}
+
+/// Whether a stage leaves `_id` as it is.
+fn keeps_id(name: &str, operand: &[u8]) -> bool {
+    let id = value::member(operand, "_id");
+    match name {
+        "$match" | "$sort" | "$limit" | "$skip" | "$sample" | "$unwind" | "$unset" => true,
+        "$lookup" => value::member(operand, "as").is_none_or(|path| path != br#""_id""#),
+        "$project" => id.is_none_or(|id| matches!(id, b"1" | b"true" | br#""$_id""#)),
+        "$addFields" | "$set" => id.is_none(),
+        "$group" => id.is_some_and(|id| id == br#""$_id""#),
+        _ => false,
+    }
 }
 
 /// A `$sort` needs to keep no more than the `$limit` after it lets through.

@@ -189,17 +189,52 @@ pub(super) fn keep(
             }
         }
         if let Some(due) = index.due {
-            let moment = |document: Option<&[u8]>| {
-                document.and_then(|document| index.definition.due_ms(document)).map(u64::to_be_bytes)
-            };
-            let (before, after) = (moment(old), moment(new));
-            if before != after {
-                before.map_or(Ok(()), |key| stage.leave(due, &key, id))?;
-                after.map_or(Ok(()), |key| stage.enter(due, &key, id))?;
-            }
+            keep_due(stage, (&index.definition, due), id, (old, new))?;
         }
     }
     Ok(())
+}
+
+/// Moves the expiry entry of a document. The old entry may have been written before [`feature::DATES`], so it is looked
+/// for under both rules.
+fn keep_due(
+    stage: &mut Stage<'_>,
+    (definition, due): (&IndexDefinition, CollectionId),
+    id: &str,
+    (old, new): (Option<&[u8]>, Option<&[u8]>),
+) -> Result<()> {
+    let level = stage.core.feature_level;
+    let key = |document: Option<&[u8]>, level| Some(definition.due_ms(document?, level)?.to_be_bytes());
+    let mut before = vec![key(old, level)];
+    if level >= feature::DATES {
+        before.push(key(old, feature::DATES - 1));
+        before.dedup();
+    }
+    let after = key(new, level);
+    for stale in before.iter().filter(|key| **key != after).flatten() {
+        stage.leave(due, stale, id)?;
+    }
+    if let Some(key) = after.filter(|_| before != [after]) {
+        stage.enter(due, &key, id)?;
+    }
+    Ok(())
+}
+
+/// Corrects an overdue entry that was written before [`feature::DATES`] for a number that no longer counts as a date.
+/// Returns the size of the document if it stays.
+fn reprieve(stage: &mut Stage<'_>, collection: CollectionId, due: CollectionId, id: &str) -> Result<Option<usize>> {
+    let level = stage.core.feature_level;
+    if level < feature::DATES {
+        return Ok(None);
+    }
+    let index = stage.core.catalog.indexes(collection).iter().find(|index| index.due == Some(due)).cloned();
+    let (Some(index), Some(document)) = (index, stage.live(collection, id)?) else { return Ok(None) };
+    let body = document.body().map_or(&[][..], |body| body);
+    if index.definition.due_ms(body, level).is_some_and(|due_ms| due_ms <= stage.now_ms()) {
+        return Ok(None);
+    }
+    keep_due(stage, (&index.definition, due), id, (Some(body), Some(body)))?;
+    Ok(Some(body.len()))
 }
 
 fn note_multikey(stage: &mut Stage<'_>, index: &Arc<Index>, keys: usize) -> Result<()> {
@@ -298,7 +333,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
                     .extend([other, id.to_owned()].into_iter().filter(|id| !clashes.contains(id)).collect::<Vec<_>>());
             }
         }
-        if let Some((due, moment)) = index.due.zip(index.definition.due_ms(body)) {
+        if let Some((due, moment)) = index.due.zip(index.definition.due_ms(body, stage.core.feature_level)) {
             stage.enter(due, &moment.to_be_bytes(), id)?;
         }
     }
@@ -381,7 +416,11 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer> {
                 let id = keys::entry_id(place, lives.id_length);
                 let id = id.ok_or_else(|| Halt::damage("the id of an index entry"))?;
                 let mut claims = Claims::default();
-                let size = delete(stage, (db.as_str(), col.as_str(), collection), id, true, &mut claims)?;
+                // A corrected entry counts as a deletion, so that the work of one command stays limited.
+                let size = match reprieve(stage, collection, due, id)? {
+                    Some(size) => Some(size),
+                    None => delete(stage, (db.as_str(), col.as_str(), collection), id, true, &mut claims)?,
+                };
                 bytes += if stage.core.feature_level >= feature::FAN_OUT { claims.entry_bytes } else { 0 };
                 deleted += usize::from(size.is_some());
                 bytes += size.filter(|_| is_fair).unwrap_or(0);

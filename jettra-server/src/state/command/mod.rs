@@ -579,6 +579,9 @@ impl Op {
     pub fn feature_level(&self) -> u64 {
         let plain = |db: &DatabaseName, col: &CollectionName| db.is_plain() && col.is_plain();
         let is_plain = match self {
+            Op::CreateIndex { definition, .. } if definition.filter.as_ref().is_some_and(Filter::has_date) => {
+                return feature::DATES;
+            }
             Op::DeleteIndex { by: Some(_), .. } => return feature::INDEX_NAMES,
             Op::Amend { .. } | Op::CreateIndex { .. } | Op::DeleteIndex { .. } | Op::BuildIndex { .. } | Op::Expire => {
                 return feature::INDEXES;

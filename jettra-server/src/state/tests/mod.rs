@@ -2,6 +2,7 @@
 
 mod changes;
 mod concurrency;
+mod dates;
 mod indexes;
 mod journal;
 mod model;

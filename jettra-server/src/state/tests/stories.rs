@@ -351,7 +351,7 @@ fn documents_are_changed_together_where_a_search_finds_the_same_ones() {
     let close = |filter: &str, since: u64| Op::Amend {
         matched: 1,
         writes: vec![write_if(Condition::Rev(rev), write("shop", "orders", save("a", r#"{"open":true}"#)))],
-        search: Some(Search::new(since, &Filter::parse(filter.as_bytes()).unwrap().without_expressions())),
+        search: Some(Search::new(since, &Filter::parse(filter.as_bytes()).unwrap().replicable(feature::LEVEL))),
     };
     let lost = |replica: &mut Replica, filter: &str, since: u64| {
         let error = replica.run(close(filter, since)).unwrap_err();

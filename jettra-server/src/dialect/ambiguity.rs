@@ -1,0 +1,81 @@
+//! Words in a statement whose meaning depends on the documents.
+//!
+//! A collection has no schema, so the parser cannot tell whether a word names a field. It picks the usual reading and
+//! records the word. Before the statement runs, the documents are checked, and the statement is rejected if they show
+//! that the other reading was probably meant.
+
+use super::scalar::Scalar;
+use super::text::Place;
+use crate::document::filter::{Condition, Filter, Operand, Test};
+use crate::document::path::Path;
+use crate::error::Result;
+
+/// Documents examined for a [`Usage::QuotedOperand`]. The check must not turn an indexed query into a full scan.
+const MAX_SAMPLE: usize = 10_000;
+
+/// Tells whether a document matches the filter. With a limit, only that many documents from the start of the
+/// collection are examined.
+pub type Exists<'a> = &'a dyn Fn(&Filter, Option<usize>) -> Result<bool>;
+
+/// A word that has two readings.
+#[derive(Debug, Clone)]
+pub(super) struct Ambiguity {
+    pub word: Path,
+    pub usage: Usage,
+    pub place: Place,
+}
+
+/// Where an ambiguous word appears.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Usage {
+    /// `"a" = "word"` or `"word" = a`, read as text.
+    QuotedOperand,
+    /// `SET a = "word"`, read as text.
+    QuotedValue,
+    /// `a = word`, read as a field. The path is `a`.
+    BareOperand(Path),
+    /// `SET a = word`, read as a field.
+    BareValue,
+    /// `SELECT … AS word … WHERE word > 1`, read as a field.
+    Alias,
+}
+
+impl Ambiguity {
+    /// Fails if the documents contradict the chosen reading. `scope` matches the documents that the statement can affect.
+    pub fn check(&self, collection: &str, scope: &Filter, exists: Exists<'_>) -> Result<()> {
+        let word = &self.word;
+        let has_field = Filter(Test::At(word.clone(), Condition::Exists(true)));
+        let within_scope = |filter: &Filter| Filter(Test::All(vec![scope.0.clone(), filter.0.clone()]));
+        let is_unknown = |evidence: &Filter| -> Result<bool> {
+            Ok(!exists(&within_scope(&has_field), None)? && exists(evidence, None)? && !exists(&has_field, None)?)
+        };
+        let is_misread = match &self.usage {
+            Usage::QuotedOperand => exists(&has_field, Some(MAX_SAMPLE))?,
+            Usage::QuotedValue => exists(&within_scope(&has_field), None)?,
+            Usage::BareOperand(field) => match Scalar::text(word.text()) {
+                Scalar::Literal(Some(text)) => {
+                    is_unknown(&within_scope(&Filter(Test::At(field.clone(), Condition::Equal(Operand(text))))))?
+                }
+                _ => false,
+            },
+            Usage::BareValue => is_unknown(scope)?,
+            Usage::Alias => is_unknown(&Filter::all())?,
+        };
+        if !is_misread {
+            return Ok(());
+        }
+        Err(self.place.error(match self.usage {
+            Usage::QuotedOperand | Usage::QuotedValue => format!(
+                "\"{word}\" is ambiguous because {collection} has a field of that name: write '{word}' for the text, or \
+                 `{word}` for the field"
+            ),
+            Usage::BareOperand(_) | Usage::BareValue => {
+                format!("no document in {collection} has a field {word}: write '{word}' if it is text")
+            }
+            Usage::Alias => format!(
+                "{word} is a column alias, and no document in {collection} has such a field: an alias is visible only in \
+                 GROUP BY, HAVING and ORDER BY, so repeat its expression here"
+            ),
+        }))
+    }
+}

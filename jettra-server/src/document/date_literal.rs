@@ -1,0 +1,93 @@
+//! Date literals in filters, expressions and updates.
+//!
+//! Documents store dates as strings, in any spelling. A literal is written as in Extended JSON, `{"$date":…}`, and
+//! compares as an instant: both sides are converted to the canonical form, which sorts chronologically as text.
+
+use std::convert::Infallible;
+
+use super::compose::{ArrayWriter, ObjectWriter};
+use super::date::Moment;
+use super::filter::quoted;
+use super::number::Number;
+use super::value::{self, Kind};
+
+/// The operand of `{"$date":…}`; `None` for any other value.
+pub(crate) fn operand(json: &[u8]) -> Option<&[u8]> {
+    let mut members = value::members(json);
+    match (members.next(), members.next()) {
+        (Some((name, operand)), None) if name == "$date" => Some(operand),
+        _ => None,
+    }
+}
+
+/// Parses the operand of a literal: an ISO 8601 string, milliseconds since 1970, or `{"$numberLong":"…"}`.
+///
+/// # Errors
+/// A message that names the value and the accepted forms.
+pub(crate) fn parse(operand: &[u8]) -> Result<Moment, String> {
+    let moment = match value::kind(operand) {
+        Kind::String => Moment::parse_iso(&value::text(operand)),
+        Kind::Number => Number::of(operand).to_i64().and_then(Moment::of_ms),
+        _ => value::member(operand, "$numberLong").and_then(|ms| value::text(ms).parse().ok()).and_then(Moment::of_ms),
+    };
+    moment.ok_or_else(|| {
+        format!(
+            "invalid date {}: use ISO 8601, such as \"2024-05-01\" or \"2024-05-01T10:00:00Z\", or milliseconds since \
+             1970, in the years 0 to 9999",
+            quoted(operand)
+        )
+    })
+}
+
+/// Whether a value is a literal or contains one.
+pub(crate) fn occurs_in(json: &[u8]) -> bool {
+    operand(json).is_some()
+        || value::members(json).any(|(_, member)| occurs_in(member))
+        || value::elements(json).any(occurs_in)
+}
+
+/// The value as it is stored: each literal becomes a canonical date string.
+///
+/// # Errors
+/// As [`parse`].
+pub(crate) fn stored(json: &[u8]) -> Result<Vec<u8>, String> {
+    let mut out = Vec::with_capacity(json.len());
+    replace(json, &mut out, &|value| operand(value).map(parse).transpose())?;
+    Ok(out)
+}
+
+/// The value with each date string in canonical form, for comparison with a literal.
+pub(crate) fn canonical(json: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(json.len() + 4);
+    let Ok(()) = replace::<Infallible>(json, &mut out, &|value| Ok(instant(value)));
+    out
+}
+
+/// The instant of a stored value; `None` unless it is a date string.
+pub(crate) fn instant(json: &[u8]) -> Option<Moment> {
+    (value::kind(json) == Kind::String).then(|| Moment::parse_stored(&value::text(json))).flatten()
+}
+
+/// Copies `json`, writing a canonical string for each value that `date` recognizes. Recursion is limited by the depth
+/// of checked JSON.
+fn replace<E>(json: &[u8], out: &mut Vec<u8>, date: &impl Fn(&[u8]) -> Result<Option<Moment>, E>) -> Result<(), E> {
+    match (date(json)?, value::kind(json)) {
+        (Some(moment), _) => out.extend(moment.to_json()),
+        (None, Kind::Object) => {
+            let mut object = ObjectWriter::new(out);
+            for (name, member) in value::members(json) {
+                replace(member, object.key(&name), date)?;
+            }
+            object.end();
+        }
+        (None, Kind::Array) => {
+            let mut array = ArrayWriter::new(out);
+            for element in value::elements(json) {
+                replace(element, array.element(), date)?;
+            }
+            array.end();
+        }
+        (None, _) => out.extend_from_slice(json),
+    }
+    Ok(())
+}
