@@ -1,0 +1,91 @@
+"""Comparison of results, and the tally of a run against docs/differences.md."""
+from __future__ import annotations
+
+import collections
+import math
+import re
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from servers import Rejected
+
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "differences.md"
+
+
+@dataclass(frozen=True)
+class Failure:
+    """The outcome of a rejected statement."""
+
+    message: str
+
+
+def outcome(run: Callable[[], Any], *rejections: type[Exception]) -> Any:
+    expected: tuple[type[Exception], ...] = (Rejected, *rejections)
+    try:
+        return run()
+    except expected as error:
+        return Failure(str(error))
+
+
+def same(a: Any, b: Any) -> bool:
+    """Equality, except for the order of fields, the rounding of binary floats and the text of errors."""
+    if isinstance(a, Failure) or isinstance(b, Failure):
+        return isinstance(a, Failure) and isinstance(b, Failure)
+    if isinstance(a, bool) or isinstance(b, bool):
+        return a is b
+    if isinstance(a, (int, float)) and isinstance(b, (int, float)):
+        return math.isclose(a, b, rel_tol=1e-9, abs_tol=1e-9)
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(same(a[key], b[key]) for key in a)
+    if isinstance(a, Unordered) and isinstance(b, Unordered):
+        left = list(b.items)
+        for item in a.items:
+            position = next((n for n, other in enumerate(left) if same(item, other)), None)
+            if position is None:
+                return False
+            del left[position]
+        return not left
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(same, a, b))
+    return bool(a == b)
+
+
+@dataclass
+class Unordered:
+    """Rows whose order is unspecified."""
+
+    items: list[Any]
+
+
+class Tally:
+    """Counts outcomes. `known` must be exactly the differences in one section of the page."""
+
+    def __init__(self, section: str, known: Collection[str]) -> None:
+        text = PAGE.read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
+        listed = set(re.findall(r"^\| `([a-z-]+)` \|", text, re.MULTILINE))
+        if listed != set(known):
+            raise SystemExit(f"{PAGE.name} and the allow-list disagree on: {sorted(listed ^ set(known))}")
+        self.counts: collections.Counter[str] = collections.Counter()
+        self.failures = 0
+
+    def agreed(self, result: Any) -> None:
+        self.counts["both reject" if isinstance(result, Failure) else "same result"] += 1
+
+    def differed(self, difference: str | None, report: str) -> None:
+        self.counts[difference or "UNLISTED"] += 1
+        if difference is None:
+            self.fail(report)
+
+    def fail(self, report: str) -> None:
+        self.failures += 1
+        print(report, end="\n\n", flush=True)
+
+    def finish(self) -> int:
+        """Prints the counts and returns the exit status."""
+        for name, count in self.counts.most_common():
+            print(f"{count:6} {name}")
+        if 2 * self.counts["same result"] < sum(self.counts.values()):
+            self.fail("fewer than half of the statements gave a result to compare")
+        return 1 if self.failures else 0

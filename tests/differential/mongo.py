@@ -1,0 +1,178 @@
+#!/usr/bin/env python3
+"""Runs random mongosh statements on JettraDB and on a real mongod, and fails on any unlisted difference.
+
+MongoDB receives each statement through pymongo and has no indexes. JettraDB receives the text, has random indexes, and
+stores dates in random RFC 3339 spellings. A difference is reduced to the fewest documents and fields that show it
+before it is matched against the allow-list in mongo_differences.py.
+"""
+from __future__ import annotations
+
+import argparse
+import copy
+import datetime
+import random
+import re
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+import pymongo
+import pymongo.errors
+import servers
+from comparison import Failure, Tally, Unordered, outcome, same
+from mongo_differences import DIFFERENCES, Case, Data
+from mongo_generator import Generator, Statement, script
+
+STATEMENTS_PER_DATA_SET = 50
+INDEXES = [
+    "{a: 1}", "{n: -1}", "{s: 1, n: 1}", "{l: 1}", "{t: 1}", "{t: -1, n: 1}", "{'o.x': 1}", "{b: 1}, {sparse: true}",
+]
+
+
+def spelled(value: Any) -> Any:
+    """Replaces each date by an RFC 3339 string. The zone depends on the document, so that reducing it is repeatable."""
+    if isinstance(value, list):
+        return [spelled(document) for document in value]
+    if "t" not in value:
+        return value
+    zone = datetime.timezone(datetime.timedelta(minutes=random.Random(value["_id"]).choice([0, 120, -690, 1439])))
+    text = value["t"].replace(tzinfo=datetime.timezone.utc).astimezone(zone).isoformat()
+    return {**value, "t": text.replace("+00:00", "Z")}
+
+
+def normalized(value: Any) -> Any:
+    """Turns date strings back into dates, and generated ids into a constant."""
+    if isinstance(value, dict):
+        return {name: normalized(member) for name, member in value.items()}
+    if isinstance(value, list):
+        return [normalized(element) for element in value]
+    if isinstance(value, str) and re.match(r"\d{4}-\d\d-\d\dT", value):
+        moment = datetime.datetime.fromisoformat(value.replace("Z", "+00:00"))
+        return moment.astimezone(datetime.timezone.utc).replace(tzinfo=None)
+    if type(value).__name__ == "ObjectId" or (isinstance(value, str) and re.fullmatch(r"[0-9a-f-]{20,}", value)):
+        return "generated id"
+    return value
+
+
+class Pair:
+    """Both servers with the same documents."""
+
+    def __init__(self, node: servers.Node, port: int) -> None:
+        self.node = node
+        self.mongo: Any = pymongo.MongoClient("127.0.0.1", port, directConnection=True).t
+        self.loaded: Data = {}
+
+    def load(self, data: Data) -> None:
+        for name, documents in data.items():
+            if repr(self.loaded.get(name)) != repr(documents):
+                self.node.replace(name, spelled(documents))
+                self.mongo[name].delete_many({})
+                if documents:
+                    self.mongo[name].insert_many(documents)
+                self.loaded[name] = copy.deepcopy(documents)
+
+    def index(self, indexes: list[str]) -> None:
+        for name in "cd":
+            self.node.command(f"db.{name}.drop()")
+            for keys in indexes:
+                self.node.command(f"db.{name}.createIndex({keys})")
+        self.loaded = {}
+
+    def run(self, statement: Statement, data: Data) -> Case:
+        self.load(data)
+        ours = outcome(lambda: self.on_jettra(statement))
+        theirs = outcome(lambda: self.on_mongo(statement), pymongo.errors.OperationFailure)
+        if statement.writes():
+            del self.loaded["c"]
+        return Case(statement, data, self.comparable(statement, ours), self.comparable(statement, theirs))
+
+    @staticmethod
+    def comparable(statement: Statement, result: Any) -> Any:
+        if isinstance(result, Failure):
+            return result
+        is_grouped = re.search(r"\$group|\$sortByCount", statement.text())
+        is_unordered = statement.writes() or statement.method == "distinct" or is_grouped
+        return Unordered(normalized(result)) if is_unordered else normalized(result)
+
+    def on_jettra(self, statement: Statement) -> Any:
+        result = self.node.command(statement.text())
+        if statement.writes():
+            return [result["count"], *self.node.command("db.c.find()")]
+        return result["count"] if statement.method == "countDocuments" else result
+
+    def on_mongo(self, statement: Statement) -> Any:
+        collection, arguments = self.mongo.c, copy.deepcopy(statement.arguments)
+        options = arguments.pop() if statement.writes() and len(arguments) == 3 else {}
+        method = getattr(collection, re.sub("[A-Z]", lambda letter: "_" + letter[0].lower(), statement.method))
+        result = method(*arguments, **options)
+        for name, value in statement.cursor.items():
+            result = getattr(result, name)(list(value.items()) if name == "sort" else value)
+        if statement.writes():
+            return [getattr(result, "matched_count", getattr(result, "deleted_count", 1)), *collection.find()]
+        return result if isinstance(result, int) else list(result)
+
+
+def smaller(data: Data, statement: Statement) -> Iterator[Data]:
+    """Variants of the data with less in them, the boldest first."""
+    words = {"_id", *re.findall(r"\w+", statement.text())}
+    if data["d"] and "lookup" not in words:
+        yield {**data, "d": []}
+    for name, documents in data.items():
+        needed = [{field: value for field, value in one.items() if field in words} for one in documents]
+        if needed != documents:
+            yield {**data, name: needed}
+        if len(documents) > 2:
+            yield from ({**data, name: [document]} for document in documents)
+        yield from ({**data, name: documents[:n] + documents[n + 1 :]} for n in range(len(documents)))
+
+
+def reduced(pair: Pair, case: Case) -> Case:
+    while True:
+        attempts = (pair.run(case.statement, data) for data in smaller(case.data, case.statement))
+        kinds = (isinstance(case.ours, Failure), isinstance(case.theirs, Failure))
+        for attempt in attempts:
+            is_alike = kinds == (isinstance(attempt.ours, Failure), isinstance(attempt.theirs, Failure))
+            if is_alike and not same(attempt.ours, attempt.theirs):
+                case = attempt
+                break
+        else:
+            return case
+
+
+def report(case: Case) -> str:
+    data = "".join(f"\n  {name}: {script(documents)}" for name, documents in case.data.items() if documents)
+    return f"{case.statement.text()}{data}\n  JettraDB: {case.ours}\n  MongoDB:  {case.theirs}"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", default="target/debug/jettra-server")
+    parser.add_argument("--mongod", default="mongod")
+    parser.add_argument("--statements", type=int, default=5000)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    options = parser.parse_args()
+    tally, generator = Tally("MongoDB", DIFFERENCES), Generator(options.seed)
+    with servers.jettra(options.server) as node, servers.mongod(options.mongod) as port:
+        pair = Pair(node, port)
+        print(f"MongoDB {pair.mongo.client.server_info()['version']}, seed {options.seed}", flush=True)
+        for name, difference in DIFFERENCES.items():
+            example = pair.run(difference.statement, {"c": difference.documents, "d": difference.documents})
+            if same(example.ours, example.theirs) or not difference.explains(example):
+                tally.fail(f"the example of {name} does not show that difference: {report(example)}")
+        data: Data = {}
+        for number in range(options.statements):
+            if number % STATEMENTS_PER_DATA_SET == 0:
+                data = {name: [generator.document(str(n)) for n in range(size)] for name, size in (("c", 8), ("d", 4))}
+                pair.index(generator.sample(INDEXES, generator.choice([0, 3, 5])))
+            case = pair.run(generator.statement(), data)
+            if same(case.ours, case.theirs):
+                tally.agreed(case.ours)
+                continue
+            case = reduced(pair, case)
+            listed = next((name for name, known in DIFFERENCES.items() if known.explains(case)), None)
+            tally.differed(listed, report(case))
+    return tally.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,277 @@
+#!/usr/bin/env python3
+"""Runs random SQL statements on JettraDB and on SQLite, and fails on any unlisted difference.
+
+SQLite has typed tables and no indexes. JettraDB has the same rows as documents, in which NULL is either null or a
+missing field, and random indexes. The generator avoids the listed differences except in a few statements, which it
+labels; only a labelled statement may differ.
+"""
+from __future__ import annotations
+
+import argparse
+import random
+import sqlite3
+import sys
+from typing import Any
+
+import servers
+from comparison import Failure, Tally, Unordered, outcome, same
+
+STATEMENTS_PER_DATA_SET = 50
+COLUMNS = {"_id": "TEXT", "a": "INTEGER", "b": "INTEGER", "x": "REAL", "s": "TEXT", "g": "TEXT"}
+INTEGERS = [0, 1, 1, 2, 2, 3, 5, -1, -4, 10]
+# Exact in binary and in decimal.
+REALS = [0.5, 1.5, 2.5, -0.25, 2.0, -1.5, 10.75]
+STRINGS = ["", "a", "ab", "Ab", "b", "a b", " a ", "a%", "it's", "10"]
+INDEXES = ["a", "b DESC", "x", "s", "g, a", "a, b DESC"]
+COMPARISONS = ["=", "=", "<>", "<", "<=", ">", ">="]
+
+# The allow-list: for each difference in docs/differences.md, an expression that shows it on EXAMPLE_ROW.
+DIFFERENCES = {
+    "division": "a / 2",
+    "division-by-zero": "a / (b - b)",
+    "remainder": "x % 2",
+    "cast-to-integer": "CAST(x AS INTEGER)",
+    "like-case": "s LIKE 'ab%'",
+    "substring-start": "SUBSTR(s, -1, 1)",
+    "unicode-case": "UPPER(s || 'é')",
+    "number-to-text": "ROUND(x) || ''",
+    "type-conversion": "s + 1",
+    "mixed-comparison": "a = '5'",
+    "number-as-condition": "CASE WHEN a THEN 1 ELSE 0 END",
+}
+EXAMPLE_ROW = {"_id": "0", "a": 5, "b": 2, "x": 2.5, "s": "Ab", "g": "a"}
+
+
+def literal(value: Any) -> str:
+    if isinstance(value, str):
+        return "'" + value.replace("'", "''") + "'"
+    return "NULL" if value is None else f"({value})" if value < 0 else str(value)
+
+
+class Generator(random.Random):
+    """Statements over the tables `t` and `u`."""
+
+    tables = [""]
+    label: str | None = None
+
+    def one(self, *options: Any) -> Any:
+        """Picks an option, and calls it if it is a function."""
+        option = self.choice(options)
+        return option() if callable(option) else option
+
+    def row(self, name: str) -> dict[str, Any]:
+        pools: dict[str, list[Any]] = {"a": INTEGERS, "b": INTEGERS, "x": REALS, "s": STRINGS, "g": list("ab01")}
+        values = {column: self.choice(pool) if self.random() < 0.85 else None for column, pool in pools.items()}
+        present = {key: value for key, value in values.items() if value is not None or self.random() < 0.5}
+        return {"_id": name, **present}
+
+    def column(self, *names: str) -> str:
+        return self.choice(self.tables) + self.choice(names)
+
+    def choice_of(self, make: Any, depth: int) -> str:
+        """An expression that selects among values of one type."""
+        return str(self.one(
+            lambda: f"COALESCE({make(depth)}, {make(depth)})",
+            lambda: f"NULLIF({make(depth)}, {make(depth)})",
+            lambda: f"CASE WHEN {self.truth(depth)} THEN {make(depth)} {self.one('', 'ELSE ' + make(depth))} END",
+            lambda: f"CASE {self.integer(0)} WHEN {self.integer(0)} THEN {make(depth)} ELSE {make(depth)} END",
+        ))
+
+    def integer(self, depth: int) -> str:
+        if depth == 0:
+            return str(self.one(self.column("a", "b"), self.column("a", "b"), literal(self.choice([*INTEGERS, None]))))
+        inner = depth - 1
+        return str(self.one(
+            lambda: self.integer(0),
+            lambda: f"({self.integer(inner)} {self.choice('+-*')} {self.integer(inner)} {self.choice('+-*')} 2)",
+            lambda: f"({self.integer(inner)} % {self.one(2, 3, -3)})",
+            lambda: f"ABS({self.integer(inner)})",
+            lambda: f"(- {self.integer(inner)})",
+            lambda: f"LENGTH({self.text(inner)})",
+            lambda: self.choice_of(self.integer, inner),
+        ))
+
+    def number(self, depth: int) -> str:
+        if depth == 0:
+            return str(self.one(self.column("x"), self.integer(0), literal(self.choice(REALS))))
+        inner = depth - 1
+        return str(self.one(
+            lambda: self.integer(depth),
+            lambda: self.integer(depth),
+            lambda: f"({self.number(inner)} {self.choice('+-*')} {self.number(inner)})",
+            lambda: f"({self.number(inner)} / {self.one('2.0', '-4.0', '0.5')})",
+            lambda: f"ROUND({self.number(inner)}{self.one('', ', 0', ', 1')})",
+            lambda: f"CAST({self.number(inner)} AS REAL)",
+            lambda: self.choice_of(self.number, inner),
+        ))
+
+    def text(self, depth: int) -> str:
+        if depth == 0:
+            return str(self.one(self.column("s", "s", "g"), self.column("s"), literal(self.choice(STRINGS))))
+        inner = depth - 1
+        return str(self.one(
+            lambda: self.text(0),
+            lambda: f"({self.text(inner)} || {self.one(self.text(inner), self.column('a'))})",
+            lambda: f"{self.one('LOWER', 'UPPER', 'TRIM', 'LTRIM', 'RTRIM')}({self.text(inner)})",
+            lambda: f"SUBSTR({self.text(inner)}, {self.randint(0, 3)}{self.one('', ', 0', ', 1', ', 2')})",
+            lambda: f"CAST({self.column('a', 'b')} AS TEXT)",
+            lambda: self.choice_of(self.text, inner),
+        ))
+
+    def truth(self, depth: int) -> str:
+        make, negation = self.choice([self.integer, self.number, self.text]), self.one("", "", "NOT ")
+        inner = max(depth - 1, 0)
+        options = [
+            lambda: f"{make(inner)} {self.choice(COMPARISONS)} {make(0)}",
+            lambda: f"{self.column('a', 'b', 'x')} {self.choice(COMPARISONS)} {literal(self.choice(INTEGERS))}",
+            lambda: f"{make(inner)} IS {negation}NULL",
+            lambda: f"{make(inner)} {negation}BETWEEN {make(0)} AND {make(0)}",
+            lambda: f"{make(inner)} {negation}IN ({', '.join(make(0) for _ in range(self.randint(1, 3)))})",
+            lambda: f"LOWER({self.text(inner)}) {negation}LIKE {literal(self.one('a%', '%b', '_', '%', 'a_b'))}",
+            lambda: f"{self.column('g')} LIKE {literal(self.one('a%', '_', '1', '!%'))} ESCAPE '!'",
+        ]
+        if depth:
+            options += [
+                lambda: f"{self.truth(inner)} {self.one('AND', 'OR')} {negation}{self.truth(inner)}",
+                lambda: f"({self.truth(inner)} OR {self.truth(inner)}) AND {self.truth(inner)}",
+                lambda: f"NOT ({self.truth(inner)})",
+                lambda: f"({self.truth(inner)}) IS {negation}{self.one('TRUE', 'FALSE')}",
+            ]
+        return str(self.one(*options))
+
+    def value(self) -> str:
+        # Inexact quotients appear only at the top of a column, where the comparison tolerates their rounding.
+        inexact = f"{self.number(1)} / 3.0 * 1.19 + 100"
+        return str(self.one(self.number(2), self.number(2), self.text(2), f"({self.truth(1)})", inexact))
+
+    def aggregate(self) -> str:
+        distinct = self.one("", "", "DISTINCT ")
+        return str(self.one(
+            "COUNT(*)", f"SUM({self.truth(0)})",
+            f"{self.one('SUM', 'AVG', 'COUNT', 'MIN', 'MAX')}({distinct}{self.number(1)})",
+            f"{self.one('COUNT', 'MIN', 'MAX')}({distinct}{self.text(1)})",
+        ))
+
+    def source(self) -> str:
+        if self.random() < 0.75:
+            return "t"
+        self.tables = ["t.", "u."]
+        left, right = self.one(("a", "a"), ("a", "b"), ("x", "a"), ("g", "_id"), ("_id", "g"), ("s", "s"))
+        return f"t {self.one('JOIN', 'LEFT JOIN')} u ON t.{left} = u.{right}{self.one('', f' AND ({self.truth(0)})')}"
+
+    def select(self) -> str:
+        source = self.source()
+        where = self.one("", f" WHERE {self.truth(2)}", f" WHERE {self.truth(1)}")
+        keys = [self.column("a", "b", "x", "s", "g") for _ in range(self.randint(1, 2))]
+        kind, tail = self.one("rows", "rows", "rows", "distinct", "groups", "groups", "total"), ""
+        if kind == "groups":
+            keys[0] = self.one(keys[0], keys[0], f"({self.column('a')} % 2)", f"LOWER({self.column('s')})")
+            columns = [*keys, self.aggregate(), self.aggregate()]
+            having = self.one("", "", " HAVING COUNT(*) > 1", f" HAVING SUM({self.integer(0)}) >= 2")
+            tail = f" GROUP BY {', '.join(keys)}{having}"
+        elif kind == "total":
+            keys, columns = [], [self.aggregate(), self.aggregate()]
+        elif kind == "distinct":
+            columns = keys
+        else:
+            keys += [f"{table}_id" for table in self.tables]
+            columns = [*keys, self.value(), self.value()]
+        # The keys identify a row, so the order is total.
+        if keys and self.random() < 0.5:
+            names = (self.one(key, f"c{n}", str(n + 1)) for n, key in enumerate(keys))
+            directions = ["", " DESC", " NULLS LAST", " DESC NULLS FIRST", "", " DESC"]
+            tail += " ORDER BY " + ", ".join(name + self.choice(directions) for name in names)
+            tail += self.one("", "", f" LIMIT {self.randint(0, 5)}", f" LIMIT 3 OFFSET {self.randint(0, 4)}")
+        listed = ", ".join(f"{column} AS c{n}" for n, column in enumerate(columns))
+        return f"SELECT {'DISTINCT ' if kind == 'distinct' else ''}{listed} FROM {source}{where}{tail}"
+
+    def statement(self) -> str:
+        self.tables, self.label = [""], None
+        draw = self.random()
+        if draw < 0.02:
+            self.label = self.choice(list(DIFFERENCES))
+            return f"SELECT _id, {DIFFERENCES[self.label]} AS v FROM t WHERE {self.truth(1)}"
+        if draw < 0.1:
+            makers = {"a": self.integer, "b": self.integer, "x": self.number, "s": self.text}
+            changes = [f"{column} = {make(2)}" for column, make in makers.items()]
+            return f"UPDATE t SET {', '.join(self.sample(changes, self.randint(1, 3)))} WHERE {self.truth(1)}"
+        if draw < 0.14:
+            return f"DELETE FROM t WHERE {self.truth(2)}"
+        if draw < 0.16:
+            rows = (self.row(name) for name in self.one(["new"], ["new", "other"], ["new", "0"]))
+            values = ", ".join(f"({', '.join(literal(row.get(column)) for column in COLUMNS)})" for row in rows)
+            return f"INSERT INTO t ({', '.join(COLUMNS)}) VALUES {values}"
+        return self.select()
+
+
+class Pair:
+    """Both databases with the same rows."""
+
+    def __init__(self, node: servers.Node) -> None:
+        self.node = node
+        self.sqlite = sqlite3.connect(":memory:", isolation_level=None)
+        for table in "tu":
+            columns = ", ".join(f"{name} {kind}" for name, kind in COLUMNS.items())
+            self.sqlite.execute(f"CREATE TABLE {table} ({columns}, PRIMARY KEY (_id))")
+
+    def load(self, table: str, rows: list[dict[str, Any]]) -> None:
+        self.node.replace(table, rows)
+        self.sqlite.execute(f"DELETE FROM {table}")
+        values = [[row.get(column) for column in COLUMNS] for row in rows]
+        self.sqlite.executemany(f"INSERT INTO {table} VALUES ({', '.join('?' * len(COLUMNS))})", values)
+
+    def run(self, statement: str) -> tuple[Any, Any]:
+        """The outcomes on JettraDB and SQLite. That of a write is the number of rows and then the table."""
+        writes = not statement.startswith("SELECT")
+        query = f"SELECT {', '.join(COLUMNS)} FROM t" if writes else statement
+        collect: Any = list if "ORDER BY" in query else Unordered
+
+        def on_jettra() -> Any:
+            count = [self.node.command(statement)["count"]] if writes else []
+            # SQLite has no booleans.
+            rows = [[int(v) if isinstance(v, bool) else v for v in row.values()] for row in self.node.command(query)]
+            return collect(count + rows)
+
+        def on_sqlite() -> Any:
+            count: list[Any] = [self.sqlite.execute(statement).rowcount] if writes else []
+            return collect(count + [list(row) for row in self.sqlite.execute(query)])
+
+        return outcome(on_jettra), outcome(on_sqlite, sqlite3.Error)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", default="target/debug/jettra-server")
+    parser.add_argument("--statements", type=int, default=5000)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    options = parser.parse_args()
+    tally, generator = Tally("SQL", DIFFERENCES), Generator(options.seed)
+    print(f"SQLite {sqlite3.sqlite_version}, seed {options.seed}", flush=True)
+    with servers.jettra(options.server) as node:
+        pair = Pair(node)
+        pair.load("t", [EXAMPLE_ROW])
+        for name, expression in DIFFERENCES.items():
+            if same(*pair.run(f"SELECT {expression} AS v FROM t")):
+                tally.fail(f"the example of {name} does not differ: {expression}")
+        data: dict[str, list[dict[str, Any]]] = {}
+        for number in range(options.statements):
+            if number % STATEMENTS_PER_DATA_SET == 0:
+                for table, size in (("t", 10), ("u", 5)):
+                    node.command(f"db.{table}.drop()")
+                    for columns in generator.sample(INDEXES, generator.choice([0, 2, 4])):
+                        node.command(f"CREATE INDEX ON {table} ({columns})")
+                    data[table] = [generator.row(str(n)) for n in range(size)]
+                    pair.load(table, data[table])
+            statement = generator.statement()
+            ours, theirs = pair.run(statement)
+            if same(ours, theirs):
+                tally.agreed(ours)
+            else:
+                tally.differed(generator.label, f"{statement}\n  {data}\n  JettraDB: {ours}\n  SQLite:   {theirs}")
+            if not statement.startswith("SELECT") and not (isinstance(ours, Failure) and isinstance(theirs, Failure)):
+                pair.load("t", data["t"])
+    return tally.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
