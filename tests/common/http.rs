@@ -13,7 +13,8 @@ impl Http {
     /// A client whose requests end after `limit`.
     pub fn new(limit: Duration) -> Self {
         let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(limit);
-        Http(client.build().unwrap())
+        // Loading the system's certificates would cost more than most tests.
+        Http(client.tls_certs_only([]).build().unwrap())
     }
 
     /// The same for nodes whose certificates are of the authority `ca`.

@@ -11,8 +11,8 @@ use super::http::{Http, send};
 use super::node::Node;
 use super::wait::{SECOND, eventually};
 
-/// The pause of a writer between two writes: outages of some milliseconds still show.
-const PACE: Duration = Duration::from_millis(15);
+/// The pause of a writer between two writes: it bounds their CPU use, and a failover still shows as a gap.
+const PACE: Duration = Duration::from_millis(40);
 
 /// Clients that write documents, each its own, until told to stop. A write that is not acknowledged
 /// is repeated with the same `Idempotency-Key` on the next node, for as long as it takes.

@@ -18,6 +18,7 @@ mod api;
 mod client;
 mod cluster;
 mod compatibility;
+mod conventions;
 mod host;
 mod security;
 mod storage;

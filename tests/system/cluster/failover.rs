@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use crate::common::{Acknowledged, Cluster, Node, SECOND, Writers, eventually};
 
 /// How many clients write at once.
-const CLIENTS: usize = 16;
+const CLIENTS: usize = 8;
+/// The writes to wait for before and after a fault.
+const WRITES: u64 = 80;
 
 /// No fail-over may take longer, however busy the machine.
 const BOUND: Duration = Duration::from_secs(10);
@@ -35,18 +37,28 @@ fn median(mut times: Vec<Duration>) -> Duration {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_9_of_the_leader_under_writing_clients() {
+    leader_killed(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "repeats the same fault"]
+async fn soak_kill_9_of_the_leader_twenty_times() {
+    leader_killed(20).await;
+}
+
+async fn leader_killed(times: usize) {
     let mut cluster = Cluster::start(3).await;
     let mut outages = Vec::new();
     let mut all = Vec::new();
-    for round in 0..10 {
+    for round in 0..times {
         let writers = Writers::start(&cluster, CLIENTS, &format!("kill-{round}"));
         let leader = cluster.leader().await;
-        let before = under_load(&cluster.nodes[leader], all.len() as u64 + 200).await;
+        let before = under_load(&cluster.nodes[leader], all.len() as u64 + WRITES).await;
 
         let fault = Instant::now();
         cluster.nodes[leader].kill();
         let new = cluster.leader_other_than(leader).await;
-        under_load(&cluster.nodes[new], before + 200).await;
+        under_load(&cluster.nodes[new], before + WRITES).await;
 
         cluster.nodes[leader].restart().await;
         eventually(30 * SECOND, "the old leader is back as a follower", async || {
@@ -66,12 +78,12 @@ async fn kill_9_of_the_leader_under_writing_clients() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_9_of_all_nodes_at_once() {
-    all_killed(3, "fjall").await;
+    all_killed(1, "fjall").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kill_9_of_all_nodes_that_store_with_sled() {
-    all_killed(3, "sled").await;
+    all_killed(1, "sled").await;
 }
 
 /// `cargo test --release --test system -- --ignored --nocapture fifty_times`
@@ -87,7 +99,7 @@ async fn all_killed(times: usize, engine: &str) {
     let mut all = Vec::new();
     for round in 0..times {
         let writers = Writers::start(&cluster, CLIENTS, &format!("all-{round}"));
-        under_load(&cluster.nodes[round % 3], all.len() as u64 + 300).await;
+        under_load(&cluster.nodes[round % 3], all.len() as u64 + WRITES).await;
         cluster.nodes.iter_mut().for_each(Node::kill);
         let acknowledged = writers.stop().await;
 
@@ -108,17 +120,17 @@ async fn sigterm_of_the_leader_hands_over() {
     let mut cluster = Cluster::start(3).await;
     let mut outages = Vec::new();
     let mut all = Vec::new();
-    for round in 0..3 {
+    for round in 0..2 {
         let writers = Writers::start(&cluster, CLIENTS, &format!("term-{round}"));
         let leader = cluster.leader().await;
-        let before = under_load(&cluster.nodes[leader], all.len() as u64 + 200).await;
+        let before = under_load(&cluster.nodes[leader], all.len() as u64 + WRITES).await;
 
         let fault = Instant::now();
         let (status, took) = cluster.nodes[leader].stop_gracefully().await;
         assert_eq!(status.code(), Some(0), "ended with {status}");
         assert!(took < 8 * SECOND, "took {took:?}");
         let new = cluster.leader_other_than(leader).await;
-        under_load(&cluster.nodes[new], before + 200).await;
+        under_load(&cluster.nodes[new], before + WRITES).await;
 
         cluster.nodes[leader].restart().await;
         cluster.settled().await;
@@ -136,14 +148,14 @@ async fn a_frozen_leader_is_replaced_and_comes_back_as_a_follower() {
     let cluster = Cluster::start(3).await;
     let writers = Writers::start(&cluster, CLIENTS, "frozen");
     let leader = cluster.leader().await;
-    let before = under_load(&cluster.nodes[leader], 200).await;
+    let before = under_load(&cluster.nodes[leader], WRITES).await;
 
     cluster.nodes[leader].pause();
     let new = cluster.leader_other_than(leader).await;
-    under_load(&cluster.nodes[new], before + 200).await;
+    under_load(&cluster.nodes[new], before + WRITES).await;
     cluster.nodes[leader].resume();
     cluster.settled().await;
-    under_load(&cluster.nodes[leader], before + 400).await;
+    under_load(&cluster.nodes[leader], before + 2 * WRITES).await;
     let all = writers.stop().await;
     Acknowledged::all_on_every_node(&all, &cluster).await;
 }

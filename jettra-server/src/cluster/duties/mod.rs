@@ -36,8 +36,8 @@ mod indexes;
 pub(super) mod missing_backups;
 pub(super) mod promotion;
 pub(super) mod roles;
-pub(super) mod rules;
 mod round_trips;
+pub(super) mod rules;
 pub(super) mod samples;
 mod scrub;
 
