@@ -1,14 +1,19 @@
 //! Whether the cluster is well: the doctor and the journal.
 
-use crate::client::JettraClient;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::client::{JettraClient, decode};
 use crate::error::Result;
 use crate::options::EventOptions;
 use crate::request::Request;
-use crate::wire::{ClusterEvent, Diagnosis};
+use crate::wire::{ClusterEvent, Diagnosis, EventKind};
 
 impl JettraClient {
     /// The journal of the cluster: elections and why, joins, promotions, removals, silence and return, alarms, who asked
     /// for what; oldest first and 100 events unless the options say otherwise, as the asked node knows it.
+    ///
+    /// Events of a kind that this version of the client does not know are skipped.
     ///
     /// # Errors
     /// As every call: see [`Error`](crate::Error).
@@ -34,12 +39,22 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn get_cluster_events(&self, options: &EventOptions) -> Result<Vec<ClusterEvent>> {
-        let request = Request::read("/api/cluster/events")
-            .maybe("after", options.after)
-            .maybe("limit", options.limit)
-            .maybe("offset", options.offset)
-            .maybe("order", options.newest_first.then_some("desc"));
-        self.call_json(request).await
+        let mut offset = options.offset;
+        loop {
+            let request = Request::read("/api/cluster/events")
+                .maybe("after", options.after)
+                .maybe("limit", options.limit)
+                .maybe("offset", offset)
+                .maybe("order", options.newest_first.then_some("desc"));
+            let name = request.name();
+            let page: Vec<Box<RawValue>> = self.call_json(request).await?;
+            let events = known_events(&name, &page)?;
+            // An empty result means the end of the log, so a page of only unknown events is not returned as one.
+            if !events.is_empty() || page.is_empty() {
+                return Ok(events);
+            }
+            offset = Some(offset.unwrap_or(0).saturating_add(page.len() as u64));
+        }
     }
 
     /// What is wrong with the cluster, in plain sentences with the next step; any node tells it.
@@ -63,4 +78,19 @@ impl JettraClient {
     pub async fn get_doctor(&self) -> Result<Diagnosis> {
         self.call_json(Request::read("/api/cluster/doctor")).await
     }
+}
+
+/// Decodes the events whose kind this version knows.
+fn known_events(call: &str, page: &[Box<RawValue>]) -> Result<Vec<ClusterEvent>> {
+    #[derive(Deserialize)]
+    struct Head {
+        kind: String,
+    }
+    let mut events = Vec::new();
+    for event in page.iter().map(|event| event.get().as_bytes()) {
+        if EventKind::parse(&decode::<Head>(call, false, event)?.kind).is_some() {
+            events.push(decode(call, false, event)?);
+        }
+    }
+    Ok(events)
 }

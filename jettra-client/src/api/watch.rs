@@ -49,7 +49,7 @@ impl Change {
 /// Changes as they are committed: see [`JettraClient::watch`].
 ///
 /// It keeps its position, and when its connection breaks it goes on behind it, on another node if need be: no change
-/// is left out and none is told twice. Dropping it ends the watch.
+/// is left out and none is told twice. Kinds of change that this version of the client does not know are skipped. Dropping it ends the watch.
 #[derive(Debug)]
 pub struct Watch {
     client: JettraClient,
@@ -237,11 +237,15 @@ impl Watch {
             }
             "" | "message" => {
                 let at = position.ok_or_else(|| unreadable("a change without a position"))?;
-                let data: ChangeData = serde_json::from_str(&event.data).map_err(unreadable)?;
+                let data = match serde_json::from_str::<ChangeData>(&event.data) {
+                    Err(_) if has_unknown_op(&event.data) => None,
+                    data => Some(data.map_err(unreadable)?),
+                };
                 if self.position.is_some_and(|before| at <= before) {
                     return Ok(Told::Nothing);
                 }
                 self.position = Some(at);
+                let Some(data) = data else { return Ok(Told::Nothing) };
                 Ok(Told::Change(Change {
                     position: at,
                     op: data.op,
@@ -317,6 +321,15 @@ enum Told {
     Change(Change),
     Progress,
     Nothing,
+}
+
+/// Whether a change is well-formed JSON with an `op` that only a later version knows.
+fn has_unknown_op(data: &str) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Head {
+        op: String,
+    }
+    serde_json::from_str::<Head>(data).is_ok_and(|head| serde_json::from_value::<ChangeOp>(head.op.into()).is_err())
 }
 
 fn unreadable(what: impl ToString) -> Error {

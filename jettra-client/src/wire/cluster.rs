@@ -77,7 +77,7 @@ impl std::fmt::Display for Status {
     }
 }
 
-/// The answer to `GET /api/cluster`. On a standalone node only `enabled` is there, and false.
+/// The answer to `GET /api/cluster`. A standalone node reports only `enabled` (false), `version` and `featureLevel`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterView {
@@ -348,6 +348,9 @@ pub struct Quorum {
     /// How many more voters may fail before writing stops.
     pub failure_tolerance: u64,
 }
+
+/// The name of [`Quorum`] in the first release.
+pub type Votes = Quorum;
 
 impl Quorum {
     /// The votes of `voters`, of which `active` are heard.

@@ -14,7 +14,7 @@ mod watch;
 
 pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,
-    Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer,
+    Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,
 };
 pub use doctor::{Diagnosis, Finding};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
@@ -28,6 +28,9 @@ pub use transfer::{
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 
 use serde::{Deserialize, Serialize};
+
+/// The highest feature level that the server of this release supports.
+pub const FEATURE_LEVEL: u64 = 8;
 
 /// The answer to `POST /api/doc`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,4 +2,6 @@
 #![allow(clippy::unwrap_used)]
 
 mod failover;
+mod later_server;
 mod queries;
+mod released_api;

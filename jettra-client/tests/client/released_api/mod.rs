@@ -1,0 +1,29 @@
+//! A program that uses the whole public API of the client at a7c10c3. It stops compiling if a change breaks that API.
+//!
+//! It was generated from rustdoc's JSON output for that commit. It calls every function with its argument and return
+//! types, destructures every struct, matches every enum exhaustively, and requires every trait implementation. If it
+//! fails, restore the API; do not edit the program.
+#![allow(dead_code, clippy::too_many_arguments, clippy::type_complexity)]
+
+use std::fmt::Debug;
+
+use jettra_client::{self as c, JettraClient, testing, tls, wire};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// Compiles only if the type implements the traits.
+macro_rules! implements {
+    ($type:ty: $($traits:tt)+) => {{
+        fn check<T: $($traits)+>() {}
+        check::<$type>();
+    }};
+}
+
+mod client_items;
+mod types_items;
+mod wire_items;
+
+/// Compiles only if the future can be spawned on a multi-threaded runtime.
+fn send<F: Future + Send>(future: F) -> F {
+    future
+}
