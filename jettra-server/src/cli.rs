@@ -1,6 +1,7 @@
 //! The command line: `jettra-server [flags]` runs a node, `jettra-server demo` a cluster to try.
 
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, Parser, Subcommand};
@@ -12,9 +13,12 @@ use crate::recover::backup::{BackupTask, RestoreArgs};
 use crate::repair::RepairArgs;
 use crate::tls::certs::CertsArgs;
 
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{} (feature level {})", env!("CARGO_PKG_VERSION"), crate::feature::supported()));
+
 /// A JettraDB node: a replicated JSON document database.
 #[derive(Debug, Parser)]
-#[command(name = "jettra-server", version, args_conflicts_with_subcommands = true)]
+#[command(name = "jettra-server", version = VERSION.as_str(), args_conflicts_with_subcommands = true)]
 pub struct Cli {
     /// What to do; nothing said means running a node.
     #[command(subcommand)]

@@ -2,8 +2,8 @@
 //!
 //! # Layout
 //!
-//! Bottom up; a module knows only those above it in this list. Public are the program itself and what its tests name,
-//! so that the compiler finds whatever else nobody uses:
+//! Bottom up; a module knows only those above it in this list. Public are the program itself, [`config`] and [`node`] for
+//! embedding a node, and what the tests name, so that the compiler finds whatever else nobody uses:
 //!
 //! - `limits`: the bounds and times that a user notices, or that another one depends on
 //! - `error`: the public error, a code from a closed table with a message that says what to do next
@@ -28,9 +28,9 @@
 //! - `cluster`: who belongs, and how a request reaches the leader
 //! - `auth`: who asks, and what they may do
 //! - `api`: HTTP, one file an area, thin
-//! - `config`: what a node is told at its start, from file, environment and flags
+//! - [`config`]: what a node is told at its start, from file, environment and flags
 //! - `output`, `telemetry`, `seldom`, `recent`, `signals`: standard output and error; log lines, and those that strangers cause; counts of a minute; what asks the program to stop
-//! - `node`: opens storage, joins or begins a cluster, serves, stops
+//! - [`node`]: opens storage, joins or begins a cluster, serves, stops
 //! - `data_dir`, `repair`, `recover`: data directories that no node runs on: what is damaged, and how a cluster
 //!   that has lost its majority goes on
 //! - `old_data`: data of the product that this one replaces, recognised
@@ -46,7 +46,7 @@ mod backup;
 mod cli;
 mod clock;
 mod cluster;
-mod config;
+pub mod config;
 mod courtesy;
 mod data_dir;
 mod demo;
@@ -61,7 +61,7 @@ pub mod fuzzing;
 mod lasting;
 mod limits;
 mod machine;
-mod node;
+pub mod node;
 mod old_data;
 mod output;
 pub mod peers;

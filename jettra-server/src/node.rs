@@ -1,4 +1,6 @@
 //! A node: opens its storage, joins or begins a cluster, serves, stops.
+//!
+//! A program or a test can embed a node by calling [`run`] with a [`Config`]; `examples/embedded.rs` shows how.
 
 use std::fs::File;
 use std::future::Future;
@@ -15,7 +17,7 @@ use crate::api::{
 use crate::auth::{Auth, host_of};
 use crate::cluster::identity::{self, Identity, Membership};
 use crate::cluster::{Call, Cluster, Options, Stop};
-use crate::config::Config;
+use crate::config::{Config, PASSWORD_BYTES};
 use crate::descriptors;
 use crate::limits;
 use crate::machine::Machine;
@@ -51,12 +53,18 @@ impl StartError {
 
 /// Runs a node until `shutdown`, or until it is stopped through the cluster.
 ///
+/// Several nodes can run in one process, and share its metrics. A node's storage stays open until the process exits, so
+/// its data directory cannot be used again by the same process.
+///
 /// # Errors
 /// See [`StartError`].
 pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Result<(), StartError> {
     fit_connections(&mut config).map_err(StartError::Start)?;
+    check_admin_password(&mut config).map_err(StartError::Start)?;
     let prepared = prepare(&config).await.map_err(StartError::Start)?;
-    let Prepared { cluster, prometheus, listener, _lock } = prepared;
+    let Prepared { cluster, prometheus, listener, lock } = prepared;
+    // The storage stays open after this function returns, so the lock must too.
+    std::mem::forget(lock);
     let auth = Auth::new(cluster.clone(), config.admin_password.as_ref().map(|p| p.expose().to_owned()));
     let url = url::Url::parse(cluster.url()).ok();
     let mut hosts: Vec<String> = config.allowed_hosts.iter().map(|h| host_of(h).to_ascii_lowercase()).collect();
@@ -150,6 +158,22 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
     outcome
 }
 
+/// Rejects an `AdminPassword` of invalid length if this start creates a cluster, which would then have no password. On
+/// any other start the setting may be a leftover, so it is ignored with a warning.
+fn check_admin_password(config: &mut Config) -> Result<(), String> {
+    if config.admin_password.take_if(|password| !PASSWORD_BYTES.contains(&password.expose().len())).is_none() {
+        return Ok(());
+    }
+    if !identity::path(&config.data_dir).exists() && (config.bootstrap || !config.distributed) {
+        return Err("AdminPassword (JETTRA_ADMIN_PASSWORD) must be 8 to 1024 bytes: choose another one".to_owned());
+    }
+    tracing::warn!(
+        "AdminPassword (JETTRA_ADMIN_PASSWORD) is ignored because it is not 8 to 1024 bytes long; a password that is \
+         already set stays valid, and a cluster without one stays in protected mode: remove the setting"
+    );
+    Ok(())
+}
+
 /// Lowers `MaxConnections` to what the limit of open files leaves beside the node's own files.
 fn fit_connections(config: &mut Config) -> Result<(), String> {
     let limit = descriptors::limit();
@@ -171,8 +195,8 @@ struct Prepared {
     cluster: Arc<Cluster>,
     prometheus: PrometheusHandle,
     listener: Listener,
-    /// Held as long as the node runs: no other process uses its data directory.
-    _lock: File,
+    /// Keeps other nodes out of the data directory.
+    lock: File,
 }
 
 async fn prepare(config: &Config) -> Result<Prepared, String> {
@@ -225,7 +249,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
     let read = config.clone();
     let tls = tokio::task::spawn_blocking(move || Tls::load(&read)).await.map_err(|e| e.to_string())??;
     let cluster = Cluster::new(options, identity, secrets, ours, machine, tls)?;
-    Ok(Prepared { cluster, prometheus: prometheus()?, listener, _lock: lock })
+    Ok(Prepared { cluster, prometheus: prometheus()?, listener, lock })
 }
 
 /// What is said of a small file in `dir` that cannot be read or is damaged.
@@ -259,14 +283,19 @@ const TIDIED: Duration = Duration::from_secs(5);
 
 /// The recorder is one for the process; a second node in it shares the first one's.
 fn prometheus() -> Result<PrometheusHandle, String> {
-    static HANDLE: std::sync::OnceLock<PrometheusHandle> = std::sync::OnceLock::new();
-    if let Some(handle) = HANDLE.get() {
+    static HANDLE: parking_lot::Mutex<Option<PrometheusHandle>> = parking_lot::Mutex::new(None);
+    let mut shared = HANDLE.lock();
+    if let Some(handle) = &*shared {
         return Ok(handle.clone());
     }
     let seconds = [0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0];
     let builder = PrometheusBuilder::new().set_buckets(&seconds).map_err(|e| e.to_string())?;
-    let handle = builder.install_recorder().map_err(|e| e.to_string())?;
-    Ok(HANDLE.get_or_init(|| handle).clone())
+    let recorder = builder.build_recorder();
+    let handle = recorder.handle();
+    if metrics::set_global_recorder(recorder).is_err() {
+        tracing::info!("the embedding program has its own metrics recorder, which receives this node's metrics");
+    }
+    Ok(shared.insert(handle).clone())
 }
 
 /// Puts what histograms were told into their buckets: else it would pile up until somebody asks for `/metrics`.

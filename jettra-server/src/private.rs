@@ -162,14 +162,23 @@ fn holds_only_ours(dir: &Path) -> io::Result<bool> {
     if ["node.json", "log.acked", "state/CURRENT"].iter().any(|name| dir.join(name).exists()) {
         return Ok(true);
     }
-    const BEFORE: [&str; 5] = ["config.json", "lock", "log", "state", "lost+found"];
     for entry in std::fs::read_dir(dir)? {
-        let name = entry?.file_name();
-        if BEFORE.iter().all(|ours| *ours != name) {
+        let entry = entry?;
+        if !precedes_first_start(&entry.file_name().to_string_lossy(), entry.file_type()?.is_dir()) {
             return Ok(false);
         }
     }
     Ok(true)
+}
+
+/// Whether an interrupted first start, or a script that starts a node, may have put this entry into the data
+/// directory: a configuration file, redirected output, a pid file.
+fn precedes_first_start(name: &str, is_directory: bool) -> bool {
+    const NAMES: [&str; 9] = ["lock", "log", "logs", "state", "lost+found", "pid", ".gitkeep", ".gitignore", ".keep"];
+    // Also `server.log.1` and `config.json.bak`.
+    let is_script_file = name.split('.').skip(1).any(|suffix| ["log", "out", "err", "pid"].contains(&suffix))
+        || (name.contains("config") && name.contains(".json"));
+    NAMES.contains(&name) || (is_script_file && !is_directory)
 }
 
 /// What is said of a configuration file with secrets in it that others can read; nothing where they cannot. A file of

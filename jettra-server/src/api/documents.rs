@@ -126,7 +126,10 @@ async fn save(app: &Arc<App>, request: Request) -> Result<Answer> {
 }
 
 async fn put(app: &Arc<App>, request: Request) -> Result<Answer> {
-    let document = document(app, &request)?.with_id(request.query.id()?)?;
+    let (document, id) = (document(app, &request)?, request.query.id()?);
+    // A numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
+    let numeric = |error| document.clone().with_imported_id(fresh_id).ok().filter(|own| own.id == id).ok_or(error);
+    let document = document.clone().with_id(id.clone()).or_else(numeric)?;
     status(write_one(app, &request, Action::Save(document)).await?, "ok")
 }
 

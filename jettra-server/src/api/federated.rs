@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jettra_client::wire::{FederatedView, Status};
+
 use super::answer::Answer;
 use super::request::Request;
 use super::{Access, App, Route, cluster, route, sessions};
@@ -12,16 +14,47 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/federated", Access::Role(Role::Reader), Plain, [], "the cluster, in the shape that old clients read", federated),
     route!(GET "/api/federated/node-leader", Access::Role(Role::Reader), Plain, [], "the leader's entry of it", node_leader),
     route!(GET "/api/federated/config", Access::Role(Role::Reader), Plain, [], "the URLs of the members", federated_config),
-    route!(GET "/federated/status", Access::Role(Role::Reader), Plain, [], "the same as GET /api/federated", federated),
+    route!(GET "/federated/status", Access::Role(Role::Reader), Plain, [], "the same as GET /api/federated, with Raft states in raftPeerStates", status),
     route!(GET "/federated/node-leader", Access::Role(Role::Reader), Plain, [], "the same as GET /api/federated/node-leader", node_leader),
     route!(POST "/federated/login", Access::Public, Plain, [], "the same as POST /api/login", sessions::login),
     route!(POST "/federated/addPeer", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/register", cluster::register),
     route!(POST "/federated/removePeer", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
-    route!(POST "/federated/stop", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/stop", cluster::stop),
+    route!(POST "/federated/stop", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/stop; without a body, stops this node", stop),
+    route!(POST "/federated/raft/addPeer", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/register", cluster::register),
+    route!(POST "/federated/raft/removePeer", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
+    route!(POST "/api/federated/raft/addPeer", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/register", cluster::register),
+    route!(POST "/api/federated/raft/removePeer", Access::Role(Role::Admin), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
 ];
 
-async fn federated(app: &Arc<App>, _: Request) -> Result<Answer> {
-    Answer::json(&app.cluster.federated().await?)
+/// JettraDBVM's Java programs read `raftPeerStates` of this route as Raft states, and the Rust client can decode only
+/// a [`Status`] there. The `User-Agent` tells them apart.
+async fn federated(app: &Arc<App>, request: Request) -> Result<Answer> {
+    let view = app.cluster.federated().await?;
+    let is_java = request.headers.get("user-agent").is_some_and(|agent| agent.as_bytes().starts_with(b"Java"));
+    let answer = if is_java { with_raft_states(&view) } else { Answer::json(&view) };
+    Ok(answer?.header("vary", "User-Agent"))
+}
+
+async fn status(app: &Arc<App>, _: Request) -> Result<Answer> {
+    with_raft_states(&app.cluster.federated().await?)
+}
+
+/// The view with the Raft state of each reachable peer in `raftPeerStates`. Unreachable peers stay `INACTIVE`.
+fn with_raft_states(view: &FederatedView) -> Result<Answer> {
+    let mut json = serde_json::to_value(view).map_err(|e| Error::internal(e.to_string()))?;
+    for node in view.nodes.iter().filter(|node| node.status != Status::Inactive) {
+        if let Some(state) = json["raftPeerStates"].get_mut(&node.url) {
+            *state = node.role.of_three().as_str().into();
+        }
+    }
+    Answer::json(&json)
+}
+
+async fn stop(app: &Arc<App>, mut request: Request) -> Result<Answer> {
+    if request.body.trim_ascii().is_empty() {
+        request.body = serde_json::json!({ "node": app.cluster.name() }).to_string().into();
+    }
+    cluster::stop(app, request).await
 }
 
 async fn node_leader(app: &Arc<App>, _: Request) -> Result<Answer> {

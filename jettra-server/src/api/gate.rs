@@ -6,6 +6,7 @@ use std::time::Instant;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Response};
+use jettra_client::wire::ErrorCode;
 use parking_lot::Mutex;
 use tracing::Instrument as _;
 
@@ -65,14 +66,19 @@ async fn enter(
         let query = Query::parse(parts.uri.query().unwrap_or_default());
         let basis = query.as_ref().map_or(Basis::Cluster, |query| basis(route, query));
         let authorization = parts.headers.get(AUTHORIZATION).cloned();
-        let principal = principal(app, route.access, authorization.as_ref(), &origin, basis).await?;
+        let principal = if route.access == Access::Public && route.method == Method::GET {
+            let header = authorization.as_ref().and_then(|value| value.to_str().ok());
+            app.auth.recognize(header, &origin).await.unwrap_or_else(Principal::nobody)
+        } else {
+            principal(app, route.access, authorization.as_ref(), &origin, basis).await?
+        };
         span::note_user(&principal);
         if let Some(connection) = &connection
             && let Access::Role(_) = route.access
         {
             come_in(app, connection, &principal, authorization.is_some())?;
         }
-        known = route.access != Access::Public;
+        known = route.access != Access::Public || !principal.is_nobody();
         let query = query?;
         route.check(&query, &parts.headers)?;
         let path = percent_encoding::percent_decode_str(parts.uri.path()).decode_utf8();
@@ -102,7 +108,11 @@ async fn enter(
                 None if app.shares.bodies.is_free_for(&principal) => None,
                 None => Some(body::Own { all: &app.shares.bodies, of: &principal.name, free: body::SHORT }),
             };
-            whole = Some(body::read(bodies, own, &parts.headers, body, limit).await?);
+            let read = body::read(bodies, own, &parts.headers, body, limit).await;
+            whole = Some(read.map_err(|e| match e.code() {
+                ErrorCode::TooLarge if route.access == Access::Public => login_too_large(),
+                _ => e,
+            })?);
         }
         let bytes = whole.as_ref().map(|b| body::without_mark(&b.bytes)).unwrap_or_default();
         let request = Request {
@@ -147,6 +157,13 @@ async fn enter(
     (answered, known)
 }
 
+/// The limit on bodies without credentials is fixed, so the error must not suggest raising `MaxBodyBytes`.
+fn login_too_large() -> Error {
+    let limit = limits::PUBLIC_BODY;
+    Error::too_large(format!("a login body is limited to {limit} bytes: send only username and password"))
+        .with("limit", limit as u64)
+}
+
 /// Notes what a connection's client has shown, and sends it away where it is on a place that is kept for others.
 fn come_in(app: &App, connection: &Connection, principal: &Principal, has_shown: bool) -> Result<()> {
     let is_admin = principal.role >= Role::Admin;
@@ -186,8 +203,8 @@ pub(super) async fn is_known(app: &App, parts: &Parts) -> bool {
 fn basis(route: &Route, query: &Query) -> Basis {
     let is_own = route.method == Method::GET
         && match query.get("consistency") {
-            Some(consistency) => consistency == "local",
-            None => route.kind != Kind::Read || route.path == health::EVENTS,
+            Some(consistency) if route.kind == Kind::Read => consistency == "local",
+            _ => route.kind != Kind::Read || route.path == health::EVENTS,
         };
     if is_own { Basis::ThisNode } else { Basis::Cluster }
 }

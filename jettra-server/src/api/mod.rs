@@ -229,26 +229,18 @@ impl Route {
             return Ok(());
         }
         self.check_parameters(query)?;
-        let is_read = self.method == Method::GET;
-        let unheard: &[&str] = match self.kind {
-            Kind::WriteOne => &["if-unmodified-since", "if-modified-since"],
-            // Without a precondition a read is answered whole, which is right whatever a cache has asked for.
-            _ if is_read => &["if-match", "if-unmodified-since"],
-            _ => &["if-match", "if-none-match", "if-unmodified-since", "if-modified-since"],
-        };
+        let unheard = self.unsupported_conditions();
         if let Some(name) = unheard.iter().find(|name| headers.contains_key(**name)) {
             return Err(Error::bad_request(format!(
                 "{} {} takes no condition in {name}: leave it out; writes of one document take the revision in If-Match",
                 self.method, self.path
             )));
         }
-        if self.kind == Kind::Upload {
+        // An upload decodes its body itself, and no route reads the body of a GET.
+        if self.kind == Kind::Upload || self.method == Method::GET {
             return Ok(());
         }
-        let encoding = headers
-            .get_all(CONTENT_ENCODING)
-            .iter()
-            .find(|value| !value.is_empty() && !value.as_bytes().eq_ignore_ascii_case(b"identity"));
+        let encoding = headers.get_all(CONTENT_ENCODING).iter().find(|value| !is_unencoded(value.as_bytes()));
         if let Some(encoding) = encoding {
             return Err(Error::bad_request(format!(
                 "Content-Encoding: {} is not read: send the body as it is",
@@ -258,9 +250,35 @@ impl Route {
         Ok(())
     }
 
+    /// The conditional headers that the route rejects, because ignoring them could lose data.
+    fn unsupported_conditions(&self) -> &'static [&'static str] {
+        match self.kind {
+            Kind::WriteOne => &["if-unmodified-since"],
+            // A resumed download would join the ranges of two different files.
+            _ if self.path == "/api/backup/download" => &["if-match", "if-unmodified-since"],
+            // A read returns the current state with its ETag, whatever the condition.
+            _ if self.method == Method::GET => &[],
+            _ => &["if-match", "if-none-match", "if-unmodified-since"],
+        }
+    }
+
+    /// Whether the route accepts a parameter that has no effect on it. Clients send these with every request, and the
+    /// first release accepted them everywhere.
+    fn tolerates(&self, name: &str) -> bool {
+        match name {
+            // A cache buster, and the options of reads, which cannot weaken a write or a cluster call.
+            "_" | "consistency" | "min_index" | "max_lag" => true,
+            // A count is the total of all pages of the same query.
+            "limit" | "offset" | "after" | "fields" if self.path == "/api/count" => true,
+            // Monitoring systems add parameters of their own.
+            _ => self.access == Access::Machine || self.path == "/api/openapi.json",
+        }
+    }
+
     fn check_parameters(&self, query: &Query) -> Result<()> {
         let known = || self.parameters().map(|name| name.trim_end_matches('?'));
-        let unknown = query.names().filter(|name| known().all(|known| known != *name)).min();
+        let is_unknown = |name: &&str| known().all(|known| known != *name) && !self.tolerates(name);
+        let unknown = query.names().filter(is_unknown).min();
         let Some(unknown) = unknown else { return Ok(()) };
         let takes: Vec<&str> = known().collect();
         Err(Error::bad_request(format!(
@@ -272,6 +290,13 @@ impl Route {
             takes.join(", ")
         )))
     }
+}
+
+/// Whether a `Content-Encoding` leaves the body as it is. Some HTTP libraries send the charset in this header.
+fn is_unencoded(encoding: &[u8]) -> bool {
+    ["", "identity", "none", "utf-8", "utf8", "ascii", "us-ascii", "iso-8859-1"]
+        .iter()
+        .any(|name| encoding.eq_ignore_ascii_case(name.as_bytes()))
 }
 
 /// A row: `route!(GET "/api/count", Role(Reader), Read, ["db", "col"], "counts", count)`. Where the body names the database:

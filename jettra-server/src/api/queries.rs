@@ -37,8 +37,8 @@ pub(super) const ROUTES: &[Route] = &[
 
 /// Documents that a query returns unless it says otherwise.
 const LIMIT: i64 = 100;
-/// The most documents that `offset` passes over: further on, `after` does not read them again.
-const OFFSET: usize = 100_000;
+/// A query with a larger `offset` gets the time limit of a full scan.
+const LARGE_OFFSET: usize = 100_000;
 /// Bytes of a page that are held while it is found out where the next one begins.
 const PAGE: usize = 1 << 20;
 
@@ -125,11 +125,6 @@ impl Asked {
     ) -> Result<Asked> {
         let limit = usize::try_from(limit.unwrap_or(LIMIT)).ok().filter(|limit| *limit > 0);
         let offset = offset.unwrap_or(0);
-        if offset > OFFSET {
-            return Err(Error::bad_request(format!(
-                "offset: {offset} is more than {OFFSET}: go on with after=, which takes X-Jettra-Next of the page before"
-            )));
-        }
         let after = after.map(|text| Cursor::parse(text, &filter, &sort)).transpose()?;
         let (hint, explain) = (hint.map(str::to_owned), explain.unwrap_or(false));
         Ok(Asked { db, col, filter, sort, fields, offset, limit, after, hint, explain })
@@ -160,7 +155,8 @@ async fn explained(app: &Arc<App>, request: Request) -> Result<Answer> {
 }
 
 async fn answer(app: &Arc<App>, request: Request, asked: Asked) -> Result<Answer> {
-    let (db, col, is_whole) = (asked.db.clone(), asked.col.clone(), asked.limit.is_none());
+    let (db, col) = (asked.db.clone(), asked.col.clone());
+    let is_whole = asked.limit.is_none() || asked.offset > LARGE_OFFSET;
     run(app, &request, (db, col), is_whole, move |out, read| {
         let budget = Budget::new(read.watch(out));
         let source = read.database.source(asked.col.as_str());

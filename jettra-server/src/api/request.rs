@@ -161,7 +161,7 @@ impl Request {
             return Err(Error::bad_request("the body is an array: send a JSON object"));
         }
         crate::document::json::check_for_tree(&self.body).map_err(|e| Error::bad_request(format!("the body: {e}")))?;
-        serde_json::from_slice(&self.body).map_err(|e| Error::bad_request(format!("the body: {e}")))
+        serde_json::from_slice(&self.body).map_err(|e| Error::bad_request(format!("the body: {}", without_value(&e))))
     }
 
     /// The precondition of `If-Match` or `If-None-Match`.
@@ -318,7 +318,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
         })?,
     };
     let never = headers.get("x-jettra-forward").is_some_and(|v| v.as_bytes().eq_ignore_ascii_case(b"never"));
-    let forward = !never && query.parsed("forward", "true or false")?.unwrap_or(true);
+    let forward = !never && may_forward(query)?;
     let deadline = Instant::now() + limit.min(limits::TIMEOUT);
     Ok(Call {
         principal: principal.name.clone(),
@@ -329,6 +329,29 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
         address: None,
         is_step: false,
     })
+}
+
+/// Only `forward=false` forbids forwarding. The first release forwarded a request with any other value, so programs that
+/// spell the boolean differently do not expect `not_leader`.
+fn may_forward(query: &Query) -> Result<bool> {
+    const BOOLEANS: [&str; 8] = ["true", "false", "1", "0", "yes", "no", "on", "off"];
+    match query.get("forward") {
+        None => Ok(true),
+        Some(text) if BOOLEANS.iter().any(|known| text.eq_ignore_ascii_case(known)) => Ok(text != "false"),
+        Some(text) => Err(Error::bad_request(format!("forward: {} is not true or false", shown(text)))),
+    }
+}
+
+/// The message of a JSON error without the value that has the wrong type, which may be a password.
+fn without_value(error: &serde_json::Error) -> String {
+    let message = error.to_string();
+    match message.strip_prefix("invalid type: ").and_then(|rest| rest.rsplit_once(", expected ")) {
+        Some((found, expected)) => {
+            let kind = found.split(['`', '"']).next().unwrap_or_default().trim_end();
+            format!("invalid type: {kind}, expected {expected}")
+        }
+        None => message,
+    }
 }
 
 /// Percent-encoded UTF-8, with `+` for blanks.

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use super::answer::Answer;
 use super::request::Request;
 use super::{Access, App, Route, openapi, route};
-use crate::auth::{Basis, Role};
+use crate::auth::Role;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::raft::ServerState;
@@ -38,7 +38,7 @@ async fn readyz(app: &Arc<App>, request: Request) -> Result<Answer> {
     let mut lines = Vec::new();
     let mut ready = true;
     // Strangers are told which check fails, and nothing of ids and addresses.
-    let known = app.auth.principal(request.header("authorization")?, &request.origin, Basis::ThisNode).await.is_ok();
+    let known = !request.principal.is_nobody();
     // What only some calls need is told, and does not count.
     let mut look = |name: &str, counts: bool, result: std::result::Result<String, String>| {
         let (mark, said) = match result {
@@ -89,6 +89,10 @@ async fn readyz(app: &Arc<App>, request: Request) -> Result<Answer> {
                     None => Err(app.cluster.why_no_leader(&consensus).unwrap_or_else(|| "none is known".to_owned())),
                 },
             );
+            if let Some(problem) = app.cluster.incompatible_members(&consensus) {
+                // Without a leader this is the cause; with one, this node serves requests all the same.
+                look("version", picture.believed.is_none(), Err(problem));
+            }
             let behind = picture.committed.saturating_sub(consensus.applied_index());
             let applied = format!("index {} applied, {behind} behind", consensus.applied_index());
             look("state", true, if behind <= 10_000 { Ok(applied) } else { Err(applied) });

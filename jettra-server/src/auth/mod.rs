@@ -19,7 +19,6 @@ mod users;
 
 pub use origin::{FarEnd, Origin};
 pub use page::{check_host, check_one_host, check_page, host_of};
-pub use password::{check_fitness, hash};
 pub use users::UserChange;
 
 pub use crate::state::UserRole as Role;
@@ -31,7 +30,7 @@ use std::time::Duration;
 use base64::Engine as _;
 
 use self::often::Often;
-use self::password::Verifier;
+use self::password::{Verifier, check_fitness, hash};
 use self::token::Renewals;
 use crate::cluster::{Call, Cluster, Consistency};
 use crate::error::{Error, Result};
@@ -61,6 +60,11 @@ impl Principal {
     /// Who has not been asked for anything: public routes act for nobody.
     pub fn nobody() -> Self {
         Principal { name: String::new(), role: Role::Reader, rev: 0, token: None, databases: None }
+    }
+
+    /// Whether the caller of a public route is unauthenticated.
+    pub fn is_nobody(&self) -> bool {
+        self.name.is_empty()
     }
 
     fn admin() -> Self {
@@ -210,20 +214,64 @@ impl Auth {
             }
         }
         if self.is_protected_mode() {
-            return origin.check_owner().await.map(|()| Principal::admin());
+            origin.check_owner().await?;
+            return self.in_protected_mode(parse_credentials(authorization).ok(), origin, basis).await;
         }
-        let Some(header) = authorization.filter(|header| !header.trim().is_empty()) else {
-            return Err(Error::unauthorized(
-                "credentials are missing: send HTTP Basic, or the token of POST /api/login, as the Authorization header",
-            ));
+        self.authenticate(&parse_credentials(authorization)?, origin, basis).await
+    }
+
+    /// The caller of a public route, if they would be authorized. A request without credentials never waits for the
+    /// cluster, so that probes respond in time.
+    pub async fn recognize(self: &Arc<Self>, authorization: Option<&str>, origin: &Origin) -> Option<Principal> {
+        if authorization.is_some() {
+            return self.principal(authorization, origin, Basis::ThisNode).await.ok();
+        }
+        let is_open = self.configured.is_none() && self.is_protected_mode();
+        (is_open && origin.check_owner().await.is_ok()).then(Principal::admin)
+    }
+
+    /// The principal of the node's OS user in protected mode: the user whose valid credentials were sent, or else the
+    /// administrator.
+    async fn in_protected_mode(
+        self: &Arc<Self>,
+        credentials: Option<Credentials<'_>>,
+        origin: &Origin,
+        basis: Basis,
+    ) -> Result<Principal> {
+        let (Some(credentials), Some(state)) = (credentials, self.state()) else { return Ok(Principal::admin()) };
+        let name = match &credentials {
+            Credentials::Password { name, .. } => Some(name.clone()),
+            Credentials::Token(text) => token::check(&state, text, self.cluster.time_ms()).ok().map(|valid| valid.user),
         };
-        match header.split_once(' ') {
-            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => self.by_token(token.trim(), basis).await,
-            Some((scheme, basic)) if scheme.eq_ignore_ascii_case("basic") => {
-                let (name, password) = parse_basic(basic.trim())?;
-                self.by_password(&name, &password, origin, basis).await
+        let Some(name) = name.filter(|name| name != ADMIN) else { return Ok(Principal::admin()) };
+        let users = state.users();
+        if !users.contains_key(&name) && basis == Basis::Cluster {
+            // The user may have just been created through another node.
+            self.has_learned_more(&users).await;
+        }
+        if self.state().is_some_and(|state| state.user(&name).is_some()) {
+            match self.authenticate(&credentials, origin, basis).await {
+                Err(e) if e.code() == ErrorCode::Unauthorized => {}
+                authenticated => return authenticated,
             }
-            _ => Err(Error::unauthorized("the Authorization header is neither Basic nor Bearer")),
+        }
+        // Catching up may have ended protected mode.
+        if self.is_protected_mode() {
+            Ok(Principal::admin())
+        } else {
+            self.authenticate(&credentials, origin, basis).await
+        }
+    }
+
+    async fn authenticate(
+        self: &Arc<Self>,
+        credentials: &Credentials<'_>,
+        origin: &Origin,
+        basis: Basis,
+    ) -> Result<Principal> {
+        match credentials {
+            Credentials::Token(text) => self.by_token(text, basis).await,
+            Credentials::Password { name, password } => self.by_password(name, password, origin, basis).await,
         }
     }
 
@@ -293,11 +341,13 @@ impl Auth {
     ///
     /// # Errors
     /// `unauthorized` for wrong credentials; `busy` where there are too many logins.
-    pub async fn login(&self, name: &str, password: &str, origin: &Origin) -> Result<LoginAnswer> {
+    pub async fn login(self: &Arc<Self>, name: &str, password: &str, origin: &Origin) -> Result<LoginAnswer> {
         self.wait_until_set().await?;
         self.cluster.wait_for_identity(BEING_SET).await;
         let principal = if self.is_protected_mode() {
-            origin.check_owner().await.map(|()| Principal::admin())?
+            origin.check_owner().await?;
+            let credentials = Credentials::Password { name: name.to_owned(), password: password.to_owned() };
+            self.in_protected_mode(Some(credentials), origin, Basis::Cluster).await?
         } else {
             self.by_password(name, password, origin, Basis::Cluster).await?
         };
@@ -430,6 +480,27 @@ fn protected_mode() -> Error {
          machine and without a proxy: set one there with curl -X POST http://localhost:<port>/api/change-password -d '{\"newPassword\":\"…\"}', or with AdminPassword in \
          config.json, or with JETTRA_ADMIN_PASSWORD",
     )
+}
+
+/// The content of an `Authorization` header.
+enum Credentials<'a> {
+    Token(&'a str),
+    Password { name: String, password: String },
+}
+
+fn parse_credentials(authorization: Option<&str>) -> Result<Credentials<'_>> {
+    let Some(header) = authorization.filter(|header| !header.trim().is_empty()) else {
+        return Err(Error::unauthorized(
+            "credentials are missing: send HTTP Basic, or the token of POST /api/login, as the Authorization header",
+        ));
+    };
+    match header.split_once(' ') {
+        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Ok(Credentials::Token(token.trim())),
+        Some((scheme, basic)) if scheme.eq_ignore_ascii_case("basic") => {
+            parse_basic(basic.trim()).map(|(name, password)| Credentials::Password { name, password })
+        }
+        _ => Err(Error::unauthorized("the Authorization header is neither Basic nor Bearer")),
+    }
 }
 
 fn parse_basic(text: &str) -> Result<(String, String)> {

@@ -134,7 +134,7 @@ impl Verifier {
     /// # Errors
     /// `unauthorized`, or `busy` where too many wrong ones came before.
     pub async fn verify(&self, name: &str, password: &str, user: Option<&User>, from: IpAddr) -> Result<()> {
-        let keyed = self.keyed(name, password, user.map_or(0, |u| u.rev));
+        let keyed = self.keyed(name, password, user.map_or("", |user| &user.password_hash));
         if self.was_right(&keyed, REMEMBERED) {
             return Ok(());
         }
@@ -209,7 +209,7 @@ impl Verifier {
                 return Err(Error::unauthorized("send the configured administrator's name and password as HTTP Basic"));
             }
         };
-        let (keyed, from) = (self.keyed(&name, &given, 0), Network::of(from));
+        let (keyed, from) = (self.keyed(&name, &given, ""), Network::of(from));
         if self.was_right(&keyed, LATELY) {
             return Ok(Principal::admin());
         }
@@ -260,10 +260,13 @@ impl Verifier {
         }
     }
 
-    fn keyed(&self, name: &str, password: &str, rev: u64) -> Keyed {
+    /// The key depends on the stored hash and not on the user's revision, so a password stays remembered when the
+    /// user's role, databases or tokens change.
+    fn keyed(&self, name: &str, password: &str, stored_hash: &str) -> Keyed {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
-        hasher.update(&rev.to_be_bytes()).update(&(name.len() as u64).to_be_bytes());
-        hasher.update(name.as_bytes()).update(password.as_bytes());
+        for part in [name, password, stored_hash] {
+            hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
+        }
         hasher.finalize().into()
     }
 }
@@ -306,7 +309,7 @@ mod tests {
             *at -= REMEMBERED;
         }
         verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
-        // What was right once is a guess like others once the user has another revision.
+        // What was right once is a guess like others once the user has another password.
         let changed = User { rev: 3, ..user("another one", 3).await };
         let error = verifier.verify("admin", "correct horse", Some(&changed), here).await.unwrap_err();
         assert!(matches!(error.code(), ErrorCode::Busy | ErrorCode::Unauthorized), "{error}");

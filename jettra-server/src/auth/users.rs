@@ -28,6 +28,28 @@ pub struct UserChange {
     pub password: Option<String>,
 }
 
+impl UserChange {
+    /// Validates a new user of this name, and returns its role.
+    ///
+    /// # Errors
+    /// `bad_request` for an invalid name, password or role, and the errors of an invalid list of databases.
+    pub fn check_new(&self, name: &str) -> Result<Role> {
+        let is_fine = (1..=LONGEST).contains(&name.chars().count())
+            && name.len() <= LONGEST_BYTES
+            && !name.contains(|c: char| c.is_control() || c == ':');
+        if !is_fine || name.starts_with('_') {
+            return Err(Error::bad_request(format!(
+                "username: {} is none: 1 to {LONGEST} characters, {LONGEST_BYTES} bytes, without a colon, not beginning with _",
+                shown(name)
+            )));
+        }
+        let secret = self.password.as_deref().ok_or_else(|| Error::bad_request("password is missing"))?;
+        password::check_fitness("password", secret)?;
+        check_databases(self.databases.as_deref().unwrap_or_default())?;
+        role_of(self.role.as_deref().unwrap_or("reader"))
+    }
+}
+
 fn role_of(text: &str) -> Result<Role> {
     Role::parse(text).ok_or_else(|| {
         Error::bad_request(format!("role: {} is none of reader, writereader, owner, admin", shown(text)))
@@ -47,20 +69,8 @@ impl Auth {
     /// # Errors
     /// `bad_request` for a role, name or password that is none; `conflict` where there is such a user.
     pub async fn create_user(&self, asked: Asked<'_>, name: &str, change: UserChange) -> Result<()> {
-        let is_fine = (1..=LONGEST).contains(&name.chars().count())
-            && name.len() <= LONGEST_BYTES
-            && !name.contains(|c: char| c.is_control() || c == ':');
-        if !is_fine || name.starts_with('_') {
-            return Err(Error::bad_request(format!(
-                "username: {} is none: 1 to {LONGEST} characters, {LONGEST_BYTES} bytes, without a colon, not beginning with _",
-                shown(name)
-            )));
-        }
-        let secret = change.password.ok_or_else(|| Error::bad_request("password is missing"))?;
-        password::check_fitness("password", &secret)?;
-        let databases = change.databases.unwrap_or_default();
-        check_databases(&databases)?;
-        let role = role_of(change.role.as_deref().unwrap_or("reader"))?;
+        let role = change.check_new(name)?;
+        let (secret, databases) = (change.password.unwrap_or_default(), change.databases.unwrap_or_default());
         if name == ADMIN && role != Role::Admin && self.is_protected_mode() {
             return Err(Error::bad_request(format!(
                 "role: until there is an administrator {ADMIN} is whoever sets up this cluster: make it \"admin\", or set a password with POST /api/change-password"

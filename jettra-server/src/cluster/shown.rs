@@ -59,13 +59,14 @@ impl Cluster {
     /// `internal` when the state cannot be read.
     pub async fn view(self: &Arc<Self>) -> Result<ClusterView> {
         let mut view = ClusterView { enabled: self.options().distributed, ..ClusterView::default() };
+        view.version = Some(env!("CARGO_PKG_VERSION").to_owned());
         if !view.enabled {
+            view.feature_level = self.running().map(|consensus| consensus.state().feature_level());
             return Ok(view);
         }
         let identity = self.identity();
         view.node_id = Some(identity.name.clone());
         view.uptime_ms = u64::try_from(self.samples.uptime().as_millis()).ok();
-        view.version = Some(env!("CARGO_PKG_VERSION").to_owned());
         view.cluster_id = identity.membership.map(|m| m.cluster_id);
         // Who was removed knows nothing of the cluster any more.
         let Some(consensus) = self.running().filter(|_| self.peers.removed_at().is_none()) else {

@@ -13,6 +13,10 @@ use crate::state::Op;
 /// How long a member has to say what it supports.
 const ASK: Duration = Duration::from_secs(2);
 
+/// The remedy for members that cannot communicate because their RPC versions differ.
+pub(super) const FULL_STOP: &str = "a rolling upgrade between these versions is not possible, and no data is lost: stop \
+    all nodes, install the same version on each, start them all, then run jettra-shell -c \"cluster upgrade\"";
+
 /// What a member said of itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Support {
@@ -23,6 +27,14 @@ pub(super) struct Support {
 }
 
 impl Cluster {
+    /// Names the members that run a version which this node cannot communicate with, and the remedy.
+    pub fn incompatible_members(&self, consensus: &Consensus) -> Option<String> {
+        let members = consensus.state().members().into_iter();
+        let ids: Vec<String> =
+            members.filter(|doc| self.peers.hearing.is_incompatible(doc.raft_id)).map(|doc| doc.id).collect();
+        (!ids.is_empty()).then(|| format!("incompatible version on {}: {FULL_STOP}", ids.join(", ")))
+    }
+
     /// Raises the feature level to `level`, or to the highest that all members support.
     pub(super) async fn upgrade(
         self: &Arc<Self>,

@@ -9,7 +9,7 @@ use tracing_subscriber::EnvFilter;
 
 use super::keys::{self, Key};
 use super::timings::Timings;
-use super::types::{PASSWORD_BYTES, is_loopback};
+use super::types::is_loopback;
 use super::values::{FileText, Flags, Values};
 use super::{Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
 use crate::storage::EngineKind;
@@ -103,7 +103,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         bootstrap: values.switch(keys::BOOTSTRAP)?.unwrap_or(default.bootstrap),
         voter: voter(values)?,
         peers: peers(values, &advertise_url)?,
-        admin_password: admin_password(values)?,
+        admin_password: secret(values, keys::ADMIN_PASSWORD)?,
         cluster_secret: cluster_secret(values, keys::CLUSTER_SECRET)?,
         cluster_secret_before: cluster_secret_before(values)?,
         tls_key: path(values, keys::TLS_KEY, PEM)?,
@@ -235,15 +235,6 @@ fn secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigError> {
         }
         Some(secret) if secret.expose() == Secret::MASK => {
             Err(values.wrong(key, "the secret itself, not the mask that --print-config shows"))
-        }
-        secret => Ok(secret),
-    }
-}
-
-fn admin_password(values: &Values) -> Result<Option<Secret>, ConfigError> {
-    match secret(values, keys::ADMIN_PASSWORD)? {
-        Some(secret) if !PASSWORD_BYTES.contains(&secret.expose().len()) => {
-            Err(values.wrong(keys::ADMIN_PASSWORD, "8 to 1024 bytes: choose another one"))
         }
         secret => Ok(secret),
     }

@@ -30,8 +30,7 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-use crate::storage::EngineKind;
-
+pub use crate::storage::EngineKind;
 pub use keys::{KEYS, Key, Kind};
 pub use types::{NodeName, NodeUrl, PASSWORD_BYTES, Secret};
 pub use values::{FileText, Flags, Source};

@@ -169,7 +169,6 @@ fn secrets_show_nowhere() {
     }
     assert!(!refusal(r#"{"AdminPassword": 4711}"#).contains("4711"));
     assert!(refusal(r#"{"AdminPassword": "********"}"#).contains("not the mask"));
-    assert!(refusal(r#"{"AdminPassword": "seven.."}"#).contains("8 to 1024 bytes"));
     assert!(from_file(r#"{"AdminPassword": "password"}"#).is_ok());
     assert!(refusal(r#"{"ClusterSecret": ""}"#).contains("leave the key out"));
     for key in ["ClusterSecret", "ClusterSecretBefore"] {

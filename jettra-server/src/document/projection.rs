@@ -46,8 +46,23 @@ impl Projection {
         if text.starts_with('[') {
             return Err(Error::bad_request("fields: write a,b.c or {\"a\":1,\"b.c\":1}"));
         }
-        let paths = text.split(',').map(str::trim).filter(|path| !path.is_empty()).map(|path| (path.to_owned(), true));
-        Self::of_paths(paths.collect())
+        Self::of_list(text)
+    }
+
+    /// Parses `a,b.c`. Each name selects the path that it spells, and also the top-level key of exactly that name,
+    /// which may contain a dot or start with `$`. Names may repeat and overlap.
+    fn of_list(text: &str) -> Result<Self> {
+        let names: Vec<&str> = text.split(',').filter(|name| !name.trim().is_empty()).collect();
+        check_count(names.len())?;
+        let mut fields = Tree::default();
+        for name in &names {
+            if let Ok(path) = Path::parse(name.trim()) {
+                fields.include(&mut path.names());
+            }
+            fields.0.extend([*name, name.trim()].map(|key| (key.to_owned(), None)));
+        }
+        let fields = (!names.is_empty()).then_some(Choice { are_shown: true, fields });
+        Ok(Projection { fields, without_id: false })
     }
 
     /// Reads a checked JSON object such as `{"a":1,"b.c":1}`.
@@ -64,9 +79,7 @@ impl Projection {
     }
 
     fn of_paths(paths: Vec<(String, bool)>) -> Result<Self> {
-        if paths.len() > limits::FIELDS {
-            return Err(Error::bad_request(format!("fields: {} names, {} are the most", paths.len(), limits::FIELDS)));
-        }
+        check_count(paths.len())?;
         let without_id = paths.iter().any(|(path, is_shown)| path == "_id" && !is_shown);
         let mut others = paths.iter().filter(|(path, _)| path != "_id").peekable();
         let Some((_, are_shown)) = others.peek().copied() else {
@@ -105,7 +118,24 @@ impl Projection {
     }
 }
 
+fn check_count(names: usize) -> Result<()> {
+    if names > limits::FIELDS {
+        return Err(Error::bad_request(format!("fields: {names} names, {} are the most", limits::FIELDS)));
+    }
+    Ok(())
+}
+
 impl Tree {
+    /// Adds a path. Of two overlapping paths the shorter one wins, since it includes the other.
+    fn include<'a>(&mut self, names: &mut impl ExactSizeIterator<Item = &'a str>) {
+        let Some(name) = names.next() else { return };
+        if names.len() == 0 {
+            self.0.insert(name.to_owned(), None);
+        } else if let Some(part) = self.0.entry(name.to_owned()).or_insert_with(|| Some(Tree::default())) {
+            part.include(names);
+        }
+    }
+
     fn insert(&mut self, path: &Path) -> Result<()> {
         let mut tree = self;
         let mut names = path.names().peekable();
@@ -209,7 +239,7 @@ mod tests {
 
     #[test]
     fn what_is_no_projection_is_refused() {
-        for text in [r#"{"a":1,"b":0}"#, r#"{"a":"x"}"#, "a,a.b", "a.b,a", "a..b", "{"] {
+        for text in [r#"{"a":1,"b":0}"#, r#"{"a":"x"}"#, r#"{"a":1,"a.b":1}"#, r#"{"a..b":1}"#, "{"] {
             assert!(Projection::parse(Some(text)).is_err(), "{text}");
         }
     }

@@ -9,6 +9,7 @@ use clap::Args;
 use serde_json::{Map, Value, json};
 
 use super::walk::{self, OldCollection};
+use crate::auth::UserChange;
 use crate::config::{Config, FileText, Flags};
 use crate::document::rule::Rules;
 use crate::node;
@@ -21,6 +22,8 @@ const BATCH_BYTES: usize = 4 << 20;
 const PROGRESS: Duration = Duration::from_secs(2);
 /// The database in which the old product kept its users.
 const SYSTEM: &str = "_system";
+/// The fields of a user that are imported, in addition to the name.
+const USER_FIELDS: [&str; 3] = ["password", "role", "allowed_dbs"];
 
 /// What to bring over, and where to.
 #[derive(Debug, Clone, Args)]
@@ -410,22 +413,29 @@ impl Importer<'_> {
             let read =
                 walk::read(path).and_then(|json| serde_json::from_slice::<Value>(&json).map_err(|e| e.to_string()));
             match read {
-                Ok(user) => users.push(user),
+                Ok(user) => users.push((user, path)),
                 Err(why) => self.report.problem(path.display(), why),
             }
         }
+        let mut users = without_duplicates(users);
         users.sort_by_key(|user| user["role"] == "admin");
         for user in users {
-            let name = user["username"].as_str().or_else(|| user["_id"].as_str()).unwrap_or_default();
+            let name = user_name(&user);
             if is_known(name) {
                 continue;
             }
-            if let Err(e) = crate::auth::check_fitness("password", user["password"].as_str().unwrap_or_default()) {
+            let change = UserChange {
+                role: user["role"].as_str().map(str::to_owned),
+                databases: serde_json::from_value(user["allowed_dbs"].clone()).ok(),
+                password: user["password"].as_str().map(str::to_owned),
+            };
+            // Checked here too, so that a dry run finds what the node would reject.
+            if let Err(e) = change.check_new(name) {
                 self.report.problem(format!("user {name}"), e.message());
                 continue;
             }
             let mut body = Map::from_iter([("username".to_owned(), name.into())]);
-            for field in ["password", "role", "allowed_dbs"] {
+            for field in USER_FIELDS {
                 if let Some(value) = user.get(field).filter(|value| !value.is_null()) {
                     body.insert(field.to_owned(), value.clone());
                 }
@@ -443,6 +453,28 @@ impl Importer<'_> {
         }
         Ok(())
     }
+}
+
+fn user_name(user: &Value) -> &str {
+    user["username"].as_str().or_else(|| user["_id"].as_str()).unwrap_or_default()
+}
+
+/// One document for each user name. A follower of JettraDBVM holds its own `admin` and a copy of the leader's. The file
+/// that was written last wins, since it has the current password.
+fn without_duplicates(mut users: Vec<(Value, &PathBuf)>) -> Vec<Value> {
+    users.sort_by_cached_key(|(_, path)| std::cmp::Reverse(path.metadata().and_then(|file| file.modified()).ok()));
+    let mut unique: BTreeMap<String, (Value, &PathBuf)> = BTreeMap::new();
+    for (user, path) in users {
+        let name = user_name(&user).to_owned();
+        match unique.get(&name) {
+            None => drop(unique.insert(name, (user, path))),
+            Some((newer, _)) if USER_FIELDS.iter().all(|field| newer[field] == user[field]) => {}
+            Some((_, newer)) => {
+                crate::output::say!("user {name} is stored twice: using {}, not {}", newer.display(), path.display());
+            }
+        }
+    }
+    unique.into_values().map(|(user, _)| user).collect()
 }
 
 /// The document in a file. Rules are looked at here, so that a dry run finds what is wrong with them too.

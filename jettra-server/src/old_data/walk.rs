@@ -197,7 +197,8 @@ pub enum Holds {
 pub struct OldBackup(ZipArchive<BufReader<File>>);
 
 impl OldBackup {
-    /// Opens the file at `path`; `None` where it holds no documents of the old product.
+    /// Opens the file at `path`; `None` if it holds files, but none of JettraDBVM. The backup of an empty database is
+    /// a ZIP without files.
     ///
     /// # Errors
     /// Where it is no ZIP.
@@ -206,8 +207,9 @@ impl OldBackup {
         let zip =
             ZipArchive::new(BufReader::new(file)).map_err(|e| format!("{} is no whole ZIP: {e}", path.display()))?;
         let backup = OldBackup(zip);
-        let has_any = backup.files().iter().any(|file| file.holds != Holds::Unknown);
-        Ok(has_any.then_some(backup))
+        let files = backup.files();
+        let is_old = files.is_empty() || files.iter().any(|file| file.holds != Holds::Unknown);
+        Ok(is_old.then_some(backup))
     }
 
     /// Its files but for older states, by collection.

@@ -125,6 +125,7 @@ impl Peer {
                 Some("waiting") => Other::Empty,
                 Some("cluster" | "bad_proof") => Other::Foreign,
                 Some("target") => Other::Else,
+                Some(OTHER_RPC_VERSION) => return self.peers.hearing.note_incompatible(self.target.raft_id),
                 // Since it was called last it got a certificate. Only there it can prove who it is.
                 Some(SPEAKS_TLS) => {
                     if let Some(host) = self.target.url.strip_prefix("http://") {
@@ -215,13 +216,17 @@ impl Peer {
     }
 }
 
+/// The [`NOT_LET_IN`] detail for a node with another [`RPC_VERSION`].
+const OTHER_RPC_VERSION: &str = "rpc_version";
+
 /// The nonce of a node whose calls are of this version.
 pub(super) fn checked_nonce(url: &str, identity: &IdentityAnswer) -> Result<Nonce, PeerError> {
     if identity.rpc_version != RPC_VERSION {
-        return Err(PeerError::NotLetIn(Error::conflict(format!(
+        let error = Error::conflict(format!(
             "{url} runs version {} whose calls between nodes differ from this node's: run the same version on both",
             identity.version
-        ))));
+        ));
+        return Err(PeerError::NotLetIn(error.with(NOT_LET_IN, OTHER_RPC_VERSION)));
     }
     Nonce::parse(&identity.nonce).ok_or_else(|| PeerError::Unproved(format!("{url} is no JettraDB node")))
 }

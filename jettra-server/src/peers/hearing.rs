@@ -16,6 +16,8 @@ struct Ear {
     heard: Option<Instant>,
     /// Who answered in its place when it was called last, and when.
     other: Option<(Other, Instant)>,
+    /// When it last responded with another RPC version.
+    incompatible: Option<Instant>,
 }
 
 /// Who answers at a member's URL, where it is not the member.
@@ -25,7 +27,7 @@ pub enum Other {
     Empty,
     /// A node that belongs to another cluster, or does not know this one's secret.
     Foreign,
-    /// Another member of this cluster, or of another version.
+    /// Another member of this cluster.
     Else,
 }
 
@@ -49,14 +51,14 @@ impl Hearing {
         let mut ears = self.0.lock();
         ears.retain(|id, _| members.contains(id));
         for id in members {
-            ears.entry(*id).or_insert(Ear { known: Instant::now(), heard: None, other: None });
+            ears.entry(*id).or_insert(Ear { known: Instant::now(), heard: None, other: None, incompatible: None });
         }
     }
 
     /// The member `raft_id` is heard now.
     pub fn note(&self, raft_id: u64) {
         if let Some(ear) = self.0.lock().get_mut(&raft_id) {
-            (ear.heard, ear.other) = (Some(Instant::now()), None);
+            (ear.heard, ear.other, ear.incompatible) = (Some(Instant::now()), None, None);
         }
     }
 
@@ -71,6 +73,18 @@ impl Hearing {
     pub fn other(&self, raft_id: u64) -> Option<Other> {
         let (other, at) = self.0.lock().get(&raft_id)?.other?;
         (at.elapsed() < COUNTS).then_some(other)
+    }
+
+    /// Records that the member `raft_id` responded with another RPC version.
+    pub fn note_incompatible(&self, raft_id: u64) {
+        if let Some(ear) = self.0.lock().get_mut(&raft_id) {
+            ear.incompatible = Some(Instant::now());
+        }
+    }
+
+    /// Whether the member `raft_id` recently responded with another RPC version.
+    pub fn is_incompatible(&self, raft_id: u64) -> bool {
+        self.0.lock().get(&raft_id).and_then(|ear| ear.incompatible).is_some_and(|at| at.elapsed() < COUNTS)
     }
 
     /// The time since a member was heard.

@@ -30,11 +30,11 @@ impl Format {
     /// # Errors
     /// `bad_request`.
     pub fn parse(text: &str) -> Result<Format> {
-        match text {
+        match text.to_ascii_lowercase().as_str() {
             "json" => Ok(Format::Json),
             "ndjson" | "jsonl" => Ok(Format::Lines),
             "csv" => Ok(Format::Csv),
-            other => Err(Error::bad_request(format!("format: {} is none of json, ndjson, csv", shown(other)))),
+            _ => Err(Error::bad_request(format!("format: {} is none of json, ndjson, csv", shown(text)))),
         }
     }
 

@@ -334,15 +334,14 @@ async fn pages_show_what_does_not_change_exactly_once() {
         query(&node, "c", &[("after", &first), ("sort", r#"{"k":1}"#), ("limit", "2"), ("filter", "{ }")]).await;
     assert_eq!(ids(&again), "d06 d09");
 
-    // Without a limit, and as far as one may pass over.
+    // Without a limit, and with any offset.
     for limit in ["0", "-1", "60"] {
         let all = query(&node, "c", &[("limit", limit)]).await;
         assert_eq!((all.ok().as_array().unwrap().len(), all.header("x-jettra-next")), (60, None), "{limit}");
     }
     assert_eq!(ids(&query(&node, "c", &[("offset", "58"), ("sort", "n")]).await), "d58 d59");
     assert_eq!(ids(&query(&node, "c", &[("offset", "100000")]).await), "");
-    let error = query(&node, "c", &[("offset", "100001")]).await.error("bad_request");
-    assert!(error["message"].as_str().unwrap().contains("after"), "{error}");
+    assert_eq!(ids(&query(&node, "c", &[("offset", "18446744073709551615"), ("sort", "n")]).await), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -172,7 +172,6 @@ async fn encodings_and_conditions_are_understood_whole_or_refused() {
         ("PUT", &doc, &[("If-Match", "\"1\""), ("If-Match", "\"2\"")], "twice"),
         ("PUT", &doc, &[("If-Match", "\"1\", \"2\"")], "If-Match"),
         ("PUT", &doc, &[("If-Unmodified-Since", "Sat, 28 Nov 2026 00:00:00 GMT")], "if-unmodified-since"),
-        ("GET", &doc, &[("If-Match", "\"1\"")], "if-match"),
         ("POST", "/api/docs?db=db1&col=things", &[("If-Match", "\"1\"")], "if-match"),
         ("DELETE", "/api/dbs?name=db1", &[("If-Match", "\"1\"")], "if-match"),
         ("POST", THINGS, &[("Idempotency-Key", "a"), ("Idempotency-Key", "b")], "twice"),
@@ -387,7 +386,7 @@ async fn registering_what_is_no_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standalone_node_has_no_cluster() {
     let node = node().await;
-    assert_eq!(node.get("/api/cluster").await.ok(), json!({ "enabled": false }));
+    assert_eq!(node.get("/api/cluster").await.ok()["enabled"], false);
     let body = json!({ "url": "http://localhost:1", "node": "x" });
     for call in ["register", "deregister", "pause", "promote", "transfer"] {
         node.post(&format!("/api/cluster/{call}"), &body).await.error("conflict");

@@ -47,6 +47,13 @@ pub(super) fn restore(
             return Err(Error::not_found(format!("the backup holds no collection {from}")));
         }
     }
+    // Any empty ZIP looks like this, so it must not replace a database.
+    if files.is_empty() && !app.cluster.state()?.list_collections(&wish.db).is_empty() {
+        return Err(Error::conflict(format!(
+            "the backup is empty, and nothing was restored; to replace {} with an empty database, drop it first",
+            wish.db
+        )));
+    }
     let mut restored = Restored::default();
     let mut engine = None;
     for file in files.extract_if(.., |file| file.col == "_engine") {

@@ -67,6 +67,8 @@ pub(in crate::cluster) struct Patient {
     pub report: Option<Report>,
     /// Who answers at its URL instead, where it is another node.
     pub other: Option<Other>,
+    /// Whether it runs a version with another RPC protocol.
+    pub incompatible: bool,
     /// How far its clock is ahead of the one that looks, in milliseconds.
     pub clock_ahead_ms: i64,
     /// The last entry of the log that is known.
@@ -80,6 +82,7 @@ type Finding = fn(&Sight, &mut Vec<Found>);
 
 /// Every kind that a member looks for, the gravest first. A new one is a function in its family's file and a line here.
 const FINDINGS: &[Finding] = &[
+    votes::incompatible,
     votes::leaderless,
     replication::digest_alarms,
     machines::disks,

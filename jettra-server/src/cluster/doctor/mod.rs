@@ -127,6 +127,7 @@ impl Cluster {
                 joined_at: joined.get(&doc.id).copied(),
                 report: told.and_then(|t| t.report.clone()),
                 other: self.peers.hearing.other(doc.raft_id),
+                incompatible: self.peers.hearing.is_incompatible(doc.raft_id),
                 clock_ahead_ms: told.map_or(0, |t| t.clock_ahead_ms),
                 last: picture.last,
                 replication: consensus.replication(&picture, doc.raft_id),

@@ -50,6 +50,7 @@ fn patient(n: u64) -> Patient {
         joined_at: Some(NOW - 3_600_000),
         report: Some(report),
         other: None,
+        incompatible: false,
         clock_ahead_ms: 3,
         last: 5_000,
         replication: Replication::default(),

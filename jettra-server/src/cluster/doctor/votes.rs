@@ -3,11 +3,34 @@
 use super::diagnose::{Patient, Sight, is_headless, lasting, quorum, said, shell};
 use super::memory::Found;
 use super::second;
+use crate::cluster::upgrade::FULL_STOP;
 use crate::peers::Other;
+
+/// Members that run, but with another RPC version. They must not be mistaken for lost ones, which calls for a recovery.
+pub(super) fn incompatible(sight: &Sight, found: &mut Vec<Found>) {
+    let members = sight.members.iter().filter(|m| m.incompatible);
+    let names: Vec<String> = members.map(|m| format!("{} at {}", m.id, m.url)).collect();
+    if names.is_empty() {
+        return;
+    }
+    let (works, at_risk) = if is_headless(sight) {
+        ("reads with consistency=local", "writes and linearizable reads on this node are rejected")
+    } else {
+        ("writes and reads on the nodes of this version", "the other version receives no writes and does not vote")
+    };
+    found.push(Found {
+        key: "incompatible".to_owned(),
+        since: None,
+        what: format!("{} cannot communicate with the version on {}", sight.asked, said(&names)),
+        works: works.to_owned(),
+        at_risk: at_risk.to_owned(),
+        next: FULL_STOP.to_owned(),
+    });
+}
 
 pub(super) fn leaderless(sight: &Sight, found: &mut Vec<Found>) {
     let quorum = quorum(sight);
-    if !is_headless(sight) {
+    if !is_headless(sight) || sight.members.iter().any(|m| m.incompatible) {
         return;
     }
     let silent: Vec<&Patient> = sight.members.iter().filter(|m| m.voter && !m.heard).collect();
@@ -53,7 +76,7 @@ pub(super) fn silent(sight: &Sight, found: &mut Vec<Found>) {
         return;
     }
     let quorum = quorum(sight);
-    for member in sight.members.iter().filter(|m| m.is_member && !m.heard) {
+    for member in sight.members.iter().filter(|m| m.is_member && !m.heard && !m.incompatible) {
         let what = match (member.voter, member.replica) {
             (true, _) => "a voter",
             (false, true) => "a read replica",
@@ -119,6 +142,7 @@ pub(super) fn tolerance(sight: &Sight, found: &mut Vec<Found>) {
     let silent: Vec<&Patient> = sight.members.iter().filter(|m| m.voter && !m.heard).collect();
     let since = silent.iter().filter_map(|m| m.silent_since).max();
     let next = match silent.first() {
+        Some(member) if member.incompatible => FULL_STOP.to_owned(),
         Some(member) => {
             format!("bring {} back: start it on its machine with jettra-server --config config.json", member.id)
         }

@@ -52,7 +52,7 @@ async fn every_route_wants_credentials_but_the_public_ones() {
             }
             // Without a body or parameters they do nothing, but they let the administrator in.
             for header in [&basic("admin", PASSWORD), &token] {
-                if path == "/api/logout" && header == &token {
+                if (path == "/api/logout" && header == &token) || path == "/federated/stop" {
                     // It would do what it says.
                     continue;
                 }
