@@ -2,10 +2,12 @@
 
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, ValueEnum};
 use jettra_client::Tls;
+use jettra_client::wire::FEATURE_LEVEL;
 
 use crate::bench::BenchOptions;
 use crate::connections::Connections;
@@ -20,12 +22,15 @@ const EXIT_CODES: &str = "Exit codes: 0 all done, 1 a command failed, 2 wrong ar
 /// Where a node is when nothing else is said.
 pub const DEFAULT_URL: &str = "http://localhost:8080";
 
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{} (feature level {FEATURE_LEVEL})", env!("CARGO_PKG_VERSION")));
+
 /// The shell of JettraDB.
 ///
 /// Without -c and -f it reads commands from the terminal, or from its input if that is no terminal.
 /// Commands are separated by ';' or by lines; `help` lists them.
 #[derive(Debug, Parser)]
-#[command(name = "jettra-shell", version, args_conflicts_with_subcommands = true, after_help = EXIT_CODES)]
+#[command(name = "jettra-shell", version = VERSION.as_str(), args_conflicts_with_subcommands = true, after_help = EXIT_CODES)]
 pub struct Cli {
     /// A node to connect to, several separated by ',', or a name in config.toml [default: http://localhost:8080]
     #[arg(value_name = "URL")]
@@ -40,8 +45,12 @@ pub struct Cli {
     pub command: Vec<String>,
 
     /// Run the commands in this file, behind those of -c, and exit; '-' is the input
-    #[arg(short, long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE")]
     pub file: Option<PathBuf>,
+
+    /// The same as --file; with the name of a format that is not also a file, the same as --format
+    #[arg(short = 'f', value_name = "FILE", conflicts_with = "file")]
+    file_or_format: Option<PathBuf>,
 
     /// The user to connect as
     #[arg(short, long, env = "JETTRA_USER")]
@@ -194,6 +203,18 @@ pub enum Task {
 }
 
 impl Cli {
+    /// Resolves `-f`, which meant `--format` in the first release and `--file` in the second.
+    #[must_use]
+    pub fn with_short_f_resolved(mut self) -> Self {
+        let Some(path) = self.file_or_format.take() else { return self };
+        let is_file = path.metadata().is_ok_and(|found| !found.is_dir());
+        match path.to_str().and_then(|name| Format::from_str(name, false).ok()) {
+            Some(format) if !is_file => self.format = self.format.or(Some(format)),
+            _ => self.file = Some(path),
+        }
+        self
+    }
+
     /// Runs one command on a cluster.
     pub fn run(&mut self, url: String, command: String) {
         (self.url, self.command) = (Some(url), vec![command]);

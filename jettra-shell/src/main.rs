@@ -62,7 +62,7 @@ fn main() -> ExitCode {
         report::hint(&conceal::start_anew());
     }
     let cli = match Cli::from_arg_matches(&matches) {
-        Ok(cli) => cli,
+        Ok(cli) => cli.with_short_f_resolved(),
         Err(told) => return tell(&told),
     };
     let format = cli.format();

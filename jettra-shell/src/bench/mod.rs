@@ -104,7 +104,7 @@ pub struct BenchOptions {
     pub tls: TlsFiles,
 
     /// How to print results
-    #[arg(long, value_enum, default_value_t)]
+    #[arg(short, long, value_enum, default_value_t)]
     pub format: Format,
 }
 

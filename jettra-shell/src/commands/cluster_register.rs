@@ -17,7 +17,7 @@ use crate::text;
 /// Adds a node.
 pub const COMMAND: Command = Command {
     name: "cluster register",
-    aliases: &["cluster add", "federated register"],
+    aliases: &["cluster add", "federated register", "federated add"],
     usage: "cluster register <url> [description] [--replica] [--dry-run]",
     help: "add a node to the cluster; --replica: as a read replica, which never votes",
     arguments: &[Argument::Any, Argument::OneOf(&["--replica", "--dry-run"])],

@@ -49,8 +49,16 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
 async fn status(shell: &Shell) -> Result<Report, Failure> {
     let view = shell.client.get_cluster().await?;
+    let version = format!(
+        "Version {}, feature level {}",
+        text::plain(view.version.as_deref().unwrap_or("?")),
+        known(view.feature_level)
+    );
     if !view.enabled {
-        return Ok(Report::Said("This node is not distributed: it is a cluster of one".into(), json!(view)));
+        return Ok(Report::Said(
+            format!("This node is not distributed: it is a cluster of one\n{version}"),
+            json!(view),
+        ));
     }
     let row = |node: &NodeView| {
         let mark = if node.role == Role::Leader { " *" } else { "" };
@@ -72,7 +80,7 @@ async fn status(shell: &Shell) -> Result<Report, Failure> {
     let own = view.nodes.iter().find(|node| Some(&node.id) == view.node_id.as_ref());
     let state = own.map(|node| node.role).filter(|role| *role == Role::Replica).or(view.state);
     let summary = format!(
-        "Asked {} ({}), leader {}, term {}\nApplied {}, committed {}, may lose {} more",
+        "Asked {} ({}), leader {}, term {}\nApplied {}, committed {}, may lose {} more\n{version}",
         text::plain(view.node_id.as_deref().unwrap_or("?")),
         state.map_or("waiting to be registered", Role::as_str),
         text::plain(view.leader_id.as_deref().unwrap_or("none")),
