@@ -3,11 +3,14 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+#[path = "../common/recorded.rs"]
+mod recorded;
 
 mod bench;
 mod cluster;
 mod demo;
 mod queries;
 mod query_requests;
+mod replay;
 mod script;
 mod terminal;

@@ -11,6 +11,8 @@ mod bucket;
 mod common;
 #[path = "../common/peer.rs"]
 mod peer;
+#[path = "../common/recorded.rs"]
+mod recorded;
 #[path = "../common/table.rs"]
 mod table;
 

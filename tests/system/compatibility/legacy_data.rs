@@ -257,3 +257,63 @@ async fn a_backup_of_the_old_product_is_restored() {
     node.send(node.request("POST", "/api/restore/upload?db=shop").body(too_high)).await.error("bad_request");
     assert_eq!(node.get("/api/count?db=shop&col=users").await.ok()["count"], 3);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_that_is_stored_twice_is_imported_once_with_the_newer_password() {
+    let dir = tempfile::tempdir().unwrap();
+    let users = dir.path().join("old/_system/_users");
+    std::fs::create_dir_all(&users).unwrap();
+    for (name, password, seconds) in [("a", "the default", 1), ("b", "old secret", 3), ("c", "old secret", 2)] {
+        let mut file = std::fs::File::create(users.join(format!("{name}.jdb"))).unwrap();
+        file.write_all(&basic(json!({ "username": "admin", "password": password, "role": "admin" }))).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds)).unwrap();
+    }
+    let mut node = Node::standalone(json!({})).await;
+    let url = node.url();
+    let import = async |more: &[&str]| {
+        let output = run_to_end(dir.path(), &[&["import-jettradbvm", "old", "--url", &url], more].concat()).await;
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    // A dry run finds a user that the node would reject.
+    let king = basic(json!({ "username": "kim", "password": "long enough", "role": "king" }));
+    std::fs::write(users.join("kim.jdb"), king).unwrap();
+    let (code, report) = import(&["--dry-run"]).await;
+    assert!(code == Some(1) && report.contains("user kim: role"), "{report}");
+    std::fs::remove_file(users.join("kim.jdb")).unwrap();
+
+    for arguments in [&["--dry-run"][..], &[]] {
+        let (code, report) = import(arguments).await;
+        assert!(code == Some(0) && report.contains("1 users") && report.contains("stored twice"), "{report}");
+    }
+    node.authorize("Basic YWRtaW46b2xkIHNlY3JldA==");
+    node.get("/api/users").await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_name_of_a_file_format_may_be_in_capitals() {
+    let node = Node::standalone(json!({})).await;
+    for (format, file) in [("JSON", r#"[{"_id":"a"}]"#), ("CSV", "_id\nb\n")] {
+        let place = format!("db=shop&col={format}&format={format}");
+        assert_eq!(node.post(&format!("/api/import?{place}"), file).await.ok()["count"], 1);
+        let export = node.get(&format!("/api/export?{place}")).await;
+        assert_eq!(export.status, 200, "{}", export.shown());
+        assert_eq!(
+            export.body,
+            node.get(&format!("/api/export?db=shop&col={format}&format={}", format.to_lowercase())).await.body
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_backup_creates_an_empty_database_and_replaces_none() {
+    let node = Node::standalone(json!({})).await;
+    let restore =
+        async || node.send(node.request("POST", "/api/restore/upload?db=shop").body(zipped(Vec::new()))).await;
+    assert_eq!(restore().await.ok()["documents"], 0);
+    assert!(node.get("/api/dbs").await.body.contains("shop"));
+
+    node.post("/api/doc?db=shop&col=users", "{}").await.ok();
+    let error = restore().await.error("conflict");
+    assert!(error["message"].as_str().unwrap().contains("the backup is empty"), "{error}");
+    assert_eq!(node.get("/api/count?db=shop&col=users").await.ok()["count"], 1);
+}

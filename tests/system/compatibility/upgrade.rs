@@ -154,3 +154,27 @@ async fn an_old_version_is_not_let_into_a_raised_cluster() {
     assert!(error["message"].as_str().unwrap().contains("feature level"), "{error}");
     assert_eq!(cluster.nodes[0].get("/api/cluster").await.ok()["nodes"].as_array().unwrap().len(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_of_the_first_release_calls_for_a_full_stop_and_not_for_a_recovery() {
+    let mut cluster = Cluster::start(2).await;
+    cluster.nodes[1].kill();
+    // The first call of the handshake, as e4bde57 responds to it: without an RPC version.
+    let identity = async || axum::Json(json!({ "version": "0.1.0", "nonce": "00".repeat(16), "session": "1" }));
+    let old_node = axum::Router::new().route("/raft/rpc/identity", axum::routing::post(identity));
+    let listener = tokio::net::TcpListener::bind(("127.0.0.1", cluster.nodes[1].port)).await.unwrap();
+    tokio::spawn(async move { axum::serve(listener, old_node).await });
+
+    // The first node starts with the new version while the other still runs the old one.
+    cluster.nodes[0].restart().await;
+    let node = &cluster.nodes[0];
+    let ready = eventually(LIMIT, "/readyz names the cause", async || {
+        let ready = node.try_get("/readyz").await?;
+        if ready.body.contains("[-] version: incompatible version on node2") { Ok(ready) } else { Err(ready.shown()) }
+    })
+    .await;
+    assert!(ready.status == 503 && ready.body.contains("stop all nodes"), "{}", ready.shown());
+    let doctor = node.get("/api/cluster/doctor").await;
+    assert!(doctor.ok()["findings"][0]["next"].as_str().unwrap().contains("stop all nodes"), "{}", doctor.body);
+    assert!(!doctor.body.contains("recover") && !doctor.body.contains("deregister"), "{}", doctor.body);
+}
