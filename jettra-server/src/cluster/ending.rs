@@ -7,6 +7,9 @@ use tokio::sync::watch;
 use super::Cluster;
 use crate::remedy::Fault;
 
+/// A checkpoint takes nine fsyncs in a row. If they average more than this, it would not finish within the time for a shutdown.
+const MAX_FSYNC_FOR_CHECKPOINT: Duration = Duration::from_millis(300);
+
 /// Why the process should end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Stop {
@@ -66,6 +69,14 @@ impl Cluster {
         consensus.shutdown().await;
         let state = consensus.state();
         std::mem::forget(state.clone());
+        let fsyncs = consensus.log().fsyncs();
+        if fsyncs.all > MAX_FSYNC_FOR_CHECKPOINT * u32::try_from(fsyncs.count).unwrap_or(u32::MAX) {
+            tracing::info!(
+                "the disk is too slow for a shutdown checkpoint; the Raft log will be replayed at the next start"
+            );
+            self.consensus.send_replace(None);
+            return;
+        }
         match tokio::task::spawn_blocking(move || state.durable_point()).await {
             Ok(Ok(_)) => {}
             Ok(Err(e)) => {

@@ -35,6 +35,8 @@ pub struct Waiting {
 pub struct Writer {
     /// The log itself.
     pub log: RaftLog<LogTypes>,
+    /// Whether a commit record was written after the last flush.
+    pub has_unflushed_commit: bool,
     waiting: Vec<Waiting>,
     under_way: bool,
 }
@@ -42,7 +44,7 @@ pub struct Writer {
 impl Writer {
     /// A writer of `log` with nothing under way.
     pub fn new(log: RaftLog<LogTypes>) -> Self {
-        Writer { log, waiting: Vec::new(), under_way: false }
+        Writer { log, has_unflushed_commit: false, waiting: Vec::new(), under_way: false }
     }
 
     /// Sees to it that what `log` was given is synced and `waiting` told.
@@ -57,10 +59,21 @@ impl Writer {
         self.start(shared)
     }
 
+    /// Starts a flush if a commit record waits for one. A node that restarts without a leader applies entries only up to the last
+    /// commit record on its disk.
+    ///
+    /// # Errors
+    /// When the log's writer thread has ended.
+    pub fn flush_commit(&mut self, shared: &Weak<Shared>) -> io::Result<()> {
+        if self.has_unflushed_commit && !self.under_way { self.start(shared) } else { Ok(()) }
+    }
+
     fn start(&mut self, shared: &Weak<Shared>) -> io::Result<()> {
         self.under_way = true;
         let group = std::mem::take(&mut self.waiting);
-        metrics::histogram!("jettra_log_group_appends").record(group.len() as f64);
+        if !group.is_empty() {
+            metrics::histogram!("jettra_log_group_appends").record(group.len() as f64);
+        }
         self.flush(Asked::Group { group, shared: shared.clone(), started: Instant::now() })
     }
 
@@ -69,6 +82,7 @@ impl Writer {
     /// # Errors
     /// When the log's writer thread has ended: why.
     pub fn flush(&mut self, asked: Asked) -> io::Result<()> {
+        self.has_unflushed_commit = false;
         self.log.flush(true, Some(asked.into())).map_err(|e| self.why_stopped().unwrap_or(e))
     }
 

@@ -12,6 +12,7 @@ mod entry;
 mod fsyncs;
 mod group;
 mod mark;
+mod read;
 mod recent;
 mod survey;
 
@@ -50,8 +51,8 @@ use crate::remedy::Fault;
 pub(super) const CHUNK_BYTES: RangeInclusive<u64> = 8 << 20..=32 << 20;
 /// So many chunks are what a log retains, where that gives such a size.
 const CHUNKS: u64 = 32;
-/// Entries read from disk in one go, while appends wait.
-const READ_ENTRIES: u64 = 64;
+/// Files that are synced concurrently when the log is opened.
+const CONCURRENT_SYNCS: usize = 16;
 
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct LogTypes;
@@ -155,7 +156,32 @@ fn write_anew(path: &Path) -> io::Result<()> {
     }
 }
 
+/// Syncs the files in `dir`, then `dir` itself. There are dozens, so on a slow disk they must not wait for each other.
+fn sync_files(dir: &Path) -> io::Result<()> {
+    let mut paths = Vec::new();
+    for file in std::fs::read_dir(dir)? {
+        let file = file?;
+        if file.file_type()?.is_file() {
+            paths.push(file.path());
+        }
+    }
+    for paths in paths.chunks(CONCURRENT_SYNCS) {
+        std::thread::scope(|scope| {
+            let spawn = |path| std::thread::Builder::new().spawn_scoped(scope, move || File::open(path)?.sync_all());
+            let syncs = paths.iter().map(spawn).collect::<io::Result<Vec<_>>>()?;
+            syncs.into_iter().try_for_each(|sync| sync.join().map_err(|_| io::Error::other("a sync panicked"))?)
+        })?;
+    }
+    File::open(dir)?.sync_all()
+}
+
 impl LogStore {
+    /// The most bytes that a log may retain in a process that can open `file_limit` files. Every chunk stays open, and a log may
+    /// grow to several times what it retains.
+    pub fn max_retained_bytes(file_limit: usize) -> u64 {
+        (file_limit as u64 / 32).max(CHUNKS).saturating_mul(*CHUNK_BYTES.end())
+    }
+
     /// Opens the log in `dir`, which is made if absent. Blocks.
     ///
     /// # Errors
@@ -211,13 +237,7 @@ impl LogStore {
             write_anew(&newest.path)?;
         }
         // What this process can read may still be in the page cache only.
-        for file in std::fs::read_dir(dir)? {
-            let file = file?;
-            if file.file_type()?.is_file() {
-                File::open(file.path())?.sync_all()?;
-            }
-        }
-        File::open(dir)?.sync_all()?;
+        sync_files(dir)?;
         let last = last_of(&log);
         if last < mark.get() {
             return Err(damaged(&format!("{} ends at {}", dir.display(), show(last)), mark.get()));
@@ -281,8 +301,13 @@ impl LogStore {
         self.shared.failed.notified().await;
     }
 
-    /// Records how far the log is on disk in the mark. Blocks; called each second.
+    /// Records how far the log is on disk in the mark, and starts a flush of the last commit record if no append has taken it
+    /// along. Blocks; called each second.
     pub fn write_mark(&self) -> io::Result<()> {
+        if !self.shared.chunks.are_awaited() {
+            let flushed = self.shared.writer.lock().flush_commit(&Arc::downgrade(&self.shared));
+            self.shared.note(flushed)?;
+        }
         let mut mark = self.shared.mark.lock();
         // Read under the lock, so that a cut of the log cannot come between.
         let durable = self.shared.durable.borrow().last;
@@ -346,19 +371,20 @@ impl LogStore {
         self.synced(|log| log.save_vote(StoredVote(vote))).await
     }
 
-    /// Notes that entries are committed. It is on disk with the next append.
+    /// Notes that entries are committed. It is on disk with the next append or [`LogStore::write_mark`].
     ///
     /// # Errors
     /// I/O errors, which end the log.
     pub(super) fn save_committed(&self, committed: LogId) -> io::Result<()> {
-        let log = &mut self.shared.writer.lock().log;
+        let writer = &mut *self.shared.writer.lock();
+        let log = &mut writer.log;
         let known = log.log_state();
         // Behind an installed snapshot the commit can be ahead of what the log holds: not worth keeping.
         let is_ahead = last_of(log) < Some(committed) || known.committed() >= Some(&StoredLogId(committed));
         if is_ahead || self.shared.chunks.are_awaited() {
             return Ok(());
         }
-        // No flush of its own: the next append takes it along.
+        writer.has_unflushed_commit = true;
         self.shared.note(self.shared.chunks.write(log, |log| log.commit(StoredLogId(committed))))
     }
 
@@ -481,28 +507,8 @@ impl LogStore {
         if let Some(entries) = self.shared.recent.lock().read(start, end, max_bytes) {
             return Ok(entries);
         }
-        let shared = self.shared.clone();
-        let read = tokio::task::spawn_blocking(move || {
-            let mut entries = Vec::new();
-            let mut bytes = 0;
-            // In pieces: appends wait while the log is read.
-            let mut from = start;
-            while from < end {
-                let log = &shared.writer.lock().log;
-                let to = end.min(from + READ_ENTRIES);
-                for found in log.read(from, to) {
-                    let (id, payload) = found?;
-                    bytes += payload.size();
-                    if bytes > max_bytes && !entries.is_empty() {
-                        return Ok(entries);
-                    }
-                    entries.push(Entry { log_id: id.0, payload: payload.0 });
-                }
-                from = to;
-            }
-            Ok(entries)
-        })
-        .await;
+        let log = self.clone();
+        let read = tokio::task::spawn_blocking(move || log.read_blocking(start, end, max_bytes)).await;
         let read = read.map_err(io::Error::other)?;
         if let Err(e) = &read {
             let what = format_args!("the raft log in {} cannot be read", self.shared.dir.display());
