@@ -37,6 +37,9 @@ pub struct Report {
     pub disk_total: u64,
     /// Bytes that must stay free for writes to be taken.
     pub disk_reserve: u64,
+    /// Sorted runs in its store that wait for a compaction.
+    #[serde(default)]
+    pub unmerged_runs: usize,
     /// Fsyncs of the log in the last minute.
     pub fsyncs: u64,
     /// Ninety-nine of a hundred of them took no longer, in microseconds.
@@ -131,6 +134,7 @@ impl Cluster {
             disk_free: machine.disk_free,
             disk_total: machine.disk_total,
             disk_reserve: self.reserve(),
+            unmerged_runs: self.unmerged_runs(),
             fsyncs: fsyncs.map_or(0, |f| f.count),
             fsync_p99_us: fsyncs.map_or(0, |f| u64::try_from(f.p99.as_micros()).unwrap_or(u64::MAX)),
             fsync_all_us: fsyncs.map_or(0, |f| u64::try_from(f.all.as_micros()).unwrap_or(u64::MAX)),

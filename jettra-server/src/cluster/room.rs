@@ -3,6 +3,9 @@
 //! Two reserves. Below `DiskReserveBytes` writes that bring something in are refused, and what makes room again goes on:
 //! deletes, drops, settings, passwords, and all that the cluster does by itself. That costs the log a little, so below a
 //! second, smaller reserve only the cluster's own work is left, until somebody makes room outside.
+//!
+//! A little above the first reserve the disk counts as low on every node, leader or not: the node then shortens its log and frees the
+//! space of deleted data as fast as it can (`upkeep`).
 
 use std::sync::atomic::Ordering;
 
@@ -17,6 +20,17 @@ const LAST: u64 = 32 << 20;
 /// What is kept for making room, of a reserve of `reserve` bytes.
 fn last_of(reserve: u64) -> u64 {
     (reserve / 4).min(LAST)
+}
+
+/// Bytes of the log that stay however low the disk is, so that a follower that is briefly behind needs no snapshot.
+const MIN_LOG_BYTES: u64 = 8 << 20;
+
+/// The bytes to keep of a log that takes `log_bytes` and may take `retain_bytes`, if `missing_bytes` have to be freed.
+pub(super) fn log_limit(retain_bytes: u64, log_bytes: u64, missing_bytes: u64) -> u64 {
+    match missing_bytes {
+        0 => retain_bytes,
+        _ => log_bytes.saturating_sub(missing_bytes).max(MIN_LOG_BYTES).min(retain_bytes),
+    }
 }
 
 impl Cluster {
@@ -36,7 +50,8 @@ impl Cluster {
         }
         let next = match brings_in {
             true => {
-                "delete or drop something, make room on the disk, or lower DiskReserveBytes; reads and deletes go on"
+                "drop a collection, delete documents (with the setting tombstoneMs at 0, or they are kept), make room on the disk, or \
+                 lower DiskReserveBytes; reads and deletes go on"
             }
             false => "make room on the disk; reads go on",
         };
@@ -56,20 +71,33 @@ impl Cluster {
         }
     }
 
+    /// The bytes to free until the reserve and a quarter more are free. The disk is low while this is not 0.
+    pub(super) fn missing_disk_bytes(&self) -> u64 {
+        let reserve = self.reserve();
+        reserve.saturating_add(reserve / 4).saturating_sub(self.disk_free.load(Ordering::Relaxed))
+    }
+
     /// Looks how much room there is, each second.
     pub(super) async fn look_at_disk(&self) {
-        let machine = self.machine().await;
+        let dir = self.options.data_dir.clone();
+        let space = tokio::task::spawn_blocking(move || crate::machine::disk_space(&dir)).await.ok().flatten();
         // Where the system does not tell there is nothing to go by.
-        let free = if machine.disk_total > 0 { machine.disk_free } else { u64::MAX };
+        let free = space.filter(|(total, _)| *total > 0).map_or(u64::MAX, |(_, free)| free);
         let was_full = self.is_disk_full();
         self.disk_free.store(free, Ordering::Relaxed);
         let merge = self.state().map_or(0, |state| state.store().bytes_to_merge());
         self.merge_bytes.store(merge, Ordering::Relaxed);
+        metrics::gauge!("jettra_store_unmerged_runs").set(self.unmerged_runs() as f64);
         let full = self.is_disk_full();
         if full != was_full {
             let reserve = self.reserve();
             tracing::warn!(full, free, reserve, directory = self.full_data_dir(), "the room on the disk");
         }
+    }
+
+    /// The number of sorted runs in this node's store that wait for a compaction.
+    pub(super) fn unmerged_runs(&self) -> usize {
+        self.state().map_or(0, |state| state.store().unmerged_runs())
     }
 
     /// Whether writes that bring something in are refused for lack of room on the disk.
@@ -81,6 +109,15 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_log_gives_up_only_the_space_that_is_missing() {
+        const MIB: u64 = 1 << 20;
+        assert_eq!(log_limit(256 * MIB, 200 * MIB, 0), 256 * MIB);
+        assert_eq!(log_limit(256 * MIB, 200 * MIB, 50 * MIB), 150 * MIB);
+        assert_eq!(log_limit(256 * MIB, 200 * MIB, 500 * MIB), MIN_LOG_BYTES);
+        assert_eq!(log_limit(MIB, 200 * MIB, 50 * MIB), MIB);
+    }
 
     #[test]
     fn what_makes_room_has_a_reserve_of_its_own() {

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{Cluster, Stop};
-use crate::raft::Consensus;
+use super::{Cluster, Stop, room};
+use crate::descriptors;
+use crate::raft::{Consensus, LogStore};
 use crate::remedy::Fault;
 use crate::state::{Halt, State};
+use crate::storage::Urgency;
 
 /// Superseded keys deleted each second while nobody writes, at most.
 const RECLAIM_KEYS: usize = 10_000;
@@ -18,22 +20,78 @@ const RECLAIM: Duration = Duration::from_millis(300);
 /// 1.7 s with half as many, 2.1 s with these, 3.5 s with twice as many, in one run each; the loads took about as long.
 const POINT_BYTES: u64 = 32 << 20;
 
-/// Deletes what was superseded, in steps between which others write.
-fn reclaim(state: &State) -> Result<(), Halt> {
+/// The interval between checkpoints, and the interval while the disk is low: the log is purged only up to a checkpoint.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
+const CHECKPOINT_INTERVAL_IF_LOW: Duration = Duration::from_secs(5);
+
+/// The pause between two steps of releasing disk space, and the pause when there was nothing to release.
+const RELEASE_PAUSE: Duration = Duration::from_millis(100);
+const RELEASE_IDLE_PAUSE: Duration = Duration::from_secs(1);
+/// How long releasing space stays urgent after the disk was low, so that it does not stop just above the reserve.
+const URGENT_AFTER_LOW: Duration = Duration::from_secs(60);
+
+/// Lowers `LogRetainBytes` to what the limit of open files allows.
+fn retainable_bytes(configured: u64) -> u64 {
+    let (limit, retained) = (descriptors::limit(), LogStore::max_retained_bytes(descriptors::limit()));
+    if retained < configured {
+        tracing::warn!(
+            limit,
+            configured,
+            retained,
+            "LogRetainBytes is lowered: the log's files would exceed the limit of open files (ulimit -Hn, LimitNOFILE=)"
+        );
+    }
+    retained.min(configured)
+}
+
+/// Deletes up to about `max_keys` superseded keys, in steps between which others write. Returns whether more may be left.
+fn reclaim(state: &State, max_keys: usize) -> Result<bool, Halt> {
     let (began, mut keys) = (Instant::now(), 0);
-    while keys < RECLAIM_KEYS && began.elapsed() < RECLAIM {
+    while keys < max_keys && began.elapsed() < RECLAIM {
         match state.reclaim_owed()? {
-            0 => break,
+            0 => return Ok(false),
             deleted => keys += deleted,
         }
     }
-    Ok(())
+    Ok(true)
+}
+
+/// Does one step of turning deleted data into free disk space. Returns whether there may be more to do.
+fn release_space(state: &State, urgency: Urgency) -> Result<bool, Halt> {
+    let is_reclaiming = urgency == Urgency::DiskLow && reclaim(state, usize::MAX)?;
+    Ok(state.store().release_space(urgency)? || is_reclaiming)
 }
 
 impl Cluster {
+    /// Returns the space of deleted data to the file system until the node stops. A step may take seconds, so this runs beside
+    /// [`Cluster::keep_house`].
+    async fn keep_releasing_space(self: Arc<Self>, consensus: Arc<Consensus>) {
+        let (mut stop, mut pause) = (self.stop.subscribe(), RELEASE_IDLE_PAUSE);
+        let mut last_low = None;
+        loop {
+            tokio::select! {
+                () = tokio::time::sleep(pause) => {}
+                _ = stop.wait_for(|s| *s != Stop::Running) => return,
+            }
+            if self.missing_disk_bytes() > 0 {
+                last_low = Some(Instant::now());
+            }
+            let was_low = last_low.is_some_and(|at: Instant| at.elapsed() < URGENT_AFTER_LOW);
+            let urgency = if was_low { Urgency::DiskLow } else { Urgency::Idle };
+            let state = consensus.state();
+            pause = match tokio::task::spawn_blocking(move || release_space(&state, urgency)).await {
+                Ok(Ok(true)) => RELEASE_PAUSE,
+                Ok(Ok(false)) => RELEASE_IDLE_PAUSE,
+                Ok(Err(e)) => return self.halt(&e.fault()),
+                Err(e) => return self.fail(e.to_string()),
+            };
+        }
+    }
+
     /// Each second: the log's mark, durable points by bytes and time, and a look whether Raft lives.
     pub(super) async fn keep_house(self: Arc<Self>, consensus: Arc<Consensus>) {
-        const EVERY: Duration = Duration::from_secs(30);
+        self.keep("the task that releases disk space", self.clone().keep_releasing_space(consensus.clone()));
+        let retain_bytes = retainable_bytes(self.options.retain_bytes);
         let mut tick = tokio::time::interval(Duration::from_secs(1));
         let mut last_point = Instant::now();
         let (mut stop, mut disk_then) = (self.stop.subscribe(), consensus.log().disk_bytes());
@@ -71,20 +129,22 @@ impl Cluster {
             self.look_at_disk().await;
             // What was superseded while nobody writes goes as well.
             let state = consensus.state();
-            match tokio::task::spawn_blocking(move || reclaim(&state)).await {
-                Ok(Ok(())) => {}
+            match tokio::task::spawn_blocking(move || reclaim(&state, RECLAIM_KEYS)).await {
+                Ok(Ok(_)) => {}
                 Ok(Err(e)) => return self.halt(&e.fault()),
                 Err(e) => return self.fail(e.to_string()),
             }
             let disk = consensus.log().disk_bytes();
-            consensus.bound_log(disk, self.options.retain_bytes).await;
+            let missing = self.missing_disk_bytes();
+            consensus.bound_log(disk, room::log_limit(retain_bytes, disk, missing)).await;
             disk_then = disk_then.min(disk);
             let grown = disk.saturating_sub(disk_then) >= POINT_BYTES.min(self.options.retain_bytes / 4)
                 || picture.applied.saturating_sub(index_then) >= self.options.raft.retain_entries
                 || consensus.state().is_filling()
                 || std::mem::take(&mut replayed);
             // One that is asked for while another is under way would not be made.
-            let due = (grown && picture.snapshot >= index_then) || last_point.elapsed() >= EVERY;
+            let interval = if missing > 0 { CHECKPOINT_INTERVAL_IF_LOW } else { CHECKPOINT_INTERVAL };
+            let due = (grown && picture.snapshot >= index_then) || last_point.elapsed() >= interval;
             if picture.applied > index_then && due && consensus.state().can_write() {
                 consensus.durable_point().await;
                 (last_point, disk_then, index_then) = (Instant::now(), disk, picture.applied);

@@ -48,6 +48,23 @@ pub(super) fn check(path: &Path, wanted: EngineKind) -> Result<EngineKind> {
     }
 }
 
+/// The engine of the store at `path`, if there is one. Falls back on the layout of its files if the format marker is corrupt.
+pub fn detect_engine(path: &Path) -> Option<EngineKind> {
+    let marker = fs::read_to_string(path.join("format")).unwrap_or_default();
+    let by_marker = FORMATS.iter().find(|(_, format)| *format == marker).map(|(kind, _)| *kind);
+    let layouts = [(EngineKind::Sled, "tree/metadata"), (EngineKind::Fjall, "tree/tables")];
+    by_marker.or_else(|| layouts.into_iter().find(|(_, dir)| path.join(dir).is_dir()).map(|(kind, _)| kind))
+}
+
+/// Makes `engine` the engine of the store that will be created at `path`, whatever the configuration says then.
+///
+/// # Errors
+/// I/O errors.
+pub fn record_engine(path: &Path, engine: EngineKind) -> Result<()> {
+    check(path, engine)?;
+    crate::files::keep_name(path).map_err(|e| StorageError::io(path, &e))
+}
+
 /// Whether a version that writes otherwise wrote this mark: only the numbers differ, or it names another format.
 fn is_another_format(found: &str) -> bool {
     let number = |mark: &str| -> Option<u64> {

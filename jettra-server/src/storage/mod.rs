@@ -47,6 +47,7 @@ use bytes::Bytes;
 use crate::remedy::Kind;
 pub use ahead::ReadAhead;
 pub use batch::Batch;
+pub use format::{detect_engine, record_engine};
 pub use open::{EngineKind, Options};
 pub use scan::{Scan, as_slice};
 pub use store::Store;
@@ -89,6 +90,20 @@ impl StorageError {
     pub fn io(path: &Path, e: &io::Error) -> Self {
         StorageError::of_kind(path, Kind::of(e), e.to_string())
     }
+
+    /// Whether disk space or file descriptors were lacking, which may pass.
+    pub fn is_shortage(&self) -> bool {
+        matches!(self.kind, Kind::DiskFull | Kind::ProcessFiles | Kind::SystemFiles)
+    }
+}
+
+/// How much work it is worth to free disk space.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Urgency {
+    /// The disk has space: free only large amounts, and yield to writes.
+    Idle,
+    /// The disk is near its reserve: free whatever can be freed.
+    DiskLow,
 }
 
 /// Where an engine notes, in the directory of a store, up to where a durable point has written: what goes missing of it is
@@ -150,6 +165,16 @@ pub trait Engine: Send + Sync + 'static {
     /// Bytes that have to be free on the disk, so that it can put together what was written.
     fn bytes_to_merge(&self) -> u64 {
         0
+    }
+
+    /// The number of sorted runs that wait for a compaction. A read may have to search each of them.
+    fn unmerged_runs(&self) -> usize {
+        0
+    }
+
+    /// Does one bounded step of returning the space of deleted data to the file system. Returns whether there may be more to do.
+    fn release_space(&self, _urgency: Urgency) -> Result<bool> {
+        Ok(false)
     }
 
     /// Whether the files that a write needs can be opened at the moment.

@@ -11,6 +11,7 @@
 //! the last durable point, which the Raft log gives again.
 
 use std::ops::Bound;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -19,7 +20,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::batch::Batch;
 use super::scan::{Scan, as_slice};
-use super::{ChunkLimit, Engine, Order, Pair, Result, StorageError, is_empty_range, keys};
+use super::{ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys};
 use crate::lasting::Unless;
 
 /// What a key in memory takes beside its bytes, about: its place in the map, whose leaves are two thirds full where keys come in no
@@ -27,6 +28,10 @@ use crate::lasting::Unless;
 const ENTRY_BYTES: usize = 144;
 /// Writes of the buffer that one step over it looks at, at most, where fewer pairs are wanted.
 const LONGEST_STEP: usize = 4096;
+
+/// Deleted bytes that justify a checkpoint and a search for garbage, while the disk has space and while it is low.
+const WORTH_RELEASING: u64 = 32 << 20;
+const WORTH_RELEASING_IF_LOW: u64 = 256 << 10;
 
 /// Waits until what the state may hold already is safe elsewhere, too.
 type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
@@ -43,6 +48,10 @@ pub struct Store {
     before: OnceLock<Before>,
     /// The first failure of the engine. From then on everything is refused.
     failure: OnceLock<StorageError>,
+    /// Bytes of deleted data whose deletes are still in the buffer.
+    deleted_in_buffer: AtomicU64,
+    /// Bytes of deleted data whose deletes the engine has, and whose space it was not asked to release yet.
+    deleted_in_engine: AtomicU64,
 }
 
 #[derive(Default)]
@@ -69,6 +78,8 @@ impl Store {
             point: Mutex::new(()),
             before: OnceLock::new(),
             failure: OnceLock::new(),
+            deleted_in_buffer: AtomicU64::new(0),
+            deleted_in_engine: AtomicU64::new(0),
         }
     }
 
@@ -119,9 +130,46 @@ impl Store {
         self.engine.is_busy() || taken(&self.buffer.read().fresh) >= self.most
     }
 
-    /// Bytes that have to be free on the disk, or what is deleted gives none back.
+    /// Bytes that have to be free on the disk to write the buffer and to compact it with the earlier writes.
     pub fn bytes_to_merge(&self) -> u64 {
-        self.engine.bytes_to_merge()
+        let buffered = {
+            let buffer = self.buffer.read();
+            buffer.fresh.size() + buffer.frozen.as_ref().map_or(0, |frozen| frozen.size())
+        };
+        self.engine.bytes_to_merge() + 2 * buffered as u64
+    }
+
+    /// The number of sorted runs that wait for a compaction.
+    pub fn unmerged_runs(&self) -> usize {
+        self.engine.unmerged_runs()
+    }
+
+    /// Notes that a batch which was just applied deleted `bytes` of keys and values.
+    pub fn note_deleted(&self, bytes: usize) {
+        self.deleted_in_buffer.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Does one bounded step of returning the space of deleted data to the file system, starting with a checkpoint if the deletes
+    /// are still in the buffer. Returns whether there may be more to do. Blocks.
+    pub fn release_space(&self, urgency: Urgency) -> Result<bool> {
+        self.works()?;
+        let threshold = if urgency == Urgency::DiskLow { WORTH_RELEASING_IF_LOW } else { WORTH_RELEASING };
+        if self.deleted_in_buffer.load(Ordering::Relaxed) >= threshold && self.can_write() {
+            self.durable_point()?;
+        }
+        let deleted = self.deleted_in_engine.load(Ordering::Relaxed);
+        // Overwritten data is garbage too and is not counted, so a low disk is always worth a search.
+        if urgency == Urgency::Idle && deleted < threshold {
+            return Ok(false);
+        }
+        let has_more = self.keep(self.engine.release_space(urgency))?;
+        if !has_more {
+            // A concurrent checkpoint may have added more.
+            self.deleted_in_engine
+                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |now| now.checked_sub(deleted))
+                .ok();
+        }
+        Ok(has_more)
     }
 
     /// Whether a durable point can be made at the moment: not while too few files can be opened.
@@ -133,6 +181,7 @@ impl Store {
     pub fn durable_point(&self) -> Result<()> {
         let _one = self.point.lock();
         self.works()?;
+        let deleted = self.deleted_in_buffer.swap(0, Ordering::Relaxed);
         let frozen = {
             let mut buffer = self.buffer.write();
             let fresh = Arc::new(std::mem::take(&mut buffer.fresh));
@@ -153,6 +202,7 @@ impl Store {
             metrics::histogram!("jettra_store_write_seconds").record(began.elapsed().as_secs_f64());
             metrics::counter!("jettra_store_written_bytes_total").increment(frozen.size() as u64);
         }
+        self.deleted_in_engine.fetch_add(deleted, Ordering::Relaxed);
         let mut buffer = self.buffer.write();
         buffer.frozen = None;
         buffer.points += u64::from(!frozen.is_empty());

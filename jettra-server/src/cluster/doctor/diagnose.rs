@@ -86,6 +86,7 @@ const FINDINGS: &[Finding] = &[
     votes::leaderless,
     replication::digest_alarms,
     machines::disks,
+    machines::unmerged_runs,
     votes::silent,
     votes::absent,
     votes::tolerance,

@@ -19,6 +19,8 @@ const FSYNCS: u64 = 50;
 const CERTIFICATE_MS: u64 = 30 * 86_400_000;
 /// Less free than so many times the reserve is almost full.
 const ALMOST: u64 = 4;
+/// More unmerged runs than this mean that compactions do not fit on the disk or cannot open their files.
+const MAX_UNMERGED_RUNS: usize = 32;
 
 pub(super) fn disks(sight: &Sight, found: &mut Vec<Found>) {
     for member in &sight.members {
@@ -72,6 +74,26 @@ pub(super) fn disks(sight: &Sight, found: &mut Vec<Found>) {
                 next,
             });
         }
+    }
+}
+
+pub(super) fn unmerged_runs(sight: &Sight, found: &mut Vec<Found>) {
+    for member in &sight.members {
+        let Some(report) = member.report.as_ref().filter(|report| report.unmerged_runs > MAX_UNMERGED_RUNS) else {
+            continue;
+        };
+        found.push(Found {
+            key: format!("runs {}", member.id),
+            since: None,
+            what: format!("the store of {} cannot be compacted: {} runs have piled up", member.id, report.unmerged_runs),
+            works: "everything, but reads get slower with each run".to_owned(),
+            at_risk: format!("{} stops at 200 runs; no data is lost", member.id),
+            next: format!(
+                "free or add space where {} keeps {dir} (df -h {dir}); if there is space, raise its limit of open files",
+                member.id,
+                dir = report.data_dir
+            ),
+        });
     }
 }
 

@@ -27,6 +27,7 @@ fn patient(n: u64) -> Patient {
         disk_free: 100 << 30,
         disk_total: 200 << 30,
         disk_reserve: 256 * MIB,
+        unmerged_runs: 3,
         fsyncs: 1000,
         fsync_p99_us: 2_000,
         fsync_all_us: 1_500_000,
@@ -205,6 +206,11 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             "an almost full disk",
             |s| report(s, 2).disk_free = 1000 * MIB,
             &[("the disk of node3 is almost full: 1000 MiB of 200 GiB are free", "df -h /data/node3")],
+        ),
+        (
+            "runs that pile up",
+            |s| report(s, 1).unmerged_runs = 40,
+            &[("the store of node2 cannot be compacted: 40 runs have piled up", "df -h /data/node2")],
         ),
         (
             "clocks apart",

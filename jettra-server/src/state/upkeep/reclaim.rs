@@ -54,6 +54,7 @@ fn reclaim(store: &Store, horizon: Horizon, most: Owed, swept: &mut Swept) -> Re
         batch: Batch::default(),
         left: max_keys,
         bytes: most.bytes,
+        deleted_bytes: 0,
         horizon: horizon.rev,
         within,
         reached: Vec::new(),
@@ -69,6 +70,7 @@ fn reclaim(store: &Store, horizon: Horizon, most: Owed, swept: &mut Swept) -> Re
     let deleted = max_keys - sweep.left;
     if deleted > 0 {
         store.apply(sweep.batch)?;
+        store.note_deleted(sweep.deleted_bytes);
     }
     Ok(deleted)
 }
@@ -80,6 +82,8 @@ struct Sweep<'a> {
     left: usize,
     /// Bytes that may still be read for that.
     bytes: usize,
+    /// Bytes of the keys and values in the ranges that were deleted.
+    deleted_bytes: usize,
     /// The revision of the oldest view that is needed.
     horizon: u64,
     /// See [`Swept::within`].
@@ -240,6 +244,7 @@ impl Sweep<'_> {
             self.reached = last.to_vec();
             let size: usize = chunk.iter().map(|(key, value)| key.len() + value.len()).sum();
             self.bytes = self.bytes.saturating_sub(size);
+            self.deleted_bytes += size;
             for (key, _) in &chunk {
                 self.delete(key.to_vec());
             }

@@ -1,7 +1,6 @@
 //! Merges the sorted runs that durable points write: reads then look into few of them, and what is hidden goes.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -9,15 +8,18 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use lsm_tree::compaction::Leveled;
-use lsm_tree::{AbstractTree as _, AnyTree, SequenceNumberCounter};
+use lsm_tree::{AbstractTree as _, SeqNo};
 use parking_lot::{Mutex, MutexGuard};
 
+use super::garbage::{Collector, Step};
+use super::manifest::{self, Levels};
 use super::pace::Pace;
-use super::{guarded, manifest};
+use super::rewrite::{self, Output, free_bytes};
+use super::tree::Tree;
+use super::{MAX_RUNS, guarded, tables};
 use crate::descriptors;
-use crate::machine::disk_space;
 use crate::remedy::Kind;
-use crate::storage::{Result, StorageError};
+use crate::storage::{Result, StorageError, Urgency};
 
 /// With so many runs that are not merged yet each write gives merges some time. If one write waited for all that is due, clients
 /// would wait for longer than their requests may take.
@@ -25,8 +27,8 @@ const MANY_RUNS: usize = 12;
 /// That time, and how often it is looked meanwhile whether they have caught up.
 const DELAY: Duration = Duration::from_secs(1);
 const LOOK: Duration = Duration::from_millis(10);
-/// With so many a write waits for a merge, however long that takes.
-const MOST_RUNS: usize = 24;
+/// With so many a write waits for a merge, however long that takes, if any merge fits on the disk.
+pub(super) const MOST_RUNS: usize = 24;
 /// So many runs are merged together. Fewer would be merged sooner, and what they go into written again more often: with a million
 /// documents that takes a tenth of the writes.
 const RUNS: u8 = 8;
@@ -36,6 +38,8 @@ const QUIET: Duration = Duration::from_secs(2);
 const WORTH_IT: usize = 32 << 20;
 /// Files that a merge opens at once, about: those it reads, and one that it writes.
 const FILES_A_MERGE: usize = 32;
+/// Files that a merge opens in addition to one for each run of level 0. A rewrite needs no others.
+const FILES_BESIDE_RUNS: usize = 8;
 /// Bytes of a table that a merge writes. It is synced as a whole, and the log's flushes wait for the disk meanwhile.
 const TABLE: u64 = 16 << 20;
 /// How much a merge gives way to clients: at 5, a busy processor gives it a third of what it gives them.
@@ -44,21 +48,18 @@ const NICENESS: i32 = 5;
 
 /// The thread that merges. It ends when this is dropped.
 pub(super) struct Compaction {
-    merger: Arc<Merger>,
+    pub(super) merger: Arc<Merger>,
     pace: Pace,
-    wake: Option<SyncSender<()>>,
+    pub(super) wake: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-struct Merger {
-    path: std::path::PathBuf,
-    tree: AnyTree,
-    /// The next write's number: whatever an older one hides can go.
-    next: SequenceNumberCounter,
+pub(super) struct Merger {
+    tree: Arc<Tree>,
     /// Bytes that were written since all runs were merged.
     fresh: AtomicUsize,
-    /// Held during a merge.
-    one: Mutex<()>,
+    /// Held during a merge or rewrite.
+    one: Mutex<Collector>,
     /// Held during a write, whose tables no manifest names yet. It is taken after `one`.
     writing: Mutex<()>,
     /// The first failure that does not pass, which the next write tells.
@@ -66,23 +67,24 @@ struct Merger {
 }
 
 impl Compaction {
-    pub fn start(path: &Path, tree: AnyTree, next: SequenceNumberCounter, pace: Pace) -> Result<Compaction> {
+    pub fn start(tree: Arc<Tree>) -> Result<Compaction> {
         let (one, writing, failure) = (Mutex::default(), Mutex::default(), Mutex::default());
-        let merger = Merger { path: path.to_owned(), tree, next, fresh: AtomicUsize::new(0), one, writing, failure };
-        let merger = Arc::new(merger);
+        let pace = tree.settings.pace.clone();
+        let merger = Arc::new(Merger { tree, fresh: AtomicUsize::new(0), one, writing, failure });
         // One wake-up is enough: what comes meanwhile is seen by the next look.
         let (wake, woken) = sync_channel(1);
         let working = (merger.clone(), pace.clone());
         let thread = std::thread::Builder::new().name("compaction".to_owned());
-        let thread =
-            thread.spawn(move || working.0.work(&woken, &working.1)).map_err(|e| StorageError::io(path, &e))?;
+        let thread = thread
+            .spawn(move || working.0.work(&woken, &working.1))
+            .map_err(|e| StorageError::io(merger.tree.path(), &e))?;
         Ok(Compaction { merger, pace, wake: Some(wake), thread: Some(thread) })
     }
 
     /// So many bytes were written.
     pub fn wake(&self, bytes: usize) {
         self.merger.fresh.fetch_add(bytes, Ordering::Relaxed);
-        self.pace.note_write(self.merger.tree.l0_run_count());
+        self.pace.note_write(self.merger.tree.runs());
         // Where it is full, the thread is about to look.
         self.wake.as_ref().map(|wake| wake.try_send(()).ok());
     }
@@ -94,13 +96,48 @@ impl Compaction {
 
     /// Waits until there are not too many runs. Tells a failure of an earlier merge. Who writes then, holds what this gives.
     pub fn keep_up(&self) -> Result<MutexGuard<'_, ()>> {
-        let (runs, began) = (|| self.merger.tree.l0_run_count(), Instant::now());
+        let (runs, began) = (|| self.merger.tree.runs(), Instant::now());
         while runs() >= MANY_RUNS && self.merger.one.is_locked() && began.elapsed() < DELAY {
             std::thread::sleep(LOOK);
         }
-        while runs() >= MOST_RUNS && self.merger.merge(RUNS)? {}
-        self.merger.failure.lock().clone().map_or(Ok(()), Err)?;
-        Ok(self.merger.writing.lock())
+        while runs() >= MOST_RUNS && (self.merger.merge(RUNS)? || self.merger.merge_small_runs(true)?) {}
+        let writing = self.merger.writing.lock();
+        self.merger.works()?;
+        if runs() >= MAX_RUNS {
+            let kind = if descriptors::has_room(FILES_BESIDE_RUNS) { Kind::DiskFull } else { Kind::ProcessFiles };
+            let what = format!("{} runs cannot be merged, and no more can be added", runs());
+            return Err(StorageError::of_kind(self.merger.tree.path(), kind, what));
+        }
+        Ok(writing)
+    }
+
+    /// Does one step of freeing the disk space of deleted data. Returns whether there may be more to do.
+    pub fn release_space(&self, urgency: Urgency) -> Result<bool> {
+        let merger = &self.merger;
+        let is_postponed = urgency == Urgency::Idle && !self.pace.is_calm();
+        let Some(mut collector) = merger.one.try_lock().filter(|_| !is_postponed) else { return Ok(true) };
+        merger.works()?;
+        if !descriptors::has_room(FILES_BESIDE_RUNS) {
+            return Ok(true);
+        }
+        match collector.step(&merger.tree, urgency)? {
+            Step::Replace(replacements) => {
+                let _no_write = merger.writing.lock();
+                let mut levels = merger.tree.tables().entries();
+                replacements.apply(&mut levels);
+                merger.install(&levels, &replacements.new_tables())
+            }
+            Step::Later => Ok(true),
+            // The disk reserve includes the space to merge level 0, so merging a large one lowers the reserve.
+            Step::NothingFound
+                if urgency == Urgency::DiskLow
+                    && tables::bytes(merger.tree.tables().level_zero()) >= WORTH_IT as u64 =>
+            {
+                drop(collector);
+                merger.merge(2)
+            }
+            Step::NothingFound | Step::Unchanged => Ok(false),
+        }
     }
 }
 
@@ -132,7 +169,11 @@ impl Merger {
                 Err(RecvTimeoutError::Disconnected) => return,
             };
             while !pace.has_stopped() {
-                match self.merge(std::mem::replace(&mut runs, RUNS)) {
+                let merged = match self.merge(std::mem::replace(&mut runs, RUNS)) {
+                    Ok(false) if self.tree.runs() >= MANY_RUNS => self.merge_small_runs(false),
+                    merged => merged,
+                };
+                match merged {
                     Ok(true) => {}
                     Ok(false) => break,
                     Err(_) if pace.has_stopped() => return,
@@ -146,45 +187,88 @@ impl Merger {
         }
     }
 
+    /// Returns the first permanent failure, after which the tree must not be changed.
+    fn works(&self) -> Result<()> {
+        self.failure.lock().clone().map_or(Ok(()), Err)
+    }
+
     /// Does one merge, if there is one to do: of the newest runs where there are so many.
-    fn merge(&self, runs: u8) -> Result<bool> {
+    pub(super) fn merge(&self, runs: u8) -> Result<bool> {
         let _one = self.one.lock();
+        self.works()?;
         // It can be done later; the next write asks for it again.
-        if !descriptors::has_room(FILES_A_MERGE) || !self.has_room() {
+        if !descriptors::has_room(FILES_A_MERGE.max(self.tree.runs() + FILES_BESIDE_RUNS)) || !self.has_room() {
             return Ok(false);
         }
-        let (before, first_table) = (self.tree.current_version().id(), self.tree.next_table_id());
-        let merged = guarded(&self.path, "merge", || {
+        let tree = self.tree.library();
+        let (before, first_table) = (tree.current_version().id(), tree.next_table_id());
+        let merged = guarded(self.tree.path(), "merge", || {
             // Their product is the size of the first level, which stays.
             let size = TABLE * u64::from(RUNS / runs);
             let tables = Leveled::default().with_table_target_size(size).with_l0_threshold(runs);
-            self.tree.compact(Arc::new(tables), self.next.get())
+            // Reads hold their own tables, so the library need not keep any older version. It would keep their files too.
+            tree.compact(Arc::new(tables), SeqNo::MAX)
         });
+        self.tree.refresh();
         match merged {
-            Ok(()) => Ok(self.tree.current_version().id() != before),
-            // Somebody took the room meanwhile. All that was to be merged is still there.
-            Err(e) if matches!(e.kind, Kind::DiskFull | Kind::ProcessFiles | Kind::SystemFiles) => {
-                if !self.undo(first_table).map_err(|e| StorageError::io(&self.path, &e))? {
-                    return Err(e);
-                }
-                tracing::warn!(why = %e.what, "a merge of the store was given up, and is made later");
-                Ok(false)
+            Ok(()) => Ok(tree.current_version().id() != before),
+            Err(e) => {
+                let _no_write = self.writing.lock();
+                let begun: Vec<u64> = (first_table..tree.next_table_id()).collect();
+                self.give_up(e, &begun)
             }
-            Err(e) => Err(e),
         }
     }
 
-    /// Removes the tables that a merge has begun, which the library would do only at the next start. Says whether it could: not where
-    /// the merge has come as far as to name them on disk.
-    fn undo(&self, first_table: u64) -> std::io::Result<bool> {
-        let _no_write = self.writing.lock();
-        let (dir, version) = (self.path.join("tree"), self.tree.current_version());
-        if manifest::number(&dir)? != version.id() {
+    /// Merges adjacent runs of level 0 within that level. See [`rewrite::choose_runs`]. Returns whether it merged any.
+    pub(super) fn merge_small_runs(&self, is_required: bool) -> Result<bool> {
+        // A write may regroup the tables of level 0 into other runs.
+        let (_one, _no_write) = (self.one.lock(), self.writing.lock());
+        self.works()?;
+        let (tree, tables) = (&self.tree, self.tree.tables());
+        let sizes: Vec<u64> = tables.level_zero().chunks(1).map(tables::bytes).collect();
+        let chosen = rewrite::choose_runs(&sizes, free_bytes(&tree.dir), is_required);
+        let Some(chosen) = chosen.filter(|_| descriptors::has_room(FILES_BESIDE_RUNS)) else { return Ok(false) };
+        let output = Output { dir: &tree.dir, id: tree.new_table_id()?, pace: &tree.settings.pace };
+        let runs = &tables.level_zero()[chosen.clone()];
+        let merged = match guarded(tree.path(), "merge", || rewrite::merge_runs(runs, &output)) {
+            Ok(merged) => merged,
+            Err(e) => return self.give_up(e, &[output.id]),
+        };
+        let mut levels = tables.entries();
+        drop(tables);
+        levels[0].splice(chosen, merged.map(|table| vec![table]));
+        self.install(&levels, &[output.id])
+    }
+
+    /// Puts `levels` in use, which lists `new_tables` for the first time. Returns whether it did. The caller holds both locks.
+    fn install(&self, levels: &Levels, new_tables: &[u64]) -> Result<bool> {
+        // After a write that failed at its very end, the manifest on disk lists a table that `levels` lacks.
+        if !self.tree.is_current().map_err(|e| StorageError::io(&self.tree.dir, &e))? {
             return Ok(false);
         }
-        let named: BTreeSet<u64> = version.iter_tables().map(|table| table.id()).collect();
-        for table in (first_table..self.tree.next_table_id()).filter(|table| !named.contains(table)) {
-            match std::fs::remove_file(dir.join(format!("tables/{table}"))) {
+        self.tree.install(levels).map(|()| true).or_else(|e| self.give_up(e, new_tables))
+    }
+
+    /// Handles the `error` of a merge that has begun `tables`. A lack of space or descriptors passes, unless the merge has already
+    /// switched the manifest on disk. The caller holds both locks.
+    fn give_up(&self, error: StorageError, tables: &[u64]) -> Result<bool> {
+        if !(error.is_shortage() && self.undo(tables).unwrap_or(false)) {
+            return Err(self.failure.lock().get_or_insert(error).clone());
+        }
+        tracing::warn!(why = %error.what, "a merge of the store was given up, and is made later");
+        Ok(false)
+    }
+
+    /// Removes those of `tables` that are not in use, which the library would do only at the next start. Says whether it could: not
+    /// where the merge has come as far as to name them on disk.
+    fn undo(&self, tables: &[u64]) -> std::io::Result<bool> {
+        if !self.tree.is_current()? {
+            return Ok(false);
+        }
+        let named: BTreeSet<u64> = self.tree.tables().runs().flatten().map(|table| table.id()).collect();
+        for table in tables.iter().filter(|table| !named.contains(table)) {
+            match std::fs::remove_file(manifest::table_path(&self.tree.dir, *table)) {
                 Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(e),
                 _ => {}
             }
@@ -194,8 +278,8 @@ impl Merger {
 
     /// What a merge reads, about: the runs and the level that they go into. It goes only when all is written anew.
     fn size(&self) -> u64 {
-        let version = self.tree.current_version();
-        let mut levels = version.iter_levels().map(|level| level.size());
+        let tables = self.tree.tables();
+        let mut levels = tables.levels.iter().map(|level| tables::bytes(level));
         // The library fills the levels from the last one upwards, and begins another where one is full.
         levels.next().unwrap_or(0) + levels.sum::<u64>().min(TABLE * u64::from(RUNS))
     }
@@ -203,68 +287,6 @@ impl Merger {
     /// Whether what a merge writes fits on the disk.
     fn has_room(&self) -> bool {
         let size = self.size();
-        disk_space(&self.path).is_none_or(|(_, free)| free > size + size / 8)
-    }
-}
-
-#[cfg(all(test, target_os = "linux"))]
-#[allow(clippy::unwrap_used)]
-mod tests {
-    use bytes::Bytes;
-
-    use crate::storage::fjall::FjallEngine;
-    use crate::storage::{Batch, Engine as _};
-
-    use super::*;
-
-    /// A store whose thread merges nothing, with so many runs over the same 100 keys.
-    fn with_runs(dir: &Path, runs: usize) -> FjallEngine {
-        let mut engine = FjallEngine::open(dir, 1 << 20).unwrap();
-        drop(engine.compaction.wake.take());
-        (0..runs).for_each(|run| write(&engine, run));
-        engine
-    }
-
-    fn write(engine: &FjallEngine, run: usize) {
-        let mut batch = Batch::default();
-        (0..100).for_each(|key| batch.put(vec![key], Bytes::from(vec![run as u8; 1_000])));
-        engine.write(&batch).unwrap();
-    }
-
-    #[test]
-    fn the_room_for_a_merge_counts_what_was_merged_before() {
-        let dir = tempfile::tempdir().unwrap();
-        let engine = with_runs(dir.path(), 2);
-        assert!(engine.compaction.merger.merge(2).unwrap());
-        assert_eq!(engine.tree.l0_run_count(), 0);
-        assert!(engine.bytes_to_merge() > 100_000);
-    }
-
-    #[test]
-    fn a_write_waits_for_a_merge_where_there_are_too_many_runs() {
-        let dir = tempfile::tempdir().unwrap();
-        let engine = with_runs(dir.path(), MOST_RUNS);
-        assert_eq!(engine.tree.l0_run_count(), MOST_RUNS);
-        write(&engine, MOST_RUNS);
-        assert_eq!(engine.tree.l0_run_count(), 1);
-    }
-
-    #[test]
-    fn a_merge_that_finds_the_disk_full_leaves_nothing_and_is_made_later() {
-        let dir = tempfile::tempdir().unwrap();
-        let engine = with_runs(dir.path(), 3);
-        let tables = || std::fs::read_dir(dir.path().join("tree/tables")).unwrap().count();
-        // There is room for its table, and none for the manifest.
-        let manifest = dir.path().join(format!("tree/v{}", engine.tree.current_version().id() + 1));
-        std::os::unix::fs::symlink("/dev/full", &manifest).unwrap();
-        assert!(!engine.compaction.merger.merge(2).unwrap());
-        assert_eq!(tables(), 3);
-
-        std::fs::remove_file(manifest).unwrap();
-        write(&engine, 3);
-        assert!(engine.compaction.merger.merge(2).unwrap());
-        drop(engine);
-        let engine = FjallEngine::open(dir.path(), 1 << 20).unwrap();
-        assert_eq!(engine.get(&[99]).unwrap().unwrap()[..], [3; 1_000]);
+        free_bytes(&self.tree.dir) > size + size / 8
     }
 }

@@ -9,11 +9,20 @@
 //!
 //! The library believes `current` and the manifest as they are. A flipped bit there would leave out tables without a word,
 //! and so would an older `current`, which a file system that lost a rename gives back. So both are looked at first.
+//!
+//! A manifest is an archive of named sections (crate `sfa`). Only the section `tables` is read and written here:
+//!
+//! ```text
+//! levels u8, each: runs u8, each: tables u32, each: id u64, 0 u8, checksum u128, global seqno u64      (little-endian)
+//! ```
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::io;
+use std::io::{self, Cursor, Write as _};
 use std::path::{Path, PathBuf};
 
+use bytes::{Buf as _, BufMut as _};
+use lsm_tree::Table;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::descriptors::patiently;
@@ -64,16 +73,10 @@ pub(super) fn prepare(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> R
     Ok(tree)
 }
 
-/// Notes that a durable point has written the manifest in use. Returns when the note is on disk.
-pub(super) fn mark(store: &Path) -> Result<()> {
-    let write = || {
-        let tree = store.join("tree");
-        let line = sealed::line(&number(&tree)?.to_string());
-        // A merge may have just renamed it: not every file system keeps what was renamed in different places in order.
-        fs::File::open(&tree)?.sync_all()?;
-        crate::files::write(&mark_path(store), line.as_bytes())
-    };
-    write().map_err(|e| StorageError::io(&mark_path(store), &e))
+/// Notes that a checkpoint has written manifest `number`, which must be on disk. Returns when the note is on disk.
+pub(super) fn mark(store: &Path, number: u64) -> Result<()> {
+    let mark = mark_path(store);
+    crate::files::write(&mark, sealed::line(&number.to_string()).as_bytes()).map_err(|e| StorageError::io(&mark, &e))
 }
 
 fn marked(mark: &Path) -> io::Result<Option<u64>> {
@@ -95,4 +98,116 @@ fn check(tree: &Path, marked: Option<u64>) -> Result<()> {
         return Err(StorageError::damage(&manifest, "it does not fit the checksum in `current`"));
     }
     Ok(())
+}
+
+/// The name of the section that lists the tables.
+const TABLES: &[u8] = b"tables";
+
+/// A table as a manifest lists it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct TableEntry {
+    pub id: u64,
+    pub checksum: u128,
+    /// Added to the sequence number of each item in the table.
+    pub global_seqno: u64,
+}
+
+impl TableEntry {
+    pub fn of(table: &Table) -> TableEntry {
+        TableEntry { id: table.id(), checksum: table.checksum().into_u128(), global_seqno: table.global_seqno() }
+    }
+}
+
+/// The tables of each run of each level.
+pub(super) type Levels = Vec<Vec<Vec<TableEntry>>>;
+
+pub(super) fn table_path(tree: &Path, id: u64) -> PathBuf {
+    tree.join(format!("tables/{id}"))
+}
+
+/// The names and contents of the sections of manifest `number`.
+fn sections(tree: &Path, number: u64) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    let bytes = patiently(|| fs::read(tree.join(format!("v{number}"))))?;
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "the manifest cannot be parsed");
+    let archive = sfa::Reader::from_reader(&mut Cursor::new(&bytes)).map_err(|_| invalid())?;
+    let section = |entry: &sfa::TocEntry| {
+        let content = bytes.get(usize::try_from(entry.pos()).ok()?..)?.get(..usize::try_from(entry.len()).ok()?)?;
+        Some((entry.name().to_vec(), content.to_vec()))
+    };
+    archive.toc().iter().map(section).collect::<Option<_>>().ok_or_else(invalid)
+}
+
+/// Makes a copy of the manifest in use that lists `levels` instead, and puts the copy in use. Returns when both are on disk.
+pub(super) fn replace_tables(tree: &Path, levels: &Levels) -> io::Result<()> {
+    let current = number(tree)?;
+    let mut archive = sfa::Writer::from_writer(Cursor::new(Vec::new()));
+    for (name, content) in sections(tree, current)? {
+        let content = if name == TABLES { encode(levels)? } else { content };
+        archive.start(name)?;
+        archive.write_all(&content)?;
+    }
+    let bytes = archive.into_inner().map_err(|e| io::Error::other(format!("{e:?}")))?.into_inner();
+    let next = current + 1;
+    crate::files::write(&tree.join(format!("v{next}")), &bytes)?;
+    let pointer = [&next.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]].concat();
+    crate::files::write(&tree.join("current"), &pointer)
+}
+
+fn encode(levels: &Levels) -> io::Result<Vec<u8>> {
+    let too_many = |_| io::Error::other("the manifest cannot list that many runs");
+    let mut out = vec![u8::try_from(levels.len()).map_err(too_many)?];
+    for level in levels {
+        out.put_u8(u8::try_from(level.len()).map_err(too_many)?);
+        for run in level {
+            out.put_u32_le(u32::try_from(run.len()).map_err(too_many)?);
+            for table in run {
+                out.put_u64_le(table.id);
+                out.put_u8(0);
+                out.put_u128_le(table.checksum);
+                out.put_u64_le(table.global_seqno);
+            }
+        }
+    }
+    Ok(out)
+}
+
+/// Parses the section `tables`, assuming that level 0 has `uncounted` more runs than the section states.
+fn decode(mut bytes: &[u8], mut uncounted: usize) -> Option<Levels> {
+    let mut levels = Vec::new();
+    for _ in 0..bytes.try_get_u8().ok()? {
+        let mut level = Vec::new();
+        for _ in 0..usize::from(bytes.try_get_u8().ok()?) + std::mem::take(&mut uncounted) {
+            let mut run = Vec::new();
+            for _ in 0..bytes.try_get_u32_le().ok().filter(|count| *count > 0)? {
+                let id = bytes.try_get_u64_le().ok()?;
+                bytes.try_get_u8().ok().filter(|checksum_type| *checksum_type == 0)?;
+                let (checksum, global_seqno) = (bytes.try_get_u128_le().ok()?, bytes.try_get_u64_le().ok()?);
+                run.push(TableEntry { id, checksum, global_seqno });
+            }
+            level.push(run);
+        }
+        levels.push(level);
+    }
+    bytes.is_empty().then_some(levels)
+}
+
+/// The tables of the manifest in use if it lists more than 255 runs in level 0. The library then writes every run but only the
+/// lowest byte of their number.
+pub(super) fn overflowed_levels(tree: &Path) -> io::Result<Option<Levels>> {
+    let sections = sections(tree, number(tree)?)?;
+    let Some((_, tables)) = sections.iter().find(|(name, _)| name == TABLES) else { return Ok(None) };
+    let levels = (0..tables.len()).step_by(256).find_map(|uncounted| decode(tables, uncounted));
+    Ok(levels.filter(|levels| levels.first().is_some_and(|level| level.len() > usize::from(u8::MAX))))
+}
+
+/// Removes the table files that `levels` does not list, and returns the highest number that it lists.
+pub(super) fn remove_unlisted_tables(tree: &Path, levels: &Levels) -> io::Result<u64> {
+    let listed: BTreeSet<u64> = levels.iter().flatten().flatten().map(|table| table.id).collect();
+    for file in fs::read_dir(tree.join("tables"))? {
+        let file = file?;
+        if file.file_name().to_str().and_then(|name| name.parse::<u64>().ok()).is_some_and(|id| !listed.contains(&id)) {
+            fs::remove_file(file.path())?;
+        }
+    }
+    Ok(listed.last().copied().unwrap_or(0))
 }

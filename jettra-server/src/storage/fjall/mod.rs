@@ -1,7 +1,9 @@
 //! The log-structured merge tree of fjall (the crate lsm-tree), without fjall's journal: the Raft log is one.
 //!
 //! - `mod`: the engine
+//! - `tree`, `tables`: the open tree, and reads over its tables
 //! - `compaction`: merges what was written, on a thread of its own
+//! - `rewrite`, `garbage`: compactions that need little free disk space, and which tables they pick
 //! - [`manifest`]: which files make up the tree, and whether that can be believed
 //! - `pace`: how flushes and merges give way to others
 //! - `failure`: what the library's errors mean
@@ -14,39 +16,40 @@
 //! - Each block of a table has a checksum that is looked at when it is read. The manifest has one in the pointer, which
 //!   nobody looks at: see [`manifest`].
 //! - A key has no more than one version for us: reads ask for the newest, and a merge drops whatever is hidden.
+//! - A manifest counts the runs of a level in one byte and does not check it: see [`MAX_RUNS`].
+//! - A key has 65 535 bytes at most and a value 4 GiB. Stored keys stay below 2 KiB, and values near the size of a document.
 //! - Dropping the tree while a merge runs elsewhere would leave two trees on one directory once it is opened again. So
 //!   the merge is broken off, and waited for.
 
 mod compaction;
 mod failure;
+mod garbage;
 mod manifest;
 mod pace;
+mod rewrite;
+mod tables;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+mod tree;
 
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use lsm_tree::config::{BlockSizePolicy, CompressionPolicy};
-use lsm_tree::{
-    AbstractTree as _, AnyTree, Cache, CompressionType, DescriptorTable, Guard as _, SeqNo, SequenceNumberCounter,
-};
+use lsm_tree::AbstractTree as _;
 
 use self::compaction::Compaction;
-use self::pace::Pace;
-use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, is_empty_range};
+use self::tree::{Settings, Tree};
+use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range};
 use crate::descriptors;
 use crate::remedy::Kind;
 
-/// Tables that are kept open.
-const OPEN_TABLES: usize = 48;
-/// What was written lately is merged again soon, and packing it takes more than the rest of a merge: only what has come to the
-/// second level is packed, which is most of it.
-const PACKED: [CompressionType; 3] = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
-/// Bytes that are read, checked and cached together. Scans and merges pay by the block, a lone read by its bytes.
-const BLOCK: u32 = 8 << 10;
+/// A write fails rather than add a run to this many in level 0. The library writes an unreadable manifest from 256 on.
+const MAX_RUNS: usize = 200;
 /// Bytes of the longest key that the library takes. None that is stored comes near, but any value of a document may be looked for as one.
 const LONGEST_KEY: usize = u16::MAX as usize;
 /// Pairs that a chunk has room for at first, at most.
@@ -56,35 +59,33 @@ const FILES_A_WRITE: usize = 8;
 
 /// The store on disk.
 pub struct FjallEngine {
-    path: PathBuf,
-    tree: AnyTree,
     compaction: Compaction,
-    pace: Pace,
+    tree: Arc<Tree>,
 }
 
 impl FjallEngine {
     /// Opens the store in `path`, or makes an empty one, with a cache of `cache_bytes`.
     pub fn open(path: &Path, cache_bytes: usize) -> Result<Self> {
-        let pace = Pace::new(path.join("tree/tables"));
-        let dir = manifest::prepare(path, |dir| open_tree(path, dir, cache_bytes, &pace).map(drop))?;
-        let (tree, next) = open_tree(path, &dir, cache_bytes, &pace)?;
-        let compaction = Compaction::start(path, tree.clone(), next, pace.clone())?;
-        Ok(FjallEngine { path: path.to_owned(), tree, compaction, pace })
+        let settings = Settings::new(path, cache_bytes);
+        let dir = manifest::prepare(path, |dir| guarded(path, "opening", || settings.open(dir)).map(drop))?;
+        rewrite::repair_run_count(path, &dir, &settings.pace)?;
+        let tree = Arc::new(Tree::open(settings, dir)?);
+        Ok(FjallEngine { compaction: Compaction::start(tree.clone())?, tree })
     }
+}
 
-    /// Runs `call` in the library; again, where it failed for want of files that may be opened, which passes.
-    fn with<T>(&self, doing: &str, call: impl Fn(&AnyTree) -> lsm_tree::Result<T>) -> Result<T> {
-        let began = Instant::now();
-        loop {
-            match guarded(&self.path, doing, || call(&self.tree)) {
-                Err(e)
-                    if matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles)
-                        && began.elapsed() < descriptors::PATIENCE =>
-                {
-                    std::thread::sleep(descriptors::PAUSE);
-                }
-                done => return done,
+/// Runs `call` in the library; again, where it failed for want of files that may be opened, which passes.
+fn retrying<T>(path: &Path, doing: &str, call: impl Fn() -> lsm_tree::Result<T>) -> Result<T> {
+    let began = Instant::now();
+    loop {
+        match guarded(path, doing, &call) {
+            Err(e)
+                if matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles)
+                    && began.elapsed() < descriptors::PATIENCE =>
+            {
+                std::thread::sleep(descriptors::PAUSE);
             }
+            done => return done,
         }
     }
 }
@@ -95,23 +96,6 @@ fn guarded<T>(path: &Path, doing: &str, call: impl FnOnce() -> lsm_tree::Result<
         Ok(done) => done.map_err(|e| failure::of(path, doing, &e)),
         Err(panic) => Err(failure::panicked(path, doing, &*panic)),
     }
-}
-
-/// The tree in `dir`, and the counter of its writes.
-fn open_tree(path: &Path, dir: &Path, cache_bytes: usize, pace: &Pace) -> Result<(AnyTree, SequenceNumberCounter)> {
-    let (next, visible) = (SequenceNumberCounter::default(), SequenceNumberCounter::default());
-    let config = lsm_tree::Config::new(dir, next.clone(), visible.clone())
-        .use_cache(Arc::new(Cache::with_capacity_bytes(cache_bytes as u64)))
-        .data_block_size_policy(BlockSizePolicy::all(BLOCK))
-        .data_block_compression_policy(CompressionPolicy::new(PACKED))
-        .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_TABLES))))
-        .with_compaction_filter_factory(Some(Arc::new(pace.clone())));
-    let tree = guarded(path, "opening", || config.open())?;
-    if let Some(highest) = tree.get_highest_seqno() {
-        next.fetch_max(highest + 1);
-        visible.fetch_max(highest + 1);
-    }
-    Ok((tree, next))
 }
 
 /// Of a bound that is longer than any key, the last key that can stand before it.
@@ -127,7 +111,8 @@ impl Engine for FjallEngine {
         if key.len() > LONGEST_KEY {
             return Ok(None);
         }
-        self.with("get", |tree| Ok(tree.get(key, SeqNo::MAX)?.map(Bytes::from)))
+        let newest = self.tree.read("get", |tables| tables::find(tables.runs(), key))?;
+        Ok(newest.filter(|item| !item.is_tombstone()).map(|item| item.value.into()))
     }
 
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
@@ -135,15 +120,16 @@ impl Engine for FjallEngine {
         if is_empty_range(from, to) {
             return Ok(Vec::new());
         }
-        self.with("scan", |tree| {
-            let mut range = tree.range::<&[u8], _>((from, to), SeqNo::MAX, None);
+        self.tree.read("scan", |tables| {
+            let mut range = tables::scan(&mut tables.runs(), from, to);
             let (mut chunk, mut bytes) = (Vec::with_capacity(limit.pairs.min(ROOM)), 0);
             while chunk.len() < limit.pairs && (bytes < limit.bytes || chunk.is_empty()) {
                 let next = if order == Order::Ascending { range.next() } else { range.next_back() };
-                let Some(pair) = next else { break };
-                let (key, value) = pair.into_inner()?;
-                bytes += key.len() + value.len();
-                chunk.push((key.into(), value.into()));
+                let Some(item) = next.transpose()? else { break };
+                if !item.is_tombstone() {
+                    bytes += item.key.user_key.len() + item.value.len();
+                    chunk.push((item.key.user_key.into(), item.value.into()));
+                }
             }
             Ok(chunk)
         })
@@ -153,12 +139,25 @@ impl Engine for FjallEngine {
         self.compaction.needs()
     }
 
+    fn unmerged_runs(&self) -> usize {
+        self.tree.runs()
+    }
+
+    fn release_space(&self, urgency: Urgency) -> Result<bool> {
+        self.compaction.release_space(urgency)
+    }
+
+    fn is_busy(&self) -> bool {
+        self.tree.is_reopening()
+    }
+
     fn write(&self, batch: &Batch) -> Result<()> {
         // So that a write is rarely begun in vain.
-        descriptors::wait_for(FILES_A_WRITE).map_err(|e| StorageError::io(&self.path, &e))?;
+        descriptors::wait_for(FILES_A_WRITE).map_err(|e| StorageError::io(self.path(), &e))?;
         let _writing = self.compaction.keep_up()?;
-        self.with("write", |tree| {
-            let (mut ingestion, mut part) = (tree.ingestion()?, self.pace.part());
+        let (tree, pace) = (self.tree.library(), &self.tree.settings.pace);
+        retrying(self.path(), "write", || {
+            let (mut ingestion, mut part) = (tree.ingestion()?, pace.part());
             for (key, write) in batch.iter() {
                 part.add(key.len() + write.value().map_or(0, Bytes::len))?;
                 match write.value() {
@@ -168,20 +167,24 @@ impl Engine for FjallEngine {
                 }
             }
             // The library would write over the manifest in use: an attempt has failed behind its rename.
-            if manifest::number(&self.path.join("tree"))? > tree.current_version().id() {
+            if manifest::number(&self.tree.dir)? > tree.current_version().id() {
                 return Err(
                     std::io::Error::other("an earlier write broke off at its very end: start the node again").into()
                 );
             }
             ingestion.finish()
         })?;
-        manifest::mark(&self.path)?;
+        self.tree.refresh();
+        let marking = Instant::now();
+        manifest::mark(self.path(), self.tree.tables().version)?;
+        // Writing the mark takes two syncs.
+        pace.note_sync_latency(marking.elapsed() / 2);
         self.compaction.wake(batch.size());
         Ok(())
     }
 
     fn path(&self) -> &Path {
-        &self.path
+        self.tree.path()
     }
 
     fn can_write(&self) -> bool {

@@ -3,9 +3,10 @@
 //! - What is written to a table is synced in small parts, and not only as a whole at its end: the log's flushes would wait for all
 //!   of that.
 //! - A merge rests in between while others write, unless there is so much to merge that they would soon have to wait for it.
+//! - A merge gives up before it takes the last free bytes of the disk, which the log needs.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -13,8 +14,16 @@ use std::time::{Duration, Instant};
 use lsm_tree::compaction::filter::Context;
 use lsm_tree::compaction::{CompactionFilter, Factory, ItemAccessor, Verdict};
 
-/// Bytes that are synced at once.
+use crate::machine::disk_space;
+
+/// Bytes that are synced at once on a disk with fast syncs.
 const PART: usize = 2 << 20;
+/// A part grows by [`PART`] for each such time that a sync of a few bytes takes. Otherwise slow syncs would limit throughput.
+const SYNC_PER_PART: Duration = Duration::from_millis(20);
+/// Bytes that a merge writes between two checks of the free disk space.
+const SPACE_CHECK_BYTES: usize = 256 << 10;
+/// A merge leaves a tenth of the disk space that was free when it started, up to this many bytes.
+const MAX_SPACE_LEFT: u64 = 64 << 20;
 /// How long a merge works before it rests.
 const WORK: Duration = Duration::from_millis(4);
 /// Others write if they did so within this time.
@@ -38,6 +47,8 @@ struct Told {
     runs: AtomicUsize,
     /// When somebody wrote last, in milliseconds since `opened`; 0: nobody has.
     written: AtomicU64,
+    /// Bytes that are synced at once.
+    part_bytes: AtomicUsize,
     opened: Instant,
 }
 
@@ -45,7 +56,14 @@ impl Pace {
     /// For the store whose tables lie in `tables`.
     pub fn new(tables: PathBuf) -> Pace {
         let (stops, runs, written) = (AtomicBool::new(false), AtomicUsize::new(0), AtomicU64::new(0));
-        Pace(Arc::new(Told { tables, stops, runs, written, opened: Instant::now() }))
+        Pace(Arc::new(Told {
+            tables,
+            stops,
+            runs,
+            written,
+            part_bytes: AtomicUsize::new(PART),
+            opened: Instant::now(),
+        }))
     }
 
     /// Breaks merges off.
@@ -64,6 +82,18 @@ impl Pace {
         self.0.written.store(self.now() + 1, Ordering::Relaxed);
     }
 
+    /// Notes how long a sync of a few bytes took.
+    pub fn note_sync_latency(&self, latency: Duration) {
+        let parts = (latency.as_millis() / SYNC_PER_PART.as_millis()).clamp(1, 32) as usize;
+        self.0.part_bytes.store(parts * PART, Ordering::Relaxed);
+    }
+
+    /// Whether no checkpoint was written recently.
+    pub fn is_calm(&self) -> bool {
+        let written = self.0.written.load(Ordering::Relaxed);
+        written == 0 || self.now() > written + WRITES_MS
+    }
+
     /// A part of a table.
     pub fn part(&self) -> Part {
         Part { pace: self.clone(), bytes: 0 }
@@ -75,10 +105,8 @@ impl Pace {
 
     /// How many times as long as it has worked a merge rests.
     fn rest(&self) -> u32 {
-        let written = self.0.written.load(Ordering::Relaxed);
-        let is_calm = written == 0 || self.now() > written + WRITES_MS;
         match self.0.runs.load(Ordering::Relaxed) {
-            _ if is_calm => 0,
+            _ if self.is_calm() => 0,
             runs if runs <= CALM_RUNS => 3,
             runs if runs == CALM_RUNS + 1 => 1,
             _ => 0,
@@ -99,7 +127,7 @@ impl Part {
     /// Where they cannot be synced: what was written may be lost.
     pub fn add(&mut self, bytes: usize) -> std::io::Result<bool> {
         self.bytes += bytes;
-        if self.bytes < PART {
+        if self.bytes < self.pace.0.part_bytes.load(Ordering::Relaxed) {
             return Ok(false);
         }
         self.bytes = 0;
@@ -117,19 +145,51 @@ impl Part {
     }
 }
 
+/// Stops a merge before it fills the disk.
+pub(super) struct SpaceGuard {
+    dir: PathBuf,
+    /// Free bytes below which the merge fails.
+    floor: u64,
+    unchecked: usize,
+}
+
+impl SpaceGuard {
+    pub fn new(dir: &Path) -> SpaceGuard {
+        let floor = disk_space(dir).map_or(0, |(_, free)| (free / 10).min(MAX_SPACE_LEFT));
+        SpaceGuard { dir: dir.to_owned(), floor, unchecked: 0 }
+    }
+
+    /// Accounts for `bytes` that are about to be written.
+    ///
+    /// # Errors
+    /// `StorageFull` if they would leave too little free space.
+    pub fn add(&mut self, bytes: usize) -> std::io::Result<()> {
+        self.unchecked += bytes;
+        if self.unchecked < SPACE_CHECK_BYTES {
+            return Ok(());
+        }
+        self.unchecked = 0;
+        match disk_space(&self.dir) {
+            Some((_, free)) if free < self.floor + bytes as u64 => Err(std::io::ErrorKind::StorageFull.into()),
+            _ => Ok(()),
+        }
+    }
+}
+
 impl Factory for Pace {
     fn name(&self) -> &str {
         "pace"
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(Merge { part: self.part(), items: 0, began: Instant::now() })
+        Box::new(Merge { part: self.part(), space: SpaceGuard::new(&self.0.tables), items: 0, began: Instant::now() })
     }
 }
 
 /// A merge under way. It changes nothing in it.
 struct Merge {
     part: Part,
+    space: SpaceGuard,
     items: usize,
     /// When it has last rested.
     began: Instant,
@@ -141,7 +201,9 @@ impl CompactionFilter for Merge {
             return Err(std::io::Error::from(std::io::ErrorKind::Interrupted).into());
         }
         self.items += 1;
-        if self.part.add(item.key().len() + item.value()?.len())? || self.items.is_multiple_of(ITEMS) {
+        let bytes = item.key().len() + item.value()?.len();
+        self.space.add(bytes)?;
+        if self.part.add(bytes)? || self.items.is_multiple_of(ITEMS) {
             let worked = self.began.elapsed();
             if worked >= WORK {
                 std::thread::sleep(worked.min(8 * WORK) * self.part.pace.rest());
@@ -155,6 +217,19 @@ impl CompactionFilter for Merge {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    #[allow(clippy::unwrap_used)]
+    fn slow_syncs_make_larger_parts() {
+        let pace = Pace::new(PathBuf::new());
+        let syncs = |pace: &Pace| {
+            let mut part = pace.part();
+            (0..64).filter(|_| part.add(1 << 20).unwrap()).count()
+        };
+        assert_eq!(syncs(&pace), 32);
+        pace.note_sync_latency(Duration::from_millis(500));
+        assert_eq!(syncs(&pace), 1);
+    }
 
     #[test]
     fn merges_rest_while_others_write_and_there_is_time() {

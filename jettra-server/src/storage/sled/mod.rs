@@ -25,6 +25,8 @@
 //!   never cleared), whatever the size of the cache. So after a durable point that follows many bytes the store is
 //!   closed and opened again, which takes about a second, nearly all of it closing.
 //! - A flush rewrites whole leaves, so large values are kept apart: see `large`.
+//! - Each flush moves some leaves into free slots, frees the slots that earlier flushes left, and truncates files with a free end.
+//!   A flush with nothing to write does none of this, so the space of deleted data returns only after several more writes.
 //! - A frame of its metadata that cannot be read ends them without a word: see `files`.
 
 mod failure;
@@ -49,7 +51,7 @@ use self::files::Mark;
 use self::large::{Head, Stored};
 use self::values::whole;
 use super::batch::Write;
-use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, is_empty_range, mark_path};
+use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, mark_path};
 use crate::descriptors;
 
 /// Entries in a leaf. A flush rewrites whole leaves, so small ones suit scattered writes; it is fixed for a store.
@@ -63,6 +65,8 @@ const PIECE_BYTES: usize = 256 << 10;
 /// Before the store is closed to be opened again, it is flushed until a flush takes so little, at most so often.
 const CALM: Duration = Duration::from_millis(50);
 const CALMING_FLUSHES: usize = 4;
+/// Flushes after a delete by which its space has returned to the file system.
+const RELEASING_FLUSHES: u64 = 16;
 type Db = ::sled::Db<LEAF_FANOUT>;
 type Tree = ::sled::Tree<LEAF_FANOUT>;
 
@@ -95,6 +99,8 @@ pub struct SledEngine {
     is_torn: AtomicBool,
     /// Bytes written since the store was opened.
     written_bytes: AtomicU64,
+    /// How many of the [`RELEASING_FLUSHES`] are still due. Changed under `writer`.
+    flushes_due: AtomicU64,
     /// The number for the next large value.
     next_number: AtomicU64,
     /// Whether there may be a large value; while there is none, a write need not look at what it replaces.
@@ -122,6 +128,7 @@ impl SledEngine {
             writer: Mutex::new(()),
             is_torn: AtomicBool::new(false),
             written_bytes: AtomicU64::new(0),
+            flushes_due: AtomicU64::new(RELEASING_FLUSHES),
             next_number: AtomicU64::new(0),
             has_large: AtomicBool::new(false),
             failure: RwLock::new(None),
@@ -299,6 +306,9 @@ impl Engine for SledEngine {
     fn write(&self, batch: &Batch) -> Result<()> {
         let _one_writer = self.writer.lock();
         self.written_bytes.fetch_add(batch.size() as u64, Ordering::Relaxed);
+        if batch.iter().any(|(_, write)| write.value().is_none()) {
+            self.flushes_due.store(RELEASING_FLUSHES, Ordering::Relaxed);
+        }
         self.is_torn.store(true, Ordering::Relaxed);
         let mut writes = batch.iter().peekable();
         while writes.peek().is_some() {
@@ -317,6 +327,23 @@ impl Engine for SledEngine {
             self.reopen()?;
         }
         Ok(())
+    }
+
+    fn release_space(&self, _: Urgency) -> Result<bool> {
+        let _one_writer = self.writer.lock();
+        let Some(due) = self.flushes_due.load(Ordering::Relaxed).checked_sub(1) else { return Ok(false) };
+        self.flushes_due.store(due, Ordering::Relaxed);
+        // Gives the flush something to write. No other key is the bare prefix of the pieces.
+        self.with("release", |tree| {
+            tree.insert([large::SPACE], &[0][..])?;
+            tree.remove([large::SPACE]).map(drop)
+        })?;
+        self.flush()?;
+        self.write_mark()?;
+        // A handle keeps the slots that its flushes have freed until it is used again or dropped.
+        let idle = self.handles.read().as_ref().map(|handles| std::mem::take(&mut *handles.pool.lock()));
+        drop(idle);
+        Ok(due > 0)
     }
 
     fn path(&self) -> &Path {

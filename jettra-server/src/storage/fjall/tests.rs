@@ -1,0 +1,245 @@
+//! Compactions, rewrites and the limit on runs, on real files.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::path::Path;
+use std::time::Duration;
+
+use bytes::Bytes;
+use lsm_tree::AbstractTree as _;
+use proptest::prelude::*;
+
+use super::compaction::MOST_RUNS;
+use super::tree::Settings;
+use super::{FjallEngine, MAX_RUNS};
+use crate::files::disk_bytes;
+use crate::storage::{Batch, ChunkLimit, Engine as _, Order, Urgency};
+
+const ALL: ChunkLimit = ChunkLimit { pairs: usize::MAX, bytes: usize::MAX };
+
+/// A store whose thread merges nothing.
+fn open(dir: &Path) -> FjallEngine {
+    let mut engine = FjallEngine::open(dir, 1 << 20).unwrap();
+    drop(engine.compaction.wake.take());
+    engine
+}
+
+/// The same with so many runs over the same 100 keys.
+fn with_runs(dir: &Path, runs: usize) -> FjallEngine {
+    let engine = open(dir);
+    (0..runs).for_each(|run| write(&engine, run));
+    engine
+}
+
+fn write(engine: &FjallEngine, run: usize) {
+    let mut batch = Batch::default();
+    (0..100).for_each(|key| batch.put(vec![key], Bytes::from(vec![run as u8; 1_000])));
+    engine.write(&batch).unwrap();
+}
+
+fn table_files(dir: &Path) -> usize {
+    std::fs::read_dir(dir.join("tree/tables")).unwrap().count()
+}
+
+fn release_all(engine: &FjallEngine) {
+    while engine.release_space(Urgency::DiskLow).unwrap() {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+/// Adds `runs` overlapping runs through the library, without any limit. Run `n` sets key `[1, n]` and deletes key `[1, n - 2]`.
+fn ingest_unchecked(dir: &Path, runs: u16) {
+    drop(open(dir));
+    let tree = Settings::new(dir, 1 << 20).open(&dir.join("tree")).unwrap();
+    let key = |run: u16| [&[1][..], &run.to_be_bytes()].concat();
+    for run in 0..runs {
+        let mut ingestion = tree.ingestion().unwrap();
+        ingestion.write([0], run.to_be_bytes()).unwrap();
+        if run % 4 == 3 {
+            ingestion.write_tombstone(key(run - 2)).unwrap();
+        }
+        ingestion.write(key(run), [7]).unwrap();
+        ingestion.finish().unwrap();
+    }
+    assert_eq!(tree.l0_run_count(), usize::from(runs));
+}
+
+#[test]
+fn the_room_for_a_merge_counts_what_was_merged_before() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = with_runs(dir.path(), 2);
+    assert!(engine.compaction.merger.merge(2).unwrap());
+    assert_eq!(engine.unmerged_runs(), 0);
+    assert!(engine.bytes_to_merge() > 100_000);
+}
+
+#[test]
+fn a_merge_deletes_its_inputs() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = with_runs(dir.path(), 3);
+    assert!(engine.compaction.merger.merge(2).unwrap());
+    assert_eq!(table_files(dir.path()), 1);
+}
+
+#[test]
+fn a_write_waits_for_a_merge_where_there_are_too_many_runs() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = with_runs(dir.path(), MOST_RUNS);
+    assert_eq!(engine.unmerged_runs(), MOST_RUNS);
+    write(&engine, MOST_RUNS);
+    assert_eq!(engine.unmerged_runs(), 1);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_merge_that_finds_the_disk_full_leaves_nothing_and_is_made_later() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = with_runs(dir.path(), 3);
+    // There is room for its table, and none for the manifest.
+    let manifests = ["", ".new"].map(|end| dir.path().join(format!("tree/v{}{end}", engine.tree.tables().version + 1)));
+    manifests.iter().for_each(|manifest| std::os::unix::fs::symlink("/dev/full", manifest).unwrap());
+    assert!(!engine.compaction.merger.merge(2).unwrap());
+    assert!(!engine.compaction.merger.merge_small_runs(true).unwrap());
+    assert_eq!(table_files(dir.path()), 3);
+
+    manifests.iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
+    write(&engine, 3);
+    assert!(engine.compaction.merger.merge(2).unwrap());
+    drop(engine);
+    assert_eq!(open(dir.path()).get(&[99]).unwrap().unwrap()[..], [3; 1_000]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_write_fails_before_the_manifest_overflows() {
+    let dir = tempfile::tempdir().unwrap();
+    ingest_unchecked(dir.path(), MAX_RUNS as u16);
+    let engine = open(dir.path());
+    let manifests = ["", ".new"].map(|end| dir.path().join(format!("tree/v{}{end}", engine.tree.tables().version + 1)));
+    manifests.iter().for_each(|manifest| std::os::unix::fs::symlink("/dev/full", manifest).unwrap());
+    let mut batch = Batch::default();
+    batch.put(vec![0], Bytes::from_static(b"new"));
+    let error = engine.write(&batch).unwrap_err();
+    assert!(error.kind == crate::remedy::Kind::DiskFull && error.what.contains("runs cannot be merged"), "{error}");
+
+    manifests.iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
+    engine.write(&batch).unwrap();
+    assert!(engine.unmerged_runs() <= MOST_RUNS);
+}
+
+#[test]
+fn a_store_with_more_runs_than_the_manifest_counts_is_repaired_when_opened() {
+    for runs in [256, 520] {
+        let dir = tempfile::tempdir().unwrap();
+        ingest_unchecked(dir.path(), runs);
+        let unrepaired =
+            super::guarded(dir.path(), "opening", || Settings::new(dir.path(), 1 << 20).open(&dir.path().join("tree")));
+        assert!(unrepaired.is_err(), "the library cannot read {runs} runs");
+        for _ in 0..2 {
+            let engine = open(dir.path());
+            assert_eq!(engine.get(&[0]).unwrap().unwrap()[..], (runs - 1).to_be_bytes());
+            let pairs = engine.chunk(Excluded(&[0]), Unbounded, Order::Ascending, ALL).unwrap();
+            let found: Vec<u16> = pairs.iter().map(|(key, _)| u16::from_be_bytes([key[1], key[2]])).collect();
+            assert_eq!(found, (0..runs).filter(|run| run % 4 != 1).collect::<Vec<_>>());
+        }
+    }
+}
+
+#[test]
+fn deleted_data_and_its_tombstones_leave_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = open(dir.path());
+    let key = |n: u32| [&[1][..], &n.to_be_bytes(), &[0; 20]].concat();
+    let (mut puts, mut deletes) = (Batch::default(), Batch::default());
+    (0..20_000).for_each(|n| puts.put(key(n), Bytes::from(vec![1; 100])));
+    (0..20_000).filter(|n| n % 1000 != 0).for_each(|n| deletes.delete(key(n)));
+    engine.write(&puts).unwrap();
+    engine.write(&deletes).unwrap();
+    assert!(disk_bytes(dir.path()).unwrap() > 2 << 20);
+    release_all(&engine);
+    assert!(disk_bytes(dir.path()).unwrap() < 64 << 10);
+    assert_eq!(engine.chunk(Unbounded, Unbounded, Order::Ascending, ALL).unwrap().len(), 20);
+}
+
+#[test]
+fn reads_do_not_wait_for_a_manifest_to_be_written() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = with_runs(dir.path(), 2);
+    let library = engine.tree.library();
+    // The library holds this lock while it syncs. A read that took it would never return here.
+    let _syncing = library.get_version_history_lock();
+    assert_eq!(engine.get(&[5]).unwrap().unwrap()[0], 1);
+    assert_eq!(engine.chunk(Unbounded, Unbounded, Order::Descending, ALL).unwrap().len(), 100);
+    assert!(engine.bytes_to_merge() > 0);
+}
+
+#[derive(Debug, Clone)]
+enum Action {
+    /// Writes or deletes every `step`th key of a range.
+    Write {
+        from: u8,
+        count: u8,
+        step: usize,
+        deletes: bool,
+    },
+    Merge,
+    MergeSmallRuns,
+    ReleaseSpace,
+    Reopen,
+}
+
+fn action() -> impl Strategy<Value = Action> {
+    let write = (0..100u8, 1..100u8, 1..3usize, any::<bool>());
+    prop_oneof![
+        8 => write.prop_map(|(from, count, step, deletes)| Action::Write { from, count, step, deletes }),
+        1 => Just(Action::Merge),
+        1 => Just(Action::MergeSmallRuns),
+        3 => Just(Action::ReleaseSpace),
+        1 => Just(Action::Reopen),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(12)))]
+
+    #[test]
+    fn no_kind_of_compaction_changes_what_is_read(actions in prop::collection::vec(action(), 10..40)) {
+        let dir = tempfile::tempdir().unwrap();
+        let (mut engine, mut model) = (open(dir.path()), BTreeMap::new());
+        // Long keys, so that tables of tombstones are large enough to be rewritten.
+        let key = |n: u8| Bytes::from(vec![n; 2_000]);
+        for (number, action) in actions.into_iter().enumerate() {
+            match action {
+                Action::Write { from, count, step, deletes } => {
+                    let mut batch = Batch::default();
+                    for key in (from..from + count).step_by(step).map(key) {
+                        let value = Bytes::from(vec![number as u8; 2_000]);
+                        if deletes {
+                            batch.delete(key.to_vec());
+                            model.remove(&key);
+                        } else {
+                            batch.put(key.to_vec(), value.clone());
+                            model.insert(key, value);
+                        }
+                    }
+                    engine.write(&batch).unwrap();
+                }
+                Action::Merge => drop(engine.compaction.merger.merge(2).unwrap()),
+                Action::MergeSmallRuns => drop(engine.compaction.merger.merge_small_runs(true).unwrap()),
+                Action::ReleaseSpace => release_all(&engine),
+                Action::Reopen => {
+                    drop(engine);
+                    engine = open(dir.path());
+                }
+            }
+            let expected: Vec<_> = model.clone().into_iter().collect();
+            prop_assert!(engine.chunk(Unbounded, Unbounded, Order::Ascending, ALL).unwrap() == expected);
+            let (from, to) = (key(40), key(120));
+            let expected: Vec<_> = expected.into_iter().rev().filter(|(key, _)| *key > from && *key <= to).collect();
+            prop_assert!(engine.chunk(Excluded(&from), Included(&to), Order::Descending, ALL).unwrap() == expected);
+            for key in (0..200).map(key) {
+                prop_assert!(engine.get(&key).unwrap().as_ref() == model.get(&key));
+            }
+        }
+    }
+}
