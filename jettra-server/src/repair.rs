@@ -5,6 +5,7 @@
 //! acknowledged and its votes are promises: where these are damaged nothing is changed, and the commands are named that
 //! let the node come back as a new member.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,10 +15,11 @@ use crate::cluster::addresses::{self, Addresses};
 use crate::cluster::identity::{self, Identity};
 use crate::data_dir::DataDir;
 use crate::peers::Secret;
-use crate::raft::{StateStore, Survey, mark_is_whole, mark_path, offline, state_in_use};
-use crate::remedy;
+use crate::raft::{LogStore, StateStore, Survey, mark_is_whole, mark_path, offline, state_engine, state_in_use};
+use crate::recover::RESTORE_ADVICE;
+use crate::remedy::{self, Kind};
 use crate::sealed;
-use crate::storage::{self, Options};
+use crate::storage::{self, EngineKind, Options};
 
 /// What to repair.
 #[derive(Debug, Clone, Args)]
@@ -47,6 +49,10 @@ struct Report {
     rows: Vec<Row>,
     /// What a person has to do; nothing where the node can be started.
     left: Vec<String>,
+    /// Whether the node's identity, votes or acknowledged entries are lost.
+    promises_are_lost: bool,
+    /// Whether the state is intact and the log continues it.
+    state_is_usable: bool,
 }
 
 impl Report {
@@ -73,7 +79,14 @@ impl Report {
 pub fn run(args: &RepairArgs) -> u8 {
     let taken = DataDir::take(&args.data_dir);
     let closed = taken.and_then(|dir| crate::private::directory(dir.path()).map(|()| dir));
-    let checked = closed.and_then(|dir| check(&dir, args.refetch));
+    let checked = closed.and_then(|dir| {
+        let report = check(&dir, args.refetch);
+        let restored = restore_ownership(dir.path());
+        let report = report?;
+        restored
+            .map_err(|e| format!("the new files in {} could not be given to its owner: {e}", dir.path().display()))?;
+        Ok(report)
+    });
     let report = match checked {
         Ok(report) => report,
         Err(why) => {
@@ -128,7 +141,7 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
     let who = Who {
         url: raft_id.and_then(|id| known.url_of(id)).map(str::to_owned),
         other: raft_id.and_then(|id| known.others(id).next()).map(|other| other.url.clone()),
-        members: raft_id.map_or(0, |_| known.members.len()),
+        members: known.members.len(),
     };
 
     let log = of("log");
@@ -153,16 +166,18 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
         report.damaged("log", "it is gone, and this node is a member of a cluster", "nothing");
     } else if !log.is_dir() {
         report.whole("log", "there is none");
+    } else if let Some(damage) = opening_damage(&log, &survey)? {
+        log_is_whole = false;
+        report.damaged("log", damage, "nothing");
     } else {
         let last = survey.last_position().map_or_else(|| "no entry".to_owned(), |last| last.to_string());
         report.whole("log", format!("{} records, from index {} to {last}", survey.records, survey.first_index()));
     }
-    if identity_is_lost || !log_is_whole {
-        report.left.push(who.promises_lost(dir.path()));
-    }
+    report.promises_are_lost = identity_is_lost || !log_is_whole;
 
     let state = of("state");
-    let is_kept = log_is_whole && !identity_is_lost;
+    let is_kept = !report.promises_are_lost;
+    let first = survey.first_index();
     if refetch && !(is_kept && who.other.is_some()) {
         report.left.push(
             "the state was not set aside: that needs a whole log, and another member that this node knows of"
@@ -170,13 +185,30 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
         );
     } else if refetch && state.is_dir() {
         report.whole("state", "not looked at");
-        set_aside(&mut report, dir, Some(survey.first_index()), &who)?;
-    } else if state.is_dir() {
-        check_state(&mut report, dir, &state, is_kept.then_some(survey.first_index()), &who)?;
+        set_aside(&mut report, dir, first, &who)?;
     } else {
-        report.whole("state", "there is none");
+        check_state(&mut report, dir, first, &who)?;
+    }
+    if report.promises_are_lost {
+        let has_entire_log = first == 0 && !survey.is_pristine;
+        let is_recoverable = !identity_is_lost && (report.state_is_usable || has_entire_log);
+        report.left.push(who.promises_lost(dir.path(), is_recoverable));
     }
     Ok(report)
+}
+
+/// Why a node could not open and read the log in `dir`, although every record in it is intact.
+fn opening_damage(dir: &Path, survey: &Survey) -> Result<Option<String>, String> {
+    if survey.records == 0 {
+        return Ok(None);
+    }
+    match LogStore::verify(dir) {
+        Ok(()) => Ok(None),
+        Err(e) if Kind::of(&e) == Kind::Damage => Ok(Some(e.to_string())),
+        Err(e) => {
+            Err(format!("the log in {} was not checked: {e}: remove the cause, and run the same again", dir.display()))
+        }
+    }
 }
 
 /// Who the node is, as far as that can be read.
@@ -188,13 +220,17 @@ struct Who {
 }
 
 impl Who {
-    /// What to do where what this node promised is lost.
-    fn promises_lost(&self, dir: &Path) -> String {
-        let alone = "restore the data directory from a copy, or go on with what can be read of it: jettra-server recover \
-                     --accept-loss --apply";
+    /// What to do where what this node promised is lost. `is_recoverable` says whether `recover --accept-loss` can use the directory.
+    fn promises_lost(&self, dir: &Path, is_recoverable: bool) -> String {
+        if self.members == 1 && !is_recoverable {
+            return format!(
+                "what this node promised cannot be read, and too little is left to continue with: {RESTORE_ADVICE}"
+            );
+        }
         if self.members == 1 {
             return format!(
-                "what this node promised cannot be read: {alone} {}",
+                "what this node promised cannot be read: restore the data directory from a copy, or go on with what can be read of \
+                 it: jettra-server recover --accept-loss --apply {}",
                 remedy::shell_word(&dir.display().to_string())
             );
         }
@@ -256,8 +292,14 @@ fn write_as_before(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     }
 }
 
-/// Looks at all of the state. `first` is the first index of the log where that is whole.
-fn check_state(report: &mut Report, dir: &DataDir, state: &Path, first: Option<u64>, who: &Who) -> Result<(), String> {
+/// Looks at all of the state. `first` is the first index of the log.
+fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
+    let state = &dir.join("state");
+    if !state.is_dir() {
+        report.whole("state", "there is none");
+        can_be_rebuilt(report, first, who);
+        return Ok(());
+    }
     let pointer = state.join("CURRENT");
     let is_number = |bytes: &[u8]| sealed::read_line(bytes).is_some_and(|text| text.parse::<u64>().is_ok());
     small_file(report, &pointer, &is_number);
@@ -284,25 +326,28 @@ fn check_state(report: &mut Report, dir: &DataDir, state: &Path, first: Option<u
         verified.map(|found| Some((applied.index, found)))
     });
     match verified {
-        Ok(None) => report.whole("state", "there is none yet"),
-        Ok(Some((applied, found))) => {
-            let next = applied.map_or(0, |index| index + 1);
-            let upto = applied.map_or_else(|| "the beginning".to_owned(), |index| format!("index {index}"));
-            let records = format!("{} documents, {} records, up to {upto}", found.documents, found.records);
-            match (first, contradiction?) {
-                (Some(first), _) if next < first => {
+        Ok(None | Some((None, _))) => {
+            report.whole("state", "there is none yet");
+            can_be_rebuilt(report, first, who);
+        }
+        Ok(Some((Some(applied), found))) => {
+            let next = applied + 1;
+            report.state_is_usable = next >= first;
+            match contradiction?.filter(|_| !report.promises_are_lost) {
+                _ if next < first => {
                     report.damaged("state", format!("it ends before index {next} and the log begins at {first}"), "");
-                    set_aside(report, dir, Some(first), who)?;
+                    set_aside(report, dir, first, who)?;
                 }
                 // What the log lost, or has in another place, was promised.
-                (Some(_), Some(why)) => {
+                Some(why) => {
                     report.damaged("log", why, "nothing");
-                    report.left.push(who.promises_lost(dir.path()));
+                    report.promises_are_lost = true;
                 }
-                _ => {
+                None => {
                     let unmarked = crate::raft::unmark_damaged(state);
                     unmarked.map_err(|e| format!("{}: {e}", state.display()))?;
-                    report.whole("state", records);
+                    let records = format!("{} documents, {} records", found.documents, found.records);
+                    report.whole("state", format!("{records}, up to index {applied}"));
                 }
             }
         }
@@ -320,30 +365,61 @@ fn check_state(report: &mut Report, dir: &DataDir, state: &Path, first: Option<u
     Ok(())
 }
 
-/// Sets the state aside where it can be had again.
-fn set_aside(report: &mut Report, dir: &DataDir, first: Option<u64>, who: &Who) -> Result<(), String> {
-    let Some(first) = first else {
-        // The log is damaged too: that has been said.
-        return Ok(());
-    };
+/// Whether a node without a state gets one at its next start. If not, adds the advice to the report.
+fn can_be_rebuilt(report: &mut Report, first: u64, who: &Who) -> bool {
+    if report.promises_are_lost {
+        return false;
+    }
     if first > 0 && who.members == 1 {
-        let path = dir.path().display().to_string();
-        report.left.push(format!(
-            "the log alone does not give the state again: restore the data directory from a copy, or go on with what can be \
-             read of it: jettra-server recover --accept-loss --apply {}",
-            remedy::shell_word(&path)
-        ));
+        report.left.push(format!("the log alone does not give the state again: {RESTORE_ADVICE}"));
+        return false;
+    }
+    report.promises_are_lost = first > 0 && who.other.is_none();
+    !report.promises_are_lost
+}
+
+/// Sets the state aside where it can be had again. The next state gets the same engine.
+fn set_aside(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
+    if !can_be_rebuilt(report, first, who) {
         return Ok(());
     }
-    if first > 0 && who.other.is_none() {
-        report.left.push(who.promises_lost(dir.path()));
-        return Ok(());
-    }
+    let engine = state_engine(&dir.join("state"));
     let aside = dir.set_aside("state", "damaged").map_err(|e| format!("the state could not be set aside: {e}"))?;
+    if let Some(engine) = engine {
+        record_engine(dir, engine)
+            .map_err(|e| format!("the state was set aside, but its engine was not recorded: {e}"))?;
+    }
     let source = if first == 0 { "builds it again from its log" } else { "fetches it from another member" };
     if let Some(row) = report.rows.last_mut() {
         row.done = "set aside";
     }
     crate::output::say!("the state that was there is {} now; at its next start the node {source}", aside.display());
+    Ok(())
+}
+
+/// Creates a state directory that holds only the format marker of `engine`.
+fn record_engine(dir: &DataDir, engine: EngineKind) -> std::io::Result<()> {
+    storage::record_engine(&dir.join("state/1"), engine).map_err(std::io::Error::other)?;
+    crate::files::keep_name(&dir.join("state"))
+}
+
+/// Gives the files that root has created below `dir` to the owner of `dir`, so that the node can open them.
+fn restore_ownership(dir: &Path) -> std::io::Result<()> {
+    let owner = std::fs::metadata(dir)?;
+    if owner.uid() == 0 || !nix::unistd::geteuid().is_root() {
+        return Ok(());
+    }
+    for entry in std::fs::read_dir(dir)? {
+        let entry = entry?;
+        // Does not follow links, which could lead to files of root elsewhere.
+        let found = entry.metadata()?;
+        let is_ours = found.is_dir() && entry.file_name() != "lost+found" || found.is_file() && found.nlink() == 1;
+        if is_ours && found.uid() == 0 {
+            std::os::unix::fs::lchown(entry.path(), Some(owner.uid()), Some(owner.gid()))?;
+        }
+        if is_ours && found.is_dir() {
+            restore_ownership(&entry.path())?;
+        }
+    }
     Ok(())
 }

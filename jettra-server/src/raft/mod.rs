@@ -47,6 +47,9 @@ pub use consensus::{Committed, Consensus, NotLeader, Picture, Replication, Setti
 pub use contact::Cause;
 pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;
-pub use store::{StateStore, in_use as state_in_use, mark_damaged, point_to as point_state_to, unmark_damaged};
+pub use store::{
+    StateStore, engine_in as state_engine, in_use as state_in_use, mark_damaged, point_to as point_state_to,
+    unmark_damaged,
+};
 pub use succession::refuses;
 pub use wire::Envelope;

@@ -20,11 +20,12 @@ use super::log::LogStore;
 use crate::remedy::Fault;
 use crate::sealed;
 use crate::state::{Halt, State};
-use crate::storage::{Options, StorageError, Store};
+use crate::storage::{self, EngineKind, Options, StorageError, Store};
 
 /// The state in use, and where the next one may grow.
 pub struct StateStore {
     dir: PathBuf,
+    /// With the engine of the store in use, which every later store of the directory gets too.
     options: Options,
     current: RwLock<(u64, State)>,
     /// The index at which a state from another member stands that the log was not fitted to yet.
@@ -107,12 +108,13 @@ impl StateStore {
     }
 
     fn open_generation(dir: &Path, generation: u64, options: &Options) -> Result<Self, Halt> {
-        let state = State::open(Arc::new(Store::open(&dir.join(generation.to_string()), options)?))?;
+        let path = dir.join(generation.to_string());
+        let state = State::open(Arc::new(Store::open(&path, options)?))?;
         state.durable_point()?;
         let arrived = arrived(dir, generation)?;
         Ok(StateStore {
             dir: dir.to_owned(),
-            options: *options,
+            options: Options { engine: storage::detect_engine(&path).unwrap_or(options.engine), ..*options },
             current: RwLock::new((generation, state)),
             arrived: Mutex::new(arrived),
             importing: Arc::new(Semaphore::new(1)),
@@ -315,6 +317,12 @@ pub fn in_use(dir: &Path) -> Result<Option<u64>, Halt> {
         );
     }
     Ok(Some(generation))
+}
+
+/// The engine of the state in `dir`, even if that state is corrupt; `None` if there is no state.
+pub fn engine_in(dir: &Path) -> Option<EngineKind> {
+    let numbers = in_use(dir).ok().flatten().into_iter().chain(generations(dir).unwrap_or_default());
+    numbers.map(|number| dir.join(number.to_string())).find_map(|path| storage::detect_engine(&path))
 }
 
 /// The index that the note in `dir` tells of `generation`; a note of another one was overtaken.

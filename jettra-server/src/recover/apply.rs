@@ -22,7 +22,7 @@ use crate::cluster::identity::{Identity, Membership};
 use crate::data_dir::DataDir;
 use crate::peers::Secret;
 use crate::raft::offline::{self, Beginning};
-use crate::raft::{Member, Position, point_state_to};
+use crate::raft::{Member, Position, point_state_to, state_engine};
 use crate::remedy;
 use crate::sealed;
 use crate::state::{Halt, Importer, State};
@@ -60,12 +60,13 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
     drop(candidates);
     crate::private::directory(chosen.dir.path())?;
     if let Some(damage) = chosen.damage() {
-        let log_begins = chosen.survey.first_index() == 0 && !chosen.survey.is_pristine;
-        let only_log = chosen.log_damage.is_some() && (chosen.state.is_ok() || log_begins);
-        if !(args.accept_loss && only_log) {
-            let hint = if only_log { ", or go on with what can be read with --accept-loss" } else { "" };
+        let only_log = chosen.log_damage.is_some() && (chosen.state.is_ok() || chosen.has_entire_log());
+        if !only_log {
+            return Err(unrecoverable(&chosen, &damage));
+        }
+        if !args.accept_loss {
             return Err(format!(
-                "{} is damaged: {damage}: run {}{hint}",
+                "{} is damaged: {damage}: run {}, or go on with what can be read with --accept-loss",
                 chosen.dir.path().display(),
                 remedy::repair_command(chosen.dir.path())
             ));
@@ -76,6 +77,16 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
     drop(state);
     switch::begin(&dir).map_err(|e| format!("the switch could not be begun: {e}"))?;
     switched(&dir)
+}
+
+/// The message for a directory whose state is damaged and cannot be built from its log.
+fn unrecoverable(chosen: &Candidate, damage: &str) -> String {
+    format!(
+        "{} is damaged: {damage}: its log alone does not give the state again, so it cannot be recovered: use another member's \
+         directory, or {}",
+        chosen.dir.path().display(),
+        super::RESTORE_ADVICE
+    )
 }
 
 /// Finishes the switch and says what comes next.
@@ -103,14 +114,29 @@ fn make(chosen: &Candidate) -> Result<(), String> {
     }
     std::fs::create_dir_all(&workshop).map_err(failed)?;
 
-    let state_dir = workshop.join("state");
-    let options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
-    let fresh = Arc::new(Store::open(&state_dir.join("1"), &options).map_err(|e| e.to_string())?);
-    let state = match &chosen.state {
-        Ok(store) => copied(&store.state(), fresh).map_err(|e| e.fault().told(chosen.dir.path()))?,
-        Err(_) => State::open(fresh).map_err(|e| e.to_string())?,
+    let path = workshop.join("state/1");
+    let mut options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
+    options.engine = state_engine(&chosen.dir.join("state")).unwrap_or(options.engine);
+    let fresh = || Store::open(&path, &options).map(Arc::new).map_err(|e| e.to_string());
+    let copy = match &chosen.state {
+        Ok(store) => match copied(&store.state(), fresh()?) {
+            Ok(state) => Some(state),
+            // Tables are verified only when they are read.
+            Err(e) if e.is_damage() && chosen.has_entire_log() => {
+                std::fs::remove_dir_all(&path).map_err(failed)?;
+                None
+            }
+            Err(e) if e.is_damage() => return Err(unrecoverable(chosen, &e.to_string())),
+            Err(e) => return Err(e.fault().told(chosen.dir.path())),
+        },
+        Err(_) => None,
     };
-    if !chosen.contradicts {
+    let is_copy = copy.is_some();
+    let state = match copy {
+        Some(state) => state,
+        None => State::open(fresh()?).map_err(|e| e.to_string())?,
+    };
+    if !(is_copy && chosen.contradicts) {
         offline::replay(&state, &chosen.dir.join("log"))?;
     }
 

@@ -18,6 +18,10 @@ use clap::Args;
 pub use apply::{NewCluster, begin_in, behind};
 pub use switch::unfinished;
 
+/// The last resort for a data directory that neither `repair` nor `recover` can use.
+pub const RESTORE_ADVICE: &str = "restore the data directory from a copy, or create a new one from a backup: jettra-server restore \
+                                  <backup file> --data-dir <new directory>";
+
 /// What to recover.
 #[derive(Debug, Clone, Args)]
 pub struct RecoverArgs {

@@ -50,8 +50,8 @@ impl Candidate {
         let survey = Survey::of(&log, true).map_err(|e| format!("{} cannot be read: {e}", log.display()))?;
         let state =
             match StateStore::look(&dir.join("state"), &Options { cache_bytes: CACHE_BYTES, ..Options::default() }) {
-                Ok(Some(store)) => Ok(store),
-                Ok(None) => Err(format!("there is no state in {}", dir.join("state").display())),
+                Ok(Some(store)) if store.state().applied().index.is_some() => Ok(store),
+                Ok(_) => Err(format!("there is no state in {}", dir.join("state").display())),
                 Err(e) => Err(e.to_string()),
             };
         let applied = state.as_ref().ok().and_then(|store| applied_position(&store.state()));
@@ -94,6 +94,11 @@ impl Candidate {
         let next = store.state().applied().index.map_or(0, |index| index + 1);
         let first = self.survey.first_index();
         (next < first).then(|| format!("the state ends before index {next} and the log begins at {first}"))
+    }
+
+    /// Whether the state can be built from the log alone.
+    pub fn has_entire_log(&self) -> bool {
+        self.survey.first_index() == 0 && !self.survey.is_pristine
     }
 
     /// The documents that entries touch which are not committed for certain: `db/col/id`, with the index of the last
@@ -205,9 +210,9 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
         }
     }
     let Some(best) = best(&candidates) else {
-        return Err(
-            "none of these directories is whole: repair them first (jettra-server repair --data-dir <DIR>)".to_owned()
-        );
+        return Err("none of these directories is whole: jettra-server repair --data-dir <DIR> corrects single flipped bits; \
+                    --apply <DIR> --accept-loss continues with a damaged log; a damaged state needs a backup (jettra-server restore)"
+            .to_owned());
     };
     let others: String = candidates
         .iter()

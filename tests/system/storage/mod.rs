@@ -1,7 +1,9 @@
-//! Corruption, backups and disaster recovery.
+//! Corruption, disk space, restarts, backups and disaster recovery.
 
 mod backup;
 mod corruption;
 mod disaster_recovery;
+mod disk_space;
+mod restart;
 mod restore;
 mod schedule;

@@ -1,0 +1,190 @@
+//! On a full disk, deleting data restores writes without a restart, and the store stays readable.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::common::{Cluster, LIMIT, Node, SECOND, SmallDisk, eventually, member_config};
+
+const DISK_MIB: u32 = 72;
+const BATCH_DOCUMENTS: usize = 125;
+
+fn settings(disk: &SmallDisk, engine: &str) -> Value {
+    json!({"DataDir": disk.path().join("data"), "DiskReserveBytes": 16 << 20, "StorageEngine": engine})
+}
+
+/// Half a megabyte of documents that do not compress.
+fn batch(number: usize) -> Value {
+    let word = |seed: (usize, usize, usize)| {
+        let mut hasher = DefaultHasher::new();
+        seed.hash(&mut hasher);
+        format!("{:016x}", hasher.finish())
+    };
+    let text = |document| (0..256).map(|at| word((number, document, at))).collect::<String>();
+    (0..BATCH_DOCUMENTS)
+        .map(|n| json!({"_id": format!("{number:04}-{n:03}"), "batch": number, "text": text(n)}))
+        .collect()
+}
+
+/// Saves a batch. Returns false if the disk is full.
+async fn try_save(node: &Node, collection: &str, number: usize) -> bool {
+    let answer = node.post(&format!("/api/docs?db=shop&col={collection}"), batch(number)).await;
+    assert!([200, 507].contains(&answer.status), "{}", answer.shown());
+    answer.status == 200
+}
+
+/// Loads batches until the node keeps rejecting them although it has shortened its log. Returns their number.
+async fn fill(node: &Node) -> usize {
+    let (mut batches, mut rejections) = (0, 0);
+    while rejections < 3 {
+        if try_save(node, "large", batches).await {
+            (batches, rejections) = (batches + 1, 0);
+            // The node checks its disk once a second, and this reserve is small.
+            tokio::time::sleep(SECOND / 10).await;
+            continue;
+        }
+        let applied: u64 = node.figure("jettra_raft_applied_index").await.unwrap();
+        checkpoint_covers(node, applied).await;
+        tokio::time::sleep(SECOND).await;
+        rejections += 1;
+    }
+    let log_bytes: u64 = node.figure("jettra_log_disk_bytes").await.unwrap();
+    assert!(batches >= 20 && log_bytes < 18 << 20, "{batches} batches, {log_bytes} bytes of log");
+    batches
+}
+
+pub(super) async fn checkpoint_covers(node: &Node, index: u64) {
+    eventually(2 * LIMIT, "a checkpoint is written", async || {
+        let durable: u64 = node.figure("jettra_raft_durable_index").await?;
+        if durable >= index { Ok(()) } else { Err(format!("{durable} of {index}")) }
+    })
+    .await;
+}
+
+fn file_bytes(dir: &Path) -> u64 {
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let bytes = |entry: std::fs::DirEntry| match entry.metadata() {
+        Ok(found) if found.is_dir() => file_bytes(&entry.path()),
+        found => found.map_or(0, |found| found.len()),
+    };
+    entries.map(bytes).sum()
+}
+
+/// Checks that most of the space of `batches` deleted batches returns on every disk, and that a third of them can be saved again.
+async fn space_returns(node: &Node, disks: &[SmallDisk], batches: usize) {
+    let loaded = (batches * BATCH_DOCUMENTS * 4096) as u64;
+    eventually(60 * SECOND, "the stores shrink", async || {
+        let sizes: Vec<u64> = disks.iter().map(|disk| file_bytes(&disk.path().join("data/state"))).collect();
+        if sizes.iter().all(|size| *size < loaded / 4) { Ok(()) } else { Err(format!("{sizes:?} of {loaded} bytes")) }
+    })
+    .await;
+    for number in 0..batches / 3 {
+        eventually(LIMIT, "a batch is saved", async || {
+            try_save(node, "next", number).await.then_some(()).ok_or("507".to_owned())
+        })
+        .await;
+    }
+    assert_eq!(node.get("/api/doc?db=shop&col=small&id=kept").await.ok()["_id"], "kept");
+}
+
+async fn full_node(disk: &SmallDisk, root: &Path, engine: &str) -> (Node, usize) {
+    let mut node = Node::new(root, "alone", settings(disk, engine));
+    node.start().await;
+    node.post("/api/doc?db=shop&col=small", json!({"_id": "kept"})).await.ok();
+    let batches = fill(&node).await;
+    (node, batches)
+}
+
+async fn a_drop_restores_writes(engine: &str) {
+    let (disks, root) = ([SmallDisk::new(DISK_MIB)], tempfile::tempdir().unwrap());
+    let (mut node, batches) = full_node(&disks[0], root.path(), engine).await;
+    node.delete("/api/cols?database=shop&collection=large").await.ok();
+    space_returns(&node, &disks, batches).await;
+    node.restart().await;
+    let count = node.get("/api/count?db=shop&col=next").await.ok();
+    assert_eq!(count["count"], batches / 3 * BATCH_DOCUMENTS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root to mount a tmpfs"]
+async fn dropping_a_collection_restores_writes() {
+    a_drop_restores_writes("fjall").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root to mount a tmpfs"]
+async fn dropping_a_collection_restores_writes_on_sled() {
+    a_drop_restores_writes("sled").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root to mount a tmpfs"]
+async fn deleting_documents_restores_writes() {
+    let (disks, root) = ([SmallDisk::new(DISK_MIB)], tempfile::tempdir().unwrap());
+    let (node, batches) = full_node(&disks[0], root.path(), "fjall").await;
+    node.put("/api/cluster/settings", json!({"tombstoneMs": 0})).await.ok();
+    // Every eighth document stays, so that no table is garbage as a whole.
+    for number in 0..batches {
+        let ids: Vec<String> =
+            (0..BATCH_DOCUMENTS).filter(|n| n % 8 != 7).map(|n| format!("{number:04}-{n:03}")).collect();
+        let command = format!("db.large.deleteMany({})", json!({"_id": {"$in": ids}}));
+        node.post("/api/command?db=shop", json!({"command": command})).await.ok();
+    }
+    space_returns(&node, &disks, batches).await;
+    assert_eq!(node.get("/api/count?db=shop&col=large").await.ok()["count"], batches * (BATCH_DOCUMENTS / 8));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root to mount a tmpfs"]
+async fn dropping_a_collection_restores_writes_in_a_cluster_of_full_disks() {
+    let disks = [(); 3].map(|()| SmallDisk::new(DISK_MIB));
+    let mut cluster = Cluster::unregistered(|number| {
+        let mut config = member_config(&format!("node{number}"), number == 1);
+        let own = settings(disks.get(number - 1)?, "fjall");
+        config.as_object_mut().unwrap().extend(own.as_object().unwrap().clone());
+        Some(config)
+    })
+    .await;
+    for node in &mut cluster.nodes {
+        node.start().await;
+    }
+    for place in 1..3 {
+        cluster.register(place).await;
+    }
+    cluster.settled().await;
+    let node = &cluster.nodes[0];
+    node.post("/api/doc?db=shop&col=small", json!({"_id": "kept"})).await.ok();
+    let batches = fill(node).await;
+    node.delete("/api/cols?database=shop&collection=large").await.ok();
+    space_returns(node, &disks, batches).await;
+    cluster.settled().await;
+    cluster.digests_agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root to mount a tmpfs"]
+async fn runs_do_not_pile_up_while_a_full_compaction_does_not_fit() {
+    let (disk, root) = (SmallDisk::new(32), tempfile::tempdir().unwrap());
+    // Without a reserve the node behaves like a follower: it rejects nothing. It writes a checkpoint after every entry.
+    let settings = json!({"DataDir": disk.path().join("data"), "DiskReserveBytes": 0, "LogRetainEntries": 1});
+    let mut node = Node::new(root.path(), "alone", settings);
+    node.start().await;
+    for number in 0..12 {
+        assert!(try_save(&node, "large", number).await);
+    }
+    node.stop_gracefully().await;
+    disk.fill(4 << 10);
+    node.start().await;
+    let mut most_runs = 0;
+    for number in 0..16 {
+        let index =
+            node.post("/api/doc?db=shop&col=small", json!({"_id": number.to_string()})).await.number("x-jettra-index");
+        checkpoint_covers(&node, index).await;
+        most_runs = most_runs.max(node.figure("jettra_store_unmerged_runs").await.unwrap());
+    }
+    assert!((9..=14).contains(&most_runs), "{most_runs} runs");
+    node.restart().await;
+    assert_eq!(node.get("/api/count?db=shop&col=small").await.ok()["count"], 16);
+    assert_eq!(node.get("/api/count?db=shop&col=large").await.ok()["count"], 12 * BATCH_DOCUMENTS);
+}
