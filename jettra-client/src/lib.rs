@@ -47,6 +47,7 @@
 //! | `tls` | whom it believes by `https`; with the feature `tls` alone too |
 //! | `document`, `options`, `error` | what calls take and return |
 //! | `nearest` | the known word that is nearest to a mistyped one, for messages |
+//! | `syntax` | the lexer for SQL, JQL and mongosh that the server and the shell share; not a stable API |
 //! | `testing` | with the feature `test-util`: a node in memory |
 #![deny(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -54,6 +55,8 @@
 pub mod wire;
 
 mod nearest;
+#[doc(hidden)]
+pub mod syntax;
 
 pub use nearest::nearest;
 
