@@ -45,6 +45,7 @@
 //! | `transport` | one attempt over HTTP |
 //! | `events` | Server-Sent Events, taken apart |
 //! | `tls` | whom it believes by `https`; with the feature `tls` alone too |
+//! | `tls_failure` | the cause and remedy of each TLS failure; not a stable API |
 //! | `document`, `options`, `error` | what calls take and return |
 //! | `nearest` | the known word that is nearest to a mistyped one, for messages |
 //! | `syntax` | the lexer for SQL, JQL and mongosh that the server and the shell share; not a stable API |
@@ -90,6 +91,9 @@ mod targets;
 pub mod testing;
 #[cfg(feature = "tls")]
 pub mod tls;
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod tls_failure;
 #[cfg(feature = "http")]
 mod transport;
 
