@@ -260,3 +260,22 @@ async fn the_server_reads_comments_as_the_shell_does() {
     node.post("/api/command?db=shop", json!({"command": "INSERT INTO a--b DOC {}"})).await.ok();
     assert_eq!(node.get("/api/count?db=shop&col=a--b").await.ok()["count"], 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ttl_index_reports_its_effect_and_can_be_left_out_of_a_restore() {
+    let node = Node::standalone(json!({})).await;
+    let last = |script: &str| {
+        let run = run(shell(&node.url()).args(["--format", "json", "-c", script]));
+        assert_eq!(run.code, 0, "{run:?}");
+        serde_json::from_str::<Value>(run.out.lines().last().unwrap()).unwrap()
+    };
+    last("db.c.insertMany([{at: '2020-01-01T00:00:00Z'}, {at: '2999-01-01T00:00:00Z'}, {at: 'soon'}])");
+    let created = last("create index c at --expire 60");
+    assert_eq!(created["ttl"], json!({"examined": 3, "expireNow": 1, "withoutDate": 1, "complete": true}));
+
+    let backup = last("backup shop");
+    let file = backup["file"].as_str().unwrap();
+    last(&format!("restore {file} plain from=shop; restore {file} kept from=shop ttl=false"));
+    assert_eq!(last("use plain; show indexes c")[0]["name"], "at");
+    assert_eq!(last("use kept; show indexes c"), json!([]));
+}
