@@ -45,19 +45,19 @@
 //! | `transport` | one attempt over HTTP |
 //! | `events` | Server-Sent Events, taken apart |
 //! | `tls` | whom it believes by `https`; with the feature `tls` alone too |
-//! | `tls_failure` | the cause and remedy of each TLS failure; not a stable API |
 //! | `document`, `options`, `error` | what calls take and return |
 //! | `nearest` | the known word that is nearest to a mistyped one, for messages |
-//! | `syntax` | the lexer for SQL, JQL and mongosh that the server and the shell share; not a stable API |
+//! | [`import`] | the report of an import |
+//! | [`spreadsheet`] | escaping of CSV cells that a spreadsheet would run as formulas |
 //! | `testing` | with the feature `test-util`: a node in memory |
 #![deny(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod import;
+pub mod spreadsheet;
 pub mod wire;
 
 mod nearest;
-#[doc(hidden)]
-pub mod syntax;
 
 pub use nearest::nearest;
 
@@ -91,9 +91,6 @@ mod targets;
 pub mod testing;
 #[cfg(feature = "tls")]
 pub mod tls;
-#[cfg(feature = "tls")]
-#[doc(hidden)]
-pub mod tls_failure;
 #[cfg(feature = "http")]
 mod transport;
 

@@ -47,6 +47,8 @@ pub const TOKEN_KEY: u64 = 6;
 pub const BULK: u64 = 7;
 /// The level from which on index entries, references and the errors of schemas are bounded for one command.
 pub const FAN_OUT: u64 = 7;
+/// From this level on, the result of `load` counts the documents that it replaced.
+pub const LOAD_COUNTS: u64 = 8;
 /// The level from which on there are indexes.
 pub const INDEXES: u64 = 3;
 /// The level from which on a member may be a read replica.

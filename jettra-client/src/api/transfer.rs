@@ -16,6 +16,7 @@ use serde_json::json;
 use super::documents::place;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
+use crate::import::ImportReport;
 use crate::options::Restore;
 use crate::request::{Request, Source};
 use crate::retry::Safety;
@@ -35,6 +36,11 @@ pub struct Download {
 }
 
 impl Download {
+    /// The node's warning about the file, such as the columns of a CSV export that an import would not restore.
+    pub fn warning(&self) -> Option<&str> {
+        self.response.headers().get("x-jettra-warning")?.to_str().ok()
+    }
+
     /// The next piece; nothing at the end.
     ///
     /// # Errors
@@ -125,7 +131,32 @@ impl JettraClient {
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await
     }
 
-    /// A collection as a file. `parameters` are those of `GET /api/export`: `format`, `filter`, `sort`, `fields`; and
+    /// As [`import_file`](JettraClient::import_file), and also reports how the file was read, how many documents were
+    /// inserted and replaced, and any warnings. `encoding` may be given twice: as `gzip` or `zstd` for the compression, and as
+    /// a character encoding such as `windows-1252`.
+    ///
+    /// # Errors
+    /// As [`import_file`](JettraClient::import_file); code `bad_request` if the file is ambiguous.
+    pub async fn import_file_with_report(
+        &self,
+        database: &str,
+        collection: &str,
+        path: impl AsRef<Path>,
+        parameters: &[(&str, &str)],
+        progress: impl Fn(u64) + Clone + Send + Sync + 'static,
+    ) -> Result<ImportReport> {
+        readable(path.as_ref())?;
+        let mut request = place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG);
+        for (name, value) in parameters {
+            request = match (*name, *value) {
+                ("encoding", "gzip" | "zstd") => Request { encoding: Some((*value).to_owned()), ..request },
+                _ => request.param(name, value),
+            };
+        }
+        self.call_json(request.sending(reading(path.as_ref().to_owned(), progress))).await
+    }
+
+    /// A collection as a file. `parameters` are those of `GET /api/export`: `format`, `filter`, `sort`, `fields`, `typed`, `raw`; and
     /// `encoding`, `gzip` or `zstd`, to have it packed.
     ///
     /// # Errors
@@ -210,9 +241,6 @@ impl JettraClient {
         for (name, value) in wanted.parameters() {
             body[name] = value.into();
         }
-        if wanted.without_ttl {
-            body["ttl"] = false.into();
-        }
         self.call_json(Request::post("/api/restore", Safety::Once).json(&body).patient(LONG)).await
     }
 
@@ -237,7 +265,7 @@ impl JettraClient {
     ) -> Result<Restored> {
         readable(path.as_ref())?;
         let mut request = Request::post("/api/restore/upload", Safety::Once).patient(LONG);
-        for (name, value) in wanted.parameters().chain(wanted.without_ttl.then_some(("ttl", "false"))) {
+        for (name, value) in wanted.parameters() {
             request = request.param(name, value);
         }
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await

@@ -26,8 +26,15 @@ use crate::state::MemberDoc;
 /// Headers that a request takes along.
 const TAKEN: [&str; 5] = ["if-match", "if-none-match", "idempotency-key", "jettra-session", "range"];
 /// Headers that an answer brings along.
-const BROUGHT: [&str; 6] =
-    ["etag", "x-jettra-index", "x-jettra-rev", "x-jettra-next", "content-disposition", "content-range"];
+const BROUGHT: [&str; 7] = [
+    "etag",
+    "x-jettra-index",
+    "x-jettra-rev",
+    "x-jettra-next",
+    "x-jettra-warning",
+    "content-disposition",
+    "content-range",
+];
 /// What is asked with a body, and changes nothing.
 const READING: [&str; 4] = ["/api/query", "/api/aggregate", "/api/rules/check", "/api/backup/verify"];
 /// Bytes of an answer that comes this way.

@@ -65,7 +65,12 @@ impl Document {
         Ok(self.stored_as(id))
     }
 
-    /// The same for a document of a file. Other databases have numbers as ids: they become text, as they are written.
+    /// Whether its `_id` is a number.
+    pub fn has_numeric_id(&self) -> bool {
+        self.id_value.as_ref().is_some_and(|value| matches!(self.json[value.start], b'-' | b'0'..=b'9'))
+    }
+
+    /// As [`Document::with_own_id`], for a document of a file. Other databases have numbers as ids: they become text, as they are written.
     pub fn with_imported_id(self, fresh: impl FnOnce() -> Result<DocumentId>) -> Result<IdentifiedDocument> {
         match self.id_value.clone().map(|place| &self.json[place]) {
             Some(number @ [b'-' | b'0'..=b'9', ..]) => {

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::TokioIo;
-use jettra_client::tls_failure::{self, Caller};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde::Serialize;
@@ -53,8 +52,7 @@ impl OwnProcess {
             let name = ServerName::try_from(parsed.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned());
             let name = name.map_err(|e| unreachable(e.to_string()))?;
             let greeted = tokio::time::timeout(HANDSHAKE, TlsConnector::from(tls).connect(name, stream)).await;
-            let explained = |why: String| unreachable(tls_failure::explain(&why, Caller::Node).unwrap_or(why));
-            Either::Right(greeted.map_err(|e| unreachable(e.to_string()))?.map_err(|e| explained(e.to_string()))?)
+            Either::Right(greeted.map_err(|e| unreachable(e.to_string()))?.map_err(|e| unreachable(e.to_string()))?)
         } else {
             Either::Left(stream)
         };

@@ -29,6 +29,15 @@ pub fn reader<'r>(encoding: &str, body: impl Read + 'r) -> Result<Box<dyn Read +
     })
 }
 
+/// The `Content-Encoding` of a file that begins with these bytes, if the file is compressed.
+pub(super) fn detect(prefix: &[u8]) -> Option<&'static str> {
+    match prefix {
+        [0x1F, 0x8B, ..] => Some("gzip"),
+        [0x28, 0xB5, 0x2F, 0xFD, ..] => Some("zstd"),
+        _ => None,
+    }
+}
+
 /// Text on its way out.
 pub enum Packer {
     /// As it is.

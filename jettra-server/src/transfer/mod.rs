@@ -1,14 +1,22 @@
-//! Documents as others write them: JSON, one document a line, tables; in and out, piece by piece, however long they are.
+//! Import and export formats: JSON, NDJSON and CSV, streamed in both directions.
 //!
-//! - [`documents`]: documents out of a stream of text
-//! - [`table`]: rows as documents, and documents as rows
-//! - [`extended`]: what other programs write for values that JSON does not have
-//! - [`compressed`]: gzip and zstd around a stream
+//! - [`documents`]: reads the documents of a file, and reports what it detected
+//! - [`options`]: the settings that override detection
+//! - [`encoding`]: detects the character encoding and converts to UTF-8
+//! - [`json`]: splits JSON and NDJSON into documents
+//! - [`table`]: CSV
+//! - [`extended`]: MongoDB's Extended JSON
+//! - [`compressed`]: gzip and zstd
 
 pub mod compressed;
 pub mod documents;
+pub mod encoding;
 pub mod extended;
+pub mod json;
+pub mod options;
 pub mod table;
+#[cfg(test)]
+mod tests;
 
 use crate::document::names::shown;
 use crate::error::{Error, Result};

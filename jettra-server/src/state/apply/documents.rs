@@ -35,8 +35,10 @@ pub(super) fn load(
     documents: &[IdentifiedDocument],
 ) -> Result<Answer, AnswerOrHalt> {
     let save = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None };
-    in_order(stage, documents.iter().cloned().map(save), drop)?;
-    Ok(Answer::Done { changed: true })
+    let mut replaced = 0;
+    in_order(stage, documents.iter().cloned().map(save), |result| replaced += u64::from(result.existed))?;
+    let counts = stage.core.feature_level >= feature::LOAD_COUNTS;
+    Ok(if counts { Answer::Loaded { replaced } } else { Answer::Done { changed: true } })
 }
 
 fn in_order(

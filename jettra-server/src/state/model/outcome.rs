@@ -36,6 +36,11 @@ pub enum Answer {
         /// Whether anything was written.
         changed: bool,
     },
+    /// A `load`, from [`crate::feature::LOAD_COUNTS`] on.
+    Loaded {
+        /// The number of documents that replaced an existing one.
+        replaced: u64,
+    },
     /// A member was registered, or was so already.
     Member {
         /// Its id in Raft.

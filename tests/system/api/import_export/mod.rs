@@ -1,5 +1,9 @@
 //! Documents come in from files and go out to files, whatever happens on the way.
 
+mod detection;
+mod export;
+mod limits;
+
 use std::io::{Read as _, Write as _};
 
 use crate::common::{Answer, Cluster, LIMIT, Node, SECOND, eventually};
@@ -10,16 +14,19 @@ async fn import(node: &Node, parameters: &str, body: impl Into<Vec<u8>>) -> Answ
     node.send(request.body(body.into()).timeout(60 * SECOND)).await
 }
 
+/// The documents of a collection in the database `t`, one per line.
+async fn stored(node: &Node, col: &str) -> String {
+    node.get(&format!("/api/export?db=t&col={col}&format=ndjson")).await.body.trim_end().to_owned()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_comes_in_and_goes_out_in_each_format() {
     let node = Node::standalone(json!({ "distributed": false })).await;
     let lines = "{\"_id\":\"a\",\"n\":9007199254740993,\"at\":{\"city\":\"Oslo, N\"}}\n{\"_id\":\"b\",\"n\":1.50,\"tags\":[1]}\n";
     let array = format!("[{}]", lines.trim_end().replace('\n', ",\n"));
     for (format, text) in [("ndjson", lines), ("json", &array), ("json", lines)] {
-        assert_eq!(
-            import(&node, &format!("col=c&format={format}"), text).await.ok(),
-            json!({ "status": "imported", "count": 2 })
-        );
+        let report = import(&node, &format!("col=c&format={format}"), text).await.ok();
+        assert_eq!((&report["status"], &report["count"]), (&json!("imported"), &json!(2)));
         assert_eq!(node.get("/api/export?db=t&col=c&format=ndjson").await.body, lines);
     }
     let whole = node.get("/api/export?db=t&col=c").await;
@@ -178,7 +185,11 @@ async fn each_document_is_written_once_though_the_leader_dies() {
     cluster.nodes[leader].kill();
     let told: Value = serde_json::from_slice(&importing.await.unwrap().unwrap()).unwrap();
     // `insert` would refuse a document that was there already.
-    assert_eq!(told, json!({ "status": "imported", "count": DOCUMENTS }));
+    assert_eq!(
+        (&told["count"], &told["inserted"], &told["skipped"]),
+        (&json!(DOCUMENTS), &json!(DOCUMENTS), &json!(0)),
+        "{told}"
+    );
     cluster.nodes[leader].start().await;
     for node in &cluster.nodes {
         // The one that comes back has much to carry out again first.

@@ -1,5 +1,7 @@
 //! Writes many documents into a collection, in batches: those of a file that is imported, and of a backup that is restored.
 
+mod reservation;
+
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,17 +13,21 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
+use xxhash_rust::xxh3::xxh3_64;
 
+pub(super) use self::reservation::Reservation;
 use super::App;
 use super::documents::fresh_id;
 use super::rules::make_indexes;
-use crate::cluster::Call;
+use crate::cluster::{Call, Consistency};
+use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::raft::Committed;
-use crate::state::{Action, Command, Condition, Op, RULES, RequestKey, Stats, Write};
-use crate::transfer::documents::Pieces;
+use crate::state::{Action, Answer, Command, Condition, Op, RULES, RequestKey, Stats, Write};
+use crate::transfer::documents::Entry;
+use crate::transfer::encoding::NOT_TEXT;
 
 /// Documents and bytes that are written together: all else waits while they are applied.
 const BATCH: usize = 4_000;
@@ -31,12 +37,16 @@ const LEAST: usize = 16;
 /// Documents that may be sent in vain for one batch, until those before a wrong one are not kept together any more.
 const REFUSED: usize = 16 * BATCH;
 /// Documents that are shown of a file which is only tried, and bytes of the longest of them.
-const SAMPLED: usize = 3;
+const SAMPLED: usize = 5;
 const SAMPLED_BYTES: usize = 64 << 10;
+/// A dry run remembers this many ids to find those that the file repeats.
+pub(super) const MAX_TRIAL_IDS: usize = 400_000;
 /// Errors that are told.
 const TOLD: usize = 100;
 /// How long one batch may take, through a change of leader too.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a node waits to apply the previous batch before it counts existing documents.
+const CATCH_UP: Duration = Duration::from_secs(2);
 /// How long a batch waits for room in the write buffer at most, and between two looks.
 const CROWDED: Duration = Duration::from_millis(500);
 const LOOK: Duration = Duration::from_millis(2);
@@ -56,6 +66,10 @@ pub(super) enum Mode {
 #[derive(Default)]
 pub(super) struct Report {
     pub count: u64,
+    /// The part of `count` that replaced an existing document or was merged into one.
+    pub replaced: u64,
+    /// Documents whose `_id` was a number and became text.
+    pub numeric_ids: u64,
     pub failed: u64,
     /// The first of those that failed.
     pub errors: Vec<Refused>,
@@ -91,6 +105,8 @@ pub(super) struct Trial {
     existing: u64,
     /// The first ones, as they would be.
     sample: Vec<Box<RawValue>>,
+    #[serde(skip)]
+    id_hashes: HashSet<u64>,
 }
 
 /// A document, and the line where it stood.
@@ -116,6 +132,10 @@ pub(super) struct Loader {
     piece: usize,
     /// The batch before, while it is written.
     under_way: Option<(Vec<Lined>, JoinHandle<Result<Committed>>)>,
+    /// Whether the report must count replaced documents, which can take a lookup for each.
+    counts_replaced: bool,
+    /// The documents of the latest command that exist already, for commands whose result does not count them.
+    expected_replaced: u64,
     /// Where nothing is to be written.
     trial: Option<Trial>,
     report: Report,
@@ -146,6 +166,8 @@ impl Loader {
             known,
             piece,
             under_way,
+            counts_replaced: false,
+            expected_replaced: 0,
             trial,
             report,
         }
@@ -162,41 +184,72 @@ impl Loader {
         self
     }
 
-    /// Writes all documents of a file.
-    pub(super) fn load(mut self, pieces: Pieces<'_>) -> Result<Report> {
-        let most = self.app.config.max_body_bytes;
-        for piece in pieces {
-            // What was read before the end is written, whatever the end is.
-            let piece = match piece {
-                Ok(piece) => piece,
+    /// Writes all documents of a file. A large document is written before the next one is read, to release its memory.
+    pub(super) fn load(
+        mut self,
+        entries: impl Iterator<Item = Result<Entry>>,
+        reservation: &Reservation,
+    ) -> Result<Report> {
+        self.counts_replaced = true;
+        for entry in entries {
+            // The documents before an error are written, whatever the error is.
+            match entry {
+                Ok(entry) => self.load_entry(entry)?,
                 Err(error) => return Err(self.stopped(error)),
-            };
-            let json = piece.json.map(Bytes::from);
-            let document = match &json {
-                Ok(json) => Document::parse(json, most).and_then(|document| document.with_imported_id(fresh_id)),
-                Err(why) => Err(Error::bad_request(why.clone())),
-            };
-            match document.and_then(|document| self.unknown(document)).and_then(|document| self.tried(document)) {
-                Ok(Some(document)) => self.add(piece.line, document)?,
-                Ok(None) => {}
-                Err(error) => {
-                    if !self.skips {
-                        self.flush()?;
-                        self.settle()?;
-                    }
-                    self.refuse(piece.line, &excerpt(json.as_deref().unwrap_or(&piece.text)), &error)?;
-                }
+            }
+            if reservation.is_held() {
+                self.flush()?;
+                self.settle()?;
+                reservation.release();
             }
         }
         self.finish()
     }
 
-    /// Notes what would come of a document, where that is all that is asked; else gives it back.
+    fn load_entry(&mut self, entry: Entry) -> Result<()> {
+        let json = entry.json.map(Bytes::from);
+        let document = match &json {
+            Ok(json) => self.identified(json, entry.line, entry.needs_fresh_id),
+            Err(why) => Err(Error::bad_request(why.clone())),
+        };
+        match document.and_then(|document| self.unknown(document)).and_then(|document| self.tried(document)) {
+            Ok(Some(document)) => self.add(entry.line, document),
+            Ok(None) => Ok(()),
+            Err(error) => {
+                if !self.skips {
+                    self.flush()?;
+                    self.settle()?;
+                }
+                self.refuse(entry.line, &excerpt(json.as_deref().unwrap_or(&entry.text)), &error)
+            }
+        }
+    }
+
+    fn identified(&mut self, json: &Bytes, line: u64, needs_fresh_id: bool) -> Result<IdentifiedDocument> {
+        let document = Document::parse(json, self.app.config.max_body_bytes).map_err(|error| {
+            if std::str::from_utf8(json).is_err() {
+                Error::bad_request(NOT_TEXT)
+            } else if line == 1 && !json.trim_ascii_start().starts_with(b"{") {
+                Error::new(error.code(), format!("{}; if the file is CSV, use format=csv", error.message()))
+            } else {
+                error
+            }
+        })?;
+        self.report.numeric_ids += u64::from(document.has_numeric_id());
+        if needs_fresh_id { document.with_id(fresh_id()?) } else { document.with_imported_id(fresh_id) }
+    }
+
+    /// In a dry run, records what would happen to a document. Otherwise returns the document.
     fn tried(&mut self, document: IdentifiedDocument) -> Result<Option<IdentifiedDocument>> {
         let Some(trial) = &mut self.trial else { return Ok(Some(document)) };
         let ((db, col), state) = (&self.place, self.app.cluster.state()?);
         let known = state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?;
-        trial.existing += u64::from(known.is_some());
+        let (exists, id_hash) = (known.is_some(), xxh3_64(document.id.as_str().as_bytes()));
+        let is_repeated = trial.id_hashes.contains(&id_hash);
+        if is_repeated && self.mode == Mode::Insert {
+            return Err(Error::conflict(format!("the id {} occurs earlier in the file", shown(document.id.as_str()))));
+        }
+        trial.existing += u64::from(exists);
         let json = match known {
             _ if self.mode != Mode::Merge => document.json,
             Some(known) => merged(document.json, &known.body)?,
@@ -206,7 +259,11 @@ impl Loader {
         if trial.sample.len() < SAMPLED && json.len() <= SAMPLED_BYTES {
             trial.sample.extend(serde_json::from_slice::<Box<RawValue>>(&json));
         }
+        if trial.id_hashes.len() < MAX_TRIAL_IDS {
+            trial.id_hashes.insert(id_hash);
+        }
         self.report.count += 1;
+        self.report.replaced += u64::from(exists || is_repeated);
         Ok(None)
     }
 
@@ -321,8 +378,33 @@ impl Loader {
         Ok(if knows { Op::Commit { since: 0, reads: Vec::new(), writes } } else { Op::Batch(writes) })
     }
 
+    /// Counts the documents that `op` will replace, unless its result will.
+    fn count_existing(&self, op: &Op, batch: &[Lined]) -> Result<u64> {
+        let ((db, col), state) = (&self.place, self.app.cluster.state()?);
+        match op {
+            _ if !self.counts_replaced || self.mode == Mode::Insert => return Ok(0),
+            Op::Load { .. } if state.feature_level() >= feature::LOAD_COUNTS => return Ok(0),
+            Op::Commit { writes, .. } | Op::Batch(writes) if self.mode == Mode::Merge => {
+                return Ok(writes.iter().filter(|write| matches!(write.action, Action::Update { .. })).count() as u64);
+            }
+            _ => {}
+        }
+        // A follower may not have applied the previous batch yet. If it cannot catch up, only the count suffers.
+        let call = Call { deadline: Instant::now() + CATCH_UP, ..self.call.clone() };
+        let local = Consistency::Local { max_lag: None };
+        Handle::current().block_on(self.app.cluster.ready_to_read(&call, local, self.report.index)).ok();
+        let (mut earlier, mut existing) = (HashSet::new(), 0);
+        for (_, document) in batch {
+            let exists = !earlier.insert(document.id.as_str())
+                || state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?.is_some();
+            existing += u64::from(exists);
+        }
+        Ok(existing)
+    }
+
     fn write(&mut self, batch: &[Lined]) -> Result<JoinHandle<Result<Committed>>> {
         let op = self.op_of(batch)?;
+        self.expected_replaced = self.count_existing(&op, batch)?;
         self.sequence += 1;
         let request = RequestKey::Session {
             principal: self.call.principal.clone(),
@@ -377,11 +459,17 @@ impl Loader {
         let (mut waiting, mut refused) = (Waiting::new(), 0);
         loop {
             let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
-            let next = match done.and_then(|done| done.outcome.result.map(|_| (done.index, done.outcome.rev))) {
-                Ok((index, rev)) => {
+            let next = match done
+                .and_then(|done| done.outcome.result.map(|result| (result, done.index, done.outcome.rev)))
+            {
+                Ok((result, index, rev)) => {
                     if let Some(written) = &mut self.report.written {
                         batch.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
                     }
+                    self.report.replaced += match result {
+                        Answer::Loaded { replaced } => replaced,
+                        _ => self.expected_replaced,
+                    };
                     self.report.count += batch.len() as u64;
                     self.report.index = Some(index);
                     if batch.len() >= self.piece {

@@ -1,0 +1,126 @@
+//! The settings of an import that override detection.
+
+use encoding_rs::Encoding;
+
+use super::Format;
+use super::table::{Decimal, Type};
+use crate::document::names::shown;
+use crate::error::{Error, Result};
+
+/// The parameters that apply only to CSV.
+const CSV_ONLY: [&str; 9] = ["types", "delimiter", "decimal", "header", "key", "nest", "trim", "typed", "raw"];
+
+/// The position of the column names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Header {
+    /// The first row that begins in this line or later.
+    Line(u64),
+    /// The file has no header.
+    Absent,
+}
+
+/// The source of the `_id` of a row.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Key {
+    Column(String),
+    Generated,
+}
+
+/// How to read a file. Settings that are `None` are detected.
+#[derive(Debug, Clone)]
+pub struct ImportOptions {
+    pub(super) format: Format,
+    pub(super) encoding: Option<&'static Encoding>,
+    pub(super) delimiter: Option<u8>,
+    pub(super) decimal: Option<Decimal>,
+    pub(super) header: Option<Header>,
+    pub(super) key: Option<Key>,
+    pub(super) types: Vec<(String, Type)>,
+    /// Whether dots in column names create nested fields.
+    pub(super) nest: Option<bool>,
+    /// Whether spaces around cells are removed.
+    pub(super) trim: Option<bool>,
+    /// Whether the header declares the column types.
+    pub(super) typed: Option<bool>,
+    /// Whether escaped formulas keep their apostrophe.
+    pub(super) raw: bool,
+}
+
+impl ImportOptions {
+    /// Parses the parameters of a request.
+    ///
+    /// # Errors
+    /// `bad_request`, naming the parameter and its valid values.
+    pub fn parse<'p>(parameter: impl Fn(&str) -> Option<&'p str>) -> Result<Self> {
+        let format = Format::parse(parameter("format").unwrap_or("json"))?;
+        let given = |name: &str| parameter(name).filter(|value| !value.is_empty());
+        if let Some(name) = CSV_ONLY.iter().find(|name| format != Format::Csv && given(name).is_some()) {
+            return Err(Error::bad_request(format!("{name}: this parameter applies only to format=csv")));
+        }
+        let flag = |name: &'static str| parsed(name, given(name), "true or false", |value| value.parse().ok());
+        Ok(ImportOptions {
+            format,
+            encoding: parsed("encoding", given("encoding"), "an encoding such as utf-8 or windows-1252", |label| {
+                Encoding::for_label_no_replacement(label.as_bytes())
+            })?,
+            delimiter: parsed(
+                "delimiter",
+                given("delimiter"),
+                "comma, semicolon, tab, pipe, space or one punctuation character",
+                delimiter,
+            )?,
+            decimal: parsed("decimal", given("decimal"), "point or comma", |value| match value {
+                "point" | "." => Some(Decimal::Point),
+                "comma" | "," => Some(Decimal::Comma),
+                _ => None,
+            })?,
+            header: parsed("header", given("header"), "a line number or none", |value| match value {
+                "none" | "false" | "0" => Some(Header::Absent),
+                "true" => Some(Header::Line(1)),
+                line => line.parse().ok().map(Header::Line),
+            })?,
+            key: given("key").map(|name| if name == "none" { Key::Generated } else { Key::Column(name.to_owned()) }),
+            types: types(given("types").unwrap_or_default())?,
+            nest: flag("nest")?,
+            trim: flag("trim")?,
+            typed: flag("typed")?,
+            raw: flag("raw")?.unwrap_or(false),
+        })
+    }
+}
+
+fn parsed<T>(name: &str, value: Option<&str>, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>> {
+    let invalid = |value: &str| Error::bad_request(format!("{name}: {} is not {expected}", shown(value)));
+    value.map(|value| parse(value).ok_or_else(|| invalid(value))).transpose()
+}
+
+fn delimiter(value: &str) -> Option<u8> {
+    match value.as_bytes() {
+        b"comma" => Some(b','),
+        b"semicolon" => Some(b';'),
+        b"tab" | b"\\t" | b"\t" => Some(b'\t'),
+        b"pipe" => Some(b'|'),
+        b"space" | b" " => Some(b' '),
+        [byte] if byte.is_ascii_punctuation() && *byte != b'"' => Some(*byte),
+        _ => None,
+    }
+}
+
+/// Parses `age:number,zip:string`. A comma that does not follow a type is part of a column name.
+fn types(text: &str) -> Result<Vec<(String, Type)>> {
+    let (mut types, mut pending) = (Vec::new(), String::new());
+    let invalid = |name: &str| {
+        Error::bad_request(format!("types: {} is none of string, number, boolean, json, dmy, mdy, any", shown(name)))
+    };
+    for part in text.split(',').filter(|part| !part.trim().is_empty()) {
+        pending.push_str(part);
+        let Some((name, declared)) = part.rsplit_once(':') else {
+            pending.push(',');
+            continue;
+        };
+        let name = &pending[..pending.len() - part.len() + name.len()];
+        types.push((name.trim().to_owned(), Type::parse(declared.trim()).ok_or_else(|| invalid(declared.trim()))?));
+        pending.clear();
+    }
+    if pending.is_empty() { Ok(types) } else { Err(invalid("")) }
+}
