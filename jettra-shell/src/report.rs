@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use comfy_table::{ContentArrangement, Table, presets};
 use jettra_client::wire::{ChangePlan, Quorum};
-use jettra_client::{Document, Error};
+use jettra_client::{Document, Error, spreadsheet};
 use serde_json::{Map, Value, json};
 
 use crate::failure::Failure;
@@ -24,6 +24,8 @@ pub enum Format {
     Ndjson,
     /// Comma-separated values under a header: of documents their fields, and what is nested as JSON.
     Csv,
+    /// As `csv`, but formulas and control characters are not escaped.
+    CsvRaw,
 }
 
 /// The result of a command.
@@ -99,7 +101,7 @@ pub fn complain(failure: &Failure, format: Format) {
         failure => (failure, String::new()),
     };
     let text = match format {
-        Format::Table | Format::Csv => format!("error: {}{place}", text::plain(&failure.to_string())),
+        Format::Table | Format::Csv | Format::CsvRaw => format!("error: {}{place}", text::plain(&failure.to_string())),
         Format::Json | Format::Ndjson => {
             let (code, details) = match failure {
                 Failure::Client(Error::Server { code, details, .. }) => (code.as_str(), details.clone()),
@@ -190,12 +192,19 @@ pub fn render(report: &Report, format: Format) -> Option<String> {
         (Report::Documents(documents) | Report::Rows(documents), Format::Ndjson) => {
             return lines(documents.iter().map(|document| text::compact(document.as_str())));
         }
-        (Report::Said(said, _) | Report::Alarming(said, _), Format::Csv) => said.clone(),
-        (Report::Table { header, rows, .. }, Format::Csv) => {
-            values(header.iter().map(|name| (*name).to_owned()).collect(), rows.clone())
+        (Report::Said(said, _) | Report::Alarming(said, _), Format::Csv | Format::CsvRaw) => said.clone(),
+        (Report::Table { header, rows, .. }, Format::Csv | Format::CsvRaw) => {
+            // These cells have no types, and a negative number is not a formula.
+            let cell = |cell: &String| if cell.parse::<f64>().is_ok() { cell.clone() } else { text_cell(cell, format) };
+            let rows = rows.iter().map(|row| row.iter().map(cell).collect()).collect();
+            values(header.iter().map(|name| (*name).to_owned()).collect(), rows)
         }
-        (Report::Document(document), Format::Csv) => rows::separated(std::slice::from_ref(document)),
-        (Report::Documents(documents) | Report::Rows(documents), Format::Csv) => rows::separated(documents),
+        (Report::Document(document), Format::Csv | Format::CsvRaw) => {
+            rows::separated(std::slice::from_ref(document), format)
+        }
+        (Report::Documents(documents) | Report::Rows(documents), Format::Csv | Format::CsvRaw) => {
+            rows::separated(documents, format)
+        }
         (Report::Table { header, rows, .. }, Format::Table) => table(header, rows),
         (Report::Document(document), Format::Table) => text::indented(document.as_str()),
         (Report::Document(document), Format::Json | Format::Ndjson) => text::compact(document.as_str()),
@@ -216,6 +225,25 @@ pub fn render(report: &Report, format: Format) -> Option<String> {
 fn lines(lines: impl Iterator<Item = String>) -> Option<String> {
     let all: Vec<String> = lines.collect();
     (!all.is_empty()).then(|| all.join("\n"))
+}
+
+/// A string as a CSV cell that neither a spreadsheet nor a terminal will act on. [`Format::CsvRaw`] leaves it unchanged,
+/// unless the output is a terminal.
+pub fn text_cell(string: &str, format: Format) -> String {
+    let is_raw = format == Format::CsvRaw;
+    let cell = if is_raw { string.into() } else { spreadsheet::escape(string) };
+    if cell.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return cell.into_owned();
+    }
+    if io::stdout().is_terminal() {
+        return text::plain(&cell);
+    }
+    let mut escaped = String::with_capacity(cell.len());
+    for c in cell.chars() {
+        let is_kept = is_raw || !c.is_control() || matches!(c, '\t' | '\r' | '\n');
+        if is_kept { escaped.push(c) } else { escaped.extend(c.escape_default()) }
+    }
+    escaped
 }
 
 /// Comma-separated values, without the end of the last line.

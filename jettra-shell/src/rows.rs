@@ -1,14 +1,13 @@
 //! Rows of a query: a table where they suit one.
 
-use std::collections::HashMap;
-use std::io::IsTerminal as _;
+use std::collections::{HashMap, HashSet};
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use jettra_client::Document;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use crate::report::{counted, values};
+use crate::report::{Format, counted, text_cell, values};
 use crate::text;
 
 /// Columns of a terminal that does not say how wide it is.
@@ -79,32 +78,36 @@ type Cells = HashMap<String, Box<RawValue>>;
 /// The names of all fields, in their order, and of each row what they hold; none where a row is no object.
 fn fields(rows: &[Document]) -> Option<(Vec<String>, Vec<Cells>)> {
     let mut names: Vec<String> = Vec::new();
+    let mut known: HashSet<String> = HashSet::new();
     let mut cells: Vec<Cells> = Vec::new();
     for row in rows {
         let Fields(fields) = serde_json::from_str(row.as_str()).ok()?;
-        let new: Vec<String> =
-            fields.iter().map(|(name, _)| name).filter(|name| !names.contains(name)).cloned().collect();
-        names.extend(new);
+        for (name, _) in &fields {
+            if !known.contains(name) {
+                known.insert(name.clone());
+                names.push(name.clone());
+            }
+        }
         cells.push(fields.into_iter().collect());
     }
     Some((names, cells))
 }
 
 /// Rows as comma-separated values.
-pub fn separated(rows: &[Document]) -> String {
+pub fn separated(rows: &[Document], format: Format) -> String {
     let Some((names, cells)) = fields(rows) else {
-        return values(vec!["value".to_owned()], rows.iter().map(|row| vec![row.as_str().to_owned()]).collect());
+        return values(vec!["value".to_owned()], rows.iter().map(|row| vec![text::compact(row.as_str())]).collect());
     };
-    // Files get what there is; a terminal would obey some of it.
-    let shown = if std::io::stdout().is_terminal() { text::plain } else { str::to_owned };
     let value = |value: &RawValue| match value.get() {
         "null" => String::new(),
-        text => shown(&serde_json::from_str::<String>(text).unwrap_or_else(|_| text.to_owned())),
+        text => {
+            serde_json::from_str::<String>(text).map_or_else(|_| text::compact(text), |text| text_cell(&text, format))
+        }
     };
     let row =
         |row: &Cells| names.iter().map(|name| row.get(name).map_or_else(String::new, |cell| value(cell))).collect();
     let rows = cells.iter().map(row).collect();
-    values(names.iter().map(|name| shown(name)).collect(), rows)
+    values(names.iter().map(|name| text_cell(name, format)).collect(), rows)
 }
 
 fn table(names: &[String], cells: &[Cells]) -> String {

@@ -123,7 +123,7 @@ async fn a_transaction_and_files_in_the_shell() {
 
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| format!("'{}'", dir.path().join(name).display());
-    std::fs::write(dir.path().join("in.csv"), "_id,n\nb,2\nc,x\n").unwrap();
+    std::fs::write(dir.path().join("in.csv"), "_id,n\nb,2\nc,3\n").unwrap();
     let files = format!(
         "import {} users; export users {} 'filter={{\"n\":1}}'; export users {}",
         path("in.csv"),
@@ -152,7 +152,8 @@ async fn a_file_of_mongoexport_comes_in_and_goes_out_packed() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();
     std::fs::write(path("in.json"), "{\"_id\":5}\n{\"n\":1,\"_id\":{\"$numberLong\":\"-6\"}}\n").unwrap();
-    printed(node, &format!("import '{}' old", path("in.json"))).await;
+    let (code, _, err) = run(node, &format!("import '{}' old", path("in.json"))).await;
+    assert!(code == 0 && err.contains("_id is a number in 2 of the documents"), "{err}");
     for (ending, magic) in [("gz", [0x1f, 0x8b]), ("zst", [0x28, 0xb5])] {
         let file = path(&format!("out.ndjson.{ending}"));
         printed(node, &format!("export old '{file}'; import '{file}' {ending}")).await;

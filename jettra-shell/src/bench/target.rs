@@ -4,7 +4,6 @@ use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jettra_client::tls_failure::{self, Caller};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use reqwest::{Client, Method, Request, Url};
 
@@ -138,10 +137,5 @@ fn innermost(error: &reqwest::Error) -> String {
     while let Some(source) = cause.source() {
         cause = source;
     }
-    explained(cause.to_string())
-}
-
-/// An error text, with its cause and remedy if it is a TLS failure.
-pub fn explained(error: String) -> String {
-    tls_failure::explain(&error, Caller::Client).unwrap_or(error)
+    cause.to_string()
 }

@@ -7,6 +7,7 @@ use jettra_client::Error;
 use jettra_client::wire::ErrorCode;
 use serde_json::json;
 
+use super::export::destination::{copy_access, expand_home};
 use super::import::unreadable;
 use super::{Command, exactly};
 use crate::failure::Failure;
@@ -30,12 +31,18 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [file, path] = exactly(arguments, &COMMAND)?;
+    let path = &*expand_home(path);
     let part = format!("{path}.{file}.part");
     let tell = transferred("received", 0);
     let mut attempts = 0;
     let bytes = loop {
         let failed = |error| unreadable(&part, &error);
         let mut out = File::options().create(true).append(true).open(&part).map_err(failed)?;
+        if let Some(replaced) =
+            std::fs::metadata(path).ok().filter(|found| found.is_file() && !found.permissions().readonly())
+        {
+            copy_access(&replaced, &out).map_err(failed)?;
+        }
         let from = out.metadata().map_err(failed)?.len();
         attempts += 1;
         match receive(shell, file, from, &mut out, &tell).await {

@@ -6,6 +6,7 @@ use jettra_client::Restore;
 use serde_json::json;
 
 use super::Command;
+use super::export::destination::expand_home;
 use super::import::{named, unreadable};
 use crate::failure::Failure;
 use crate::progress::{Done, beside, transferred};
@@ -17,11 +18,9 @@ use crate::text;
 pub const COMMAND: Command = Command {
     name: "restore",
     aliases: &[],
-    usage: "restore <file> <db> [from=<its name then>] [col=<one collection> [as=<new name>]] [at=<revision or time>] \
-            [ttl=false]",
+    usage: "restore <file> <db> [from=<its name then>] [col=<one collection> [as=<new name>]] [at=<revision or time>]",
     help: "put a database out of a backup in the place of the one that is there, or one collection beside the others; at= shows it \
-           as it was before, by a backup of all; ttl=false leaves out TTL indexes, so that expired documents \
-           stay; a path with a slash is a file on this machine",
+           as it was before, by a backup of all; a path with a slash is a file on this machine",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -37,8 +36,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
             "col" => wanted.collection(value),
             "as" => wanted.named(value),
             "at" => wanted.at(value),
-            "ttl" if value == "false" => wanted.without_ttl(),
-            "ttl" if value == "true" => wanted,
             _ => return Err(Failure::Usage(COMMAND.usage)),
         };
     }
@@ -47,6 +44,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         shell.confirm(&question)?;
     }
     let done = if file.contains(['/', '\\']) {
+        let file = &*expand_home(file);
         let length = std::fs::metadata(Path::new(file)).map_err(|e| unreadable(file, &e))?.len();
         shell.client.restore_file(file, &wanted, transferred("sent", length)).await?
     } else {

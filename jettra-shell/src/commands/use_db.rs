@@ -23,7 +23,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [database] = exactly(arguments, &COMMAND)?;
     shell.database = Some(checked_name(database)?.to_owned());
     // A program that reads documents or rows would take it for the first one.
-    if matches!(shell.settings.format, None | Some(Format::Ndjson | Format::Csv)) && !std::io::stdout().is_terminal() {
+    if matches!(shell.settings.format, None | Some(Format::Ndjson | Format::Csv | Format::CsvRaw))
+        && !std::io::stdout().is_terminal()
+    {
         return Ok(Report::Nothing);
     }
     Ok(Report::Said(format!("Using {database}"), json!({"status": "ok", "database": database})))

@@ -44,7 +44,7 @@ fn line(change: &Change, format: Format) -> String {
     };
     let to = change.renamed_to.as_ref();
     match format {
-        Format::Table | Format::Csv => {
+        Format::Table | Format::Csv | Format::CsvRaw => {
             let what = change.id.as_deref().unwrap_or(&change.collection);
             let to = to.map(|to| format!("{}/{}", to.db, to.col));
             let more = document.or(to).map(|more| format!(" {more}")).unwrap_or_default();
