@@ -357,12 +357,11 @@ async fn files_come_in_and_go_out() {
     browser.run(drop_a_file).await;
     browser.shows("#import-tried", "Lima").await;
     browser.fill_file("#import-file", &table).await;
-    browser.press("dialog", "What would happen?").await;
-    browser.shows("#import-tried", "2 documents would be; 1 of them is there already").await;
+    browser.shows("#import-tried", "1 document would be inserted and 1 replaced").await;
     browser.shows("#import-tried", "Quito").await;
     assert_eq!(raw(node, "a").await, r#"{"_id":"a","n":1}"#);
     browser.press("dialog", "Import it").await;
-    browser.shows("dialog .callout", "documents are in").await;
+    browser.shows("dialog .callout", "Imported 2 documents: 1 inserted, 1 replaced").await;
     browser.press("dialog", "Close").await;
     assert_eq!(raw(node, "a").await, r#"{"_id":"a","n":2,"to":{"city":"Quito"}}"#);
     browser.shows("#documents", "Rome").await;
@@ -374,6 +373,7 @@ async fn files_come_in_and_go_out() {
     browser.fill_file("#import-file", &lines).await;
     browser.run("document.querySelector('#import-skips').click()").await;
     browser.press("dialog", "Import it").await;
+    browser.shows("dialog .callout.good", "Imported 1 document").await;
     browser.shows("dialog .callout.bad", "line 2").await;
     browser.press("dialog", "Close").await;
 
@@ -446,7 +446,6 @@ async fn manual_screenshots() {
     let file = tempfile::NamedTempFile::with_suffix(".csv").unwrap();
     std::fs::write(&file, "_id,total,to.city\norder-0001,2,Quito\nnew,3,Rome\nwrong,3\n").unwrap();
     browser.fill_file("#import-file", file.path()).await;
-    browser.press("dialog", "What would happen?").await;
     browser.shows("#import-tried", "would be").await;
     browser.pictures("data-import", false).await;
     browser.press("dialog", "Cancel").await;

@@ -3,4 +3,5 @@
 mod admin;
 mod cluster;
 mod data;
+mod import;
 mod query;

@@ -1,17 +1,20 @@
 // Rows as CSV (RFC 4180): members of objects under dotted names, arrays as JSON, what is missing as an empty cell.
+// Unless `isRaw`, text that a spreadsheet would run as a formula gets a leading apostrophe, as in an export.
 
 import { itemsOf, plain } from "../../json.js";
 
 const DEEPEST = 20;
 const quoted = (text) => (/[",\r\n]|^\s|\s$/.test(text) || text === "" ? `"${text.replaceAll("\"", "\"\"")}"` : text);
+const FORMULA = /^'*[=+\-@\t\r\n]/;
 
-export function csvOf(rows) {
+export function csvOf(rows, isRaw = false) {
+  const textCell = (text) => quoted(!isRaw && FORMULA.test(text) ? `'${text}` : text);
   const columns = new Map();
   const lines = rows.map((row) => {
     const cells = [];
     const put = (name, literal) => {
       if (!columns.has(name)) columns.set(name, columns.size);
-      cells[columns.get(name)] = quoted(plain(literal));
+      cells[columns.get(name)] = literal[0] === "\"" ? textCell(plain(literal)) : quoted(literal);
     };
     const look = (text, path, depth) => {
       const { items } = itemsOf(text);
@@ -26,5 +29,5 @@ export function csvOf(rows) {
     return cells;
   });
   const width = columns.size;
-  return [[...columns.keys()].map(quoted), ...lines].map((cells) => Array.from({ length: width }, (_, i) => cells[i] ?? "").join(",")).join("\r\n") + "\r\n";
+  return [[...columns.keys()].map(textCell), ...lines].map((cells) => Array.from({ length: width }, (_, i) => cells[i] ?? "").join(",")).join("\r\n") + "\r\n";
 }

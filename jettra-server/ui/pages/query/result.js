@@ -30,7 +30,7 @@ export function resultView({ answer, took, more, name, link, empty }) {
     frame = null;
     draw(0);
   });
-  const files = ["JSON", "CSV"].map((kind) => h("button", { type: "button", class: "small", "aria-label": `Save as ${kind}`, onclick: () => save(kind) }, kind));
+  const files = ["JSON", "CSV", "raw CSV"].map((kind) => h("button", { type: "button", class: "small", "aria-label": `Save as ${kind}`, onclick: () => save(kind) }, kind));
   const tools = h("div", { class: "row" }, looks, h("span", { class: "row" }, h("span", { class: "muted" }, "Save"), files));
   const element = h("div", null, h("div", { class: "panel-head" }, figures, tools), outcome, content, h("div", { class: "query-more" }, further));
 
@@ -94,7 +94,8 @@ export function resultView({ answer, took, more, name, link, empty }) {
         tell();
       }
       fill(outcome, next || !isWhole ? h("p", { class: "callout warn" }, `The file has the first ${noun(rows.length)} only: this page reads no more than ${bytes(FILE)}. GET /api/query with limit=0 gives all.`) : null);
-      saveFile(name, kind === "CSV" ? csvOf(rows) : `[${rows.join(",\n")}]\n`, kind.toLowerCase());
+      if (kind === "JSON") saveFile(name, `[${rows.join(",\n")}]\n`, "json");
+      else saveFile(name, csvOf(rows, kind === "raw CSV"), "csv");
       say(`${noun(rows.length)} saved`);
     } catch (error) {
       fill(outcome, failure(error));
