@@ -3,5 +3,4 @@
 mod auth;
 mod peers;
 mod tls;
-mod tls_failures;
 mod users;
