@@ -269,7 +269,8 @@ impl Availability {
     }
 
     pub fn outages(&self) -> Outages {
-        self.state.lock().unwrap().outages.clone()
+        let state = self.state.lock().unwrap();
+        Outages { longest: state.outages.longest.max(state.last_write.elapsed()), ..state.outages.clone() }
     }
 }
 

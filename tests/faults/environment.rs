@@ -73,12 +73,12 @@ impl Environment {
 
     /// Small, so that a follower that was away needs a snapshot; but a slow member must be able to lag within the log.
     fn log_retain_bytes(self) -> u64 {
-        if self == Self::SlowReplica { 8 * MIB } else { MIB }
+        if self == Self::SlowReplica { 10 * MIB } else { MIB }
     }
 
     /// The most bytes that a node's log may take, whatever its followers do.
     pub fn log_bound(self) -> u64 {
-        4 * self.log_retain_bytes() + 2 * LOG_CHUNK_BYTES
+        (4 * self.log_retain_bytes()).max(16 * MIB) + 2 * LOG_CHUNK_BYTES
     }
 
     /// The nodes' configuration. Only `local` sets timings, with `election` as the longest election timeout.
@@ -107,7 +107,9 @@ impl Environment {
         if !self.is_paced() {
             return unpaced;
         }
-        workload::Options { hot: 1, rotation: Duration::from_secs(15), pace: Duration::from_secs(3), ..unpaced }
+        // Every write costs CPU time on each node.
+        let pace = Duration::from_secs(self.nodes() as u64);
+        workload::Options { hot: 1, rotation: Duration::from_secs(15), pace, transactions: 2, ..unpaced }
     }
 
     /// The faults that matter most here. A run starts with each of them alone, so that no seed misses them.

@@ -118,23 +118,30 @@ impl Lab {
     }
 }
 
-/// The time from `lost` until one of `machines` acknowledges a write. Attempts overlap, so that one that hangs on the
-/// lost leader does not count; they start 10 ms apart at first and later 2 % of the elapsed time apart.
+/// The time from `lost` until one of `machines` acknowledges a write. Each node gets one attempt at a time, because a
+/// flood of them would delay the election, and another every 250 ms in case that one hangs on the lost leader.
 async fn first_write(machines: &[Arc<Machine>], lost: Instant) -> Duration {
     let mut attempts = JoinSet::new();
-    for machine in machines.iter().cycle() {
+    loop {
         assert!(lost.elapsed() < GIVE_UP, "no write within {GIVE_UP:?} of losing the leader");
-        let machine = machine.clone();
-        attempts.spawn(async move { machine.writes(10 * SECOND).await.map(|()| lost.elapsed()) });
-        let next = Instant::now() + (lost.elapsed() / 50).max(Duration::from_millis(10));
+        let next = Instant::now() + Duration::from_millis(250);
+        for machine in machines.iter().cloned() {
+            attempts.spawn(async move {
+                while Instant::now() < next {
+                    if machine.writes(10 * SECOND).await.is_ok() {
+                        return Some(lost.elapsed());
+                    }
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+                None
+            });
+        }
         while let Ok(Some(attempt)) = tokio::time::timeout_at(next.into(), attempts.join_next()).await {
-            if let Ok(took) = attempt.unwrap() {
+            if let Some(took) = attempt.unwrap() {
                 return took;
             }
         }
-        tokio::time::sleep_until(next.into()).await;
     }
-    unreachable!("there is at least one other node")
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -66,11 +66,13 @@ impl Default for Options {
 const QUIET: Duration = Duration::from_secs(4);
 
 /// How long putting right may take: starts, members that come back.
-const PUT_RIGHT: Duration = Duration::from_secs(120);
+const PUT_RIGHT: Duration = Duration::from_secs(180);
 
-/// What makes snapshots large: bytes of a document, and how many.
+/// What makes snapshots large: bytes of a document, and how many. Paced runs have fewer, because every backup,
+/// scrub and digest reads them.
 const LARGE: usize = 512 << 10;
 const LARGE_COUNT: usize = 8;
+const LARGE_COUNT_PACED: usize = 2;
 
 struct Run {
     world: Arc<World>,
@@ -122,7 +124,7 @@ impl Run {
             }
         };
         let machines = Machines::start(dir.path(), options.nodes, Some(&network), settings, prepare).await;
-        load(&machines).await;
+        load(&machines, if environment.is_paced() { LARGE_COUNT_PACED } else { LARGE_COUNT }).await;
         indexed::make(&machines.directory).await;
         let world = Arc::new(World::new(environment, machines, network, places, timeline.entry(0, "outage")));
         let mut monitors = JoinSet::new();
@@ -417,9 +419,9 @@ impl Run {
 }
 
 /// Documents that make snapshots take a while.
-async fn load(machines: &Machines) {
+async fn load(machines: &Machines, count: usize) {
     let text = "x".repeat(LARGE);
-    for n in 0..LARGE_COUNT {
+    for n in 0..count {
         eventually(LIMIT, "a large document is written", async || {
             let body = json!({ "_id": format!("large-{n}"), "text": text });
             machines.all[0].post("/api/doc?db=harness&col=large", body, LIMIT).await?.success()

@@ -26,6 +26,8 @@ pub struct Options {
     pub rotation: Duration,
     /// The longest pause of a client between two calls.
     pub pace: Duration,
+    /// Clients with quick transactions, and as many with slow ones.
+    pub transactions: usize,
     /// Whether indexes over arrays, restores and scheduled backups are exercised too.
     pub scenarios: bool,
 }
@@ -38,6 +40,7 @@ impl Default for Options {
             cold: 400,
             rotation: Duration::from_secs(4),
             pace: Duration::from_millis(40),
+            transactions: 4,
             scenarios: false,
         }
     }

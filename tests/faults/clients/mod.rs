@@ -34,9 +34,6 @@ use crate::history::{Call, Fresh, Key, Name, Op, Outcome, Repeat, Scenario, Tran
 use crate::seed::Seed;
 use crate::workload::Work;
 
-/// Clients with quick transactions, and as many with slow ones.
-const TRANSACTIONS: usize = 4;
-
 /// Somebody who makes calls.
 pub trait Client: Send + 'static {
     /// Makes a call, or some that belong together, and writes them down. It ends soon, whatever happens to nodes.
@@ -222,7 +219,7 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
     tasks.push(spawn(work, seed, next(), keyed::Keyed::on_cold()));
     tasks.push(spawn(work, seed, next(), session::Session::on_cold()));
     tasks.push(spawn(work, seed, next(), readers::Reader::of_cold()));
-    for _ in 0..TRANSACTIONS {
+    for _ in 0..work.options.transactions {
         tasks.push(spawn(work, seed, next(), transactions::Transactions::quick()));
         tasks.push(spawn(work, seed, next(), transactions::Transactions::slow()));
     }

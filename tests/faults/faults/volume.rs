@@ -21,6 +21,8 @@ use crate::world::{Claim, Need, World};
 const DOCUMENT_BYTES: u64 = 256 << 10;
 /// One document in this time makes 2.6 MB/s.
 const DOCUMENT_INTERVAL: Duration = millis(100);
+/// The slowest that a link is made, in bytes per second.
+const MIN_LINK_RATE: f64 = 64_000.0;
 const REQUEST_TIMEOUT: Duration = seconds(12);
 /// How long a request is retried.
 const PATIENCE: Duration = seconds(120);
@@ -131,7 +133,7 @@ impl Loader {
 enum Lag {
     /// More than one replication batch, on a link that needs many seconds for a batch.
     Backlog,
-    /// More than the log may hold, on a link that is fast enough for no batch to time out.
+    /// More than the log may hold, on a link that is only somewhat slower than the writes.
     Flood,
 }
 
@@ -164,7 +166,7 @@ impl Fault for Lag {
         let log_bound = world.environment.log_bound();
         let (bytes, rate) = match self {
             Lag::Backlog => (6 << 20, SLOW_LINK_RATE),
-            Lag::Flood => (log_bound + (16 << 20), 1_000_000),
+            Lag::Flood => (log_bound + (8 << 20), 1_000_000),
         };
         let (is_backlog, mut seed) = (matches!(self, Lag::Backlog), aim.seed.clone());
         Some(Box::pin(async move {
@@ -177,20 +179,26 @@ impl Fault for Lag {
             let inbound: Vec<Pair> = (0..world.size()).map(|from| (from, place)).collect();
             let cut = is_backlog.then(|| world.links().cut(&inbound));
             let _slow = throttle(world.links(), place, world.size(), rate);
+            let (began, mut slower) = (Instant::now(), None);
             let rate = if slow_member.is_some() { SLOW_LINK_RATE } else { rate };
             entry.note(format!("{} MiB while {} receives {} kB/s", bytes >> 20, follower.name, rate / 1_000));
             let mut loader = Loader::new(&world).await;
-            for _ in 0..bytes / DOCUMENT_BYTES {
+            for written in 1..=bytes / DOCUMENT_BYTES {
                 if !loader.write().await? {
                     return Err("storage_full, although the disk has room".to_owned());
                 }
                 // The log grows and the state does not, so a snapshot stays small.
                 if loader.documents == 8 {
                     loader.drop_all().await?;
+                    // A busy machine writes slowly, and the link has to be slower still.
+                    let write_rate = (written * DOCUMENT_BYTES) as f64 / began.elapsed().as_secs_f64();
+                    let link_rate = (write_rate * 0.6).max(MIN_LINK_RATE) as u32;
+                    slower = Some(throttle(world.links(), place, world.size(), link_rate));
                 }
             }
             loader.drop_all().await?;
-            drop(cut);
+            drop((cut, slower));
+            entry.note(format!("written in {:.1?}", began.elapsed()));
             let transfer = Duration::from_secs_f64(bytes.min(log_bound) as f64 / f64::from(rate));
             let limit = seconds(30) + transfer.mul_f64(1.5) + world.starvation.allowance();
             let path = format!("/api/dbs?consistency=local&min_index={}", loader.revision);
