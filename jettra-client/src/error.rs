@@ -47,7 +47,7 @@ pub enum Error {
     },
 
     /// No node could be reached; nothing was sent.
-    #[error("no node can be reached ({message}); check the URL and that the node runs")]
+    #[error("no node can be reached ({message}){}", after_no_connection(.message))]
     Connect {
         /// The nodes that were tried and what became of each.
         message: String,
@@ -127,6 +127,11 @@ impl Error {
     pub(crate) fn invalid(message: impl Into<String>) -> Error {
         Error::InvalidInput { message: message.into() }
     }
+}
+
+/// A TLS failure names its own remedy.
+fn after_no_connection(message: &str) -> &'static str {
+    if crate::tls_failure::is_explained(message) { "" } else { "; check the URL and that the node runs" }
 }
 
 fn after_a_break(written: bool) -> &'static str {

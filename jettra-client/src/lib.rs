@@ -45,10 +45,12 @@
 //! | `transport` | one attempt over HTTP |
 //! | `events` | Server-Sent Events, taken apart |
 //! | `tls` | whom it believes by `https`; with the feature `tls` alone too |
+//! | `tls_failure` | the cause and remedy of each TLS failure; not a stable API |
 //! | `document`, `options`, `error` | what calls take and return |
 //! | `nearest` | the known word that is nearest to a mistyped one, for messages |
 //! | [`import`] | the report of an import |
 //! | [`spreadsheet`] | escaping of CSV cells that a spreadsheet would run as formulas |
+//! | `syntax` | the lexer for SQL, JQL and mongosh that the server and the shell share; not a stable API |
 //! | `testing` | with the feature `test-util`: a node in memory |
 #![deny(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -58,6 +60,8 @@ pub mod spreadsheet;
 pub mod wire;
 
 mod nearest;
+#[doc(hidden)]
+pub mod syntax;
 
 pub use nearest::nearest;
 
@@ -91,6 +95,9 @@ mod targets;
 pub mod testing;
 #[cfg(feature = "tls")]
 pub mod tls;
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod tls_failure;
 #[cfg(feature = "http")]
 mod transport;
 

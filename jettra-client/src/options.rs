@@ -272,6 +272,7 @@ pub struct Restore {
     pub(crate) collection: Option<String>,
     pub(crate) named: Option<String>,
     pub(crate) at: Option<String>,
+    pub(crate) without_ttl: bool,
 }
 
 impl Restore {
@@ -289,6 +290,8 @@ impl Restore {
         named = Text;
         /// As it was at an earlier moment: a revision, or a time as in RFC 3339. Only backups of all databases know that.
         at = Text;
+        /// Leaves out TTL indexes, so that documents that have expired since the backup are kept.
+        without_ttl = true;
     }
 
     /// As they go to the server.

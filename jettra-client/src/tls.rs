@@ -7,6 +7,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_platform_verifier::BuilderVerifierExt;
 
+use crate::tls_failure::{Caller, cause_and_remedy};
+
 /// What counts when nodes are called by `https`: as it begins, the authorities that the system believes, and the caller
 /// shows nothing.
 ///
@@ -53,7 +55,7 @@ impl Tls {
     /// # Errors
     /// Certificates that cannot be used: damaged, or of another key.
     pub fn client_config(&self) -> Result<ClientConfig, TlsError> {
-        let wrong = |error: rustls::Error| TlsError(error.to_string());
+        let wrong = unusable;
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let builder = || ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let builder = if self.authorities.is_empty() {
@@ -75,6 +77,22 @@ impl Tls {
     }
 }
 
+/// The cause and remedy for a certificate or key that rustls rejects.
+fn unusable(error: rustls::Error) -> TlsError {
+    let text = error.to_string();
+    TlsError(match error {
+        rustls::Error::InconsistentKeys(_) => {
+            "the private key does not belong to the certificate; give the key that the certificate was created with, and put \
+             that certificate first in its file"
+                .to_owned()
+        }
+        _ if text.contains("failed to parse private key") => {
+            "the private key is corrupt or of an unsupported type; use ECDSA, Ed25519 or RSA with at least 2048 bits".to_owned()
+        }
+        _ => cause_and_remedy(&text, Caller::Client).unwrap_or(text),
+    })
+}
+
 impl std::fmt::Debug for Tls {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Tls").field("authorities", &self.authorities.len()).finish_non_exhaustive()
@@ -86,10 +104,11 @@ impl std::fmt::Debug for Tls {
 /// # Errors
 /// There is none, or one is damaged.
 pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found = found.map_err(|error| TlsError(format!("a damaged certificate: {error}")))?;
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(without_bom(pem)).collect();
+    let found = found.map_err(|error| TlsError(format!("a damaged certificate ({error}); copy the file again")))?;
     if found.is_empty() {
-        return Err(TlsError("no certificate in it (-----BEGIN CERTIFICATE-----)".into()));
+        let remedy = remedy_for(pem, "x509");
+        return Err(TlsError(format!("no certificate in it (-----BEGIN CERTIFICATE-----); {remedy}")));
     }
     Ok(found)
 }
@@ -99,6 +118,38 @@ pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError
 /// # Errors
 /// There is none, or it has a password.
 pub fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
-    PrivateKeyDer::from_pem_slice(pem)
-        .map_err(|_| TlsError("no private key without a password in it (-----BEGIN PRIVATE KEY-----)".into()))
+    // A key encrypted in OpenSSL's traditional format has the label of a plain key.
+    let key = PrivateKeyDer::from_pem_slice(without_bom(pem)).ok().filter(|_| !contains(pem, "Proc-Type: 4,ENCRYPTED"));
+    key.ok_or_else(|| {
+        let remedy = remedy_for(pem, "pkey");
+        TlsError(format!("no private key without a password in it (-----BEGIN PRIVATE KEY-----); {remedy}"))
+    })
+}
+
+/// What to do with a file that lacks the expected PEM section; `tool` is the `openssl` command for that kind of section.
+fn remedy_for(file: &[u8], tool: &str) -> String {
+    match file {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "the file is UTF-16: save it as UTF-8".to_owned(),
+        // An ASN.1 sequence with a long length.
+        [0x30, 0x80..=0x84, ..] => format!(
+            "the file is binary: convert DER with `openssl {tool} -inform der -in FILE`, or PKCS #12 with `openssl pkcs12 \
+             -nodes -in FILE`"
+        ),
+        _ if tool == "pkey" && contains(file, "ENCRYPTED") => {
+            "the key is encrypted: remove its password with `openssl pkey -in FILE -out key.pem`".to_owned()
+        }
+        _ if contains(file, "CERTIFICATE REQUEST") => {
+            "the file is a signing request: give the certificate that was issued for it".to_owned()
+        }
+        _ => "check that the certificate and key files are in PEM format and not swapped".to_owned(),
+    }
+}
+
+fn contains(file: &[u8], text: &str) -> bool {
+    file.windows(text.len()).any(|window| window == text.as_bytes())
+}
+
+/// A byte order mark would hide the first PEM section.
+fn without_bom(pem: &[u8]) -> &[u8] {
+    pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(pem)
 }

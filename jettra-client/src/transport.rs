@@ -11,6 +11,7 @@ use reqwest::header::{
 use crate::options::Condition;
 use crate::request::Request;
 use crate::retry::{Failure, Refusal};
+use crate::tls_failure::{self, Caller};
 use crate::wire::{ErrorBody, ErrorCode};
 
 /// The longest piece of an answer that is no JSON to be quoted in a message.
@@ -179,7 +180,7 @@ pub(crate) const NO_CONNECTION: &str = "no connection in time";
 
 fn failure(error: &reqwest::Error) -> Failure {
     let message = innermost(error);
-    if error.is_connect() {
+    if error.is_connect() || tls_failure::is_rejection(&message) {
         return Failure::Unreachable(message);
     }
     Failure::Lost { message, timed_out: error.is_timeout() }
@@ -195,22 +196,7 @@ fn innermost(error: &reqwest::Error) -> String {
         cause = source;
     }
     let said = cause.to_string();
-    // What rustls says, and what it means for who calls.
-    let meaning = [
-        (
-            "UnknownIssuer",
-            "its certificate is of an authority that is not known here: name that of the cluster (--cacert)",
-        ),
-        ("BadSignature", "its certificate is not signed by this authority: name that of the cluster (--cacert)"),
-        ("Expired", "its certificate has expired"),
-        ("NotValidForName", "its certificate is not for this host name"),
-        ("InvalidContentType", "it does not speak TLS: call it by http://"),
-        ("CertificateRequired", "it wants a certificate of who calls (--cert and --key)"),
-    ];
-    match meaning.iter().find(|(sign, _)| said.contains(sign)) {
-        Some((sign, meaning)) => format!("{meaning} ({sign})"),
-        None => said,
-    }
+    tls_failure::explain(&said, Caller::Client).unwrap_or(said)
 }
 
 fn refusal(status: u16, headers: &HeaderMap, body: &[u8]) -> Refusal {

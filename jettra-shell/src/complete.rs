@@ -194,12 +194,12 @@ impl Completer for LineHelper {
 }
 
 impl Validator for LineHelper {
-    /// Return goes on to the next line while a bracket or quote is open.
+    /// Return continues on the next line while a bracket, quote or comment is open, and after an incomplete query until a line is
+    /// left empty.
     fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
-        Ok(match line::read(context.input()).open {
-            Some(_) => ValidationResult::Incomplete,
-            None => ValidationResult::Valid(None),
-        })
+        let read = line::read(context.input());
+        let continues = read.open.is_some() || (read.is_incomplete && !context.input().ends_with('\n'));
+        Ok(if continues { ValidationResult::Incomplete } else { ValidationResult::Valid(None) })
     }
 }
 

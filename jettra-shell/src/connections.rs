@@ -65,7 +65,7 @@ impl Connections {
     pub fn read() -> Result<Connections, Failure> {
         let Some(path) = file() else { return Ok(Connections::default()) };
         let wrong = |why: String| Failure::Said(format!("{}: {why}", path.display()));
-        let text = match std::fs::read_to_string(&path) {
+        let text = match crate::encoding::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Connections::default()),
             Err(error) => return Err(wrong(error.to_string())),

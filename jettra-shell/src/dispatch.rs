@@ -1,10 +1,15 @@
-//! Statements → commands.
+//! Statements → commands, and what a failed statement means for a transaction.
 
-use crate::commands;
+use jettra_client::nearest;
+
+use crate::commands::{self, Command};
 use crate::failure::Failure;
-use crate::line::{Statement, Word};
-use crate::report::Report;
+use crate::line::Statement;
+use crate::report::{self, Report};
 use crate::shell::Shell;
+
+/// The commands that still run in a failed transaction: those that end it, and those that decide where later statements go.
+const AFTER_FAILURE: [&str; 8] = ["commit", "rollback", "use", "connect", "login", "help", "clear", "exit"];
 
 impl Shell {
     /// Runs one statement.
@@ -14,12 +19,54 @@ impl Shell {
     pub async fn run(&mut self, statement: &Statement) -> Result<Report, Failure> {
         let mut words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
         self.is_agreed = words.pop_if(|last| *last == "--yes").is_some();
-        if let (Some(text), Some(true)) = (words.last_mut(), statement.last().map(Word::is_text))
-            && let Some(rest) = text.trim_end().strip_suffix(" --yes")
-        {
-            (*text, self.is_agreed) = (rest, true);
+        let found = commands::find(&words);
+        let name = found.map_or("", |(command, _)| command.name);
+        let was_in_transaction = self.transaction.is_some();
+        let result = match (statement.iter().find_map(|word| word.ambiguous_line.as_deref()), found) {
+            (Some(line), _) => Err(ambiguous(line)),
+            (None, Some((command, arguments))) => self.run_command(command, arguments).await,
+            (None, None) => Err(Failure::Said(commands::unknown(&words))),
+        };
+        let fails_transaction = match (&result, name) {
+            // Otherwise the statements that were meant for the transaction would be written one by one.
+            (Err(_), _) if !was_in_transaction => means_begin(name, &words),
+            // A person sees the error, and decides whether to commit.
+            _ if self.is_attended || !was_in_transaction => false,
+            // If the outcome is unknown, `commit` may be repeated.
+            (Ok(_) | Err(Failure::Client(_)), "commit") => false,
+            (_, "commit" | "rollback") => self.transaction.is_some(),
+            // `connect` and `login` abandon the transaction.
+            _ => result.is_err() || self.transaction.is_none(),
+        };
+        if fails_transaction && result.is_ok() {
+            report::hint(&format!("{name} has ended the transaction; nothing of it is written"));
         }
-        let (command, arguments) = commands::find(&words).ok_or_else(|| Failure::Said(commands::unknown(&words)))?;
+        self.is_transaction_failed |= fails_transaction;
+        result
+    }
+
+    async fn run_command(&mut self, command: &Command, arguments: &[&str]) -> Result<Report, Failure> {
+        let may_run = AFTER_FAILURE.contains(&command.name) || (self.is_attended && command.name == "begin");
+        if self.is_transaction_failed && !may_run {
+            return Err(Failure::Said("not run, because the transaction has failed; end it with: rollback".into()));
+        }
         (command.run)(self, arguments).await
     }
+}
+
+/// Whether a statement is `begin`, or a mistyped one.
+fn means_begin(name: &str, words: &[&str]) -> bool {
+    let resembles = |at: usize, word| words.get(at).is_some_and(|typed| nearest(typed, [word].into_iter()).is_some());
+    // A mistyped `login` resembles `begin` too.
+    let is_mistyped = (resembles(0, "begin") && !words[0].starts_with(['l', 'L']))
+        || (resembles(0, "start") && resembles(1, "transaction"));
+    name == "begin" || (name.is_empty() && is_mistyped)
+}
+
+fn ambiguous(line: &str) -> Failure {
+    let line: String = line.chars().take(60).collect();
+    Failure::Said(format!(
+        "the line {line:?} could continue the query before it or be a command of its own, so neither was run; end the query with \
+         ';', or join the two lines"
+    ))
 }

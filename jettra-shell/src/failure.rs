@@ -39,6 +39,11 @@ impl Failure {
         }
     }
 
+    /// The input ends inside this quote, bracket or comment.
+    pub fn not_closed(open: &str) -> Failure {
+        Failure::Said(format!("the input ends inside of {open}, which is not closed"))
+    }
+
     /// What the program's end tells of it.
     pub fn exit_code(&self) -> u8 {
         match self {

@@ -6,8 +6,8 @@
 //! |---|---|
 //! | `cli`, `conceal`, `connections` | the command line, how a password is taken off it, and clusters by name |
 //! | `repl`, `complete`, `vocabulary`, `paint`, `history`, `script` | where lines come from: a terminal, with completion, colours and history; arguments and pipes |
-//! | `line`, `language`, `relaxed` | lines → statements → words; texts of query languages; JSON as people type it |
-//! | `dispatch` | statements → commands |
+//! | `encoding`, `line/`, `language/`, `relaxed` | bytes → lines → statements → words; where queries start and end; JSON as people type it |
+//! | `dispatch`, `missing` | statements → commands; the notice about a collection that does not exist |
 //! | `commands/` | the table of commands, one file each: usage, help, completion, what it does |
 //! | `shell`, `failure` | what commands work on: the client, the database in use; why they fail |
 //! | `report`, `rows`, `pointer`, `text`, `utc` | what commands return, as tables or JSON, with nothing in it that drives a terminal; where in a text something is wrong |
@@ -22,10 +22,12 @@ mod complete;
 mod conceal;
 mod connections;
 mod dispatch;
+mod encoding;
 mod failure;
 mod history;
 mod language;
 mod line;
+mod missing;
 mod pager;
 mod paint;
 mod pointer;
@@ -128,18 +130,13 @@ fn run(mut cli: Cli) -> Result<u8, Failure> {
 async fn run_scripts(cli: &Cli, shell: &mut Shell) -> Result<u8, Failure> {
     let mut code = 0;
     for commands in &cli.command {
-        code = first(code, script::run(shell, commands.as_bytes(), cli.keep_going).await?);
+        code = first(code, script::run_text(shell, commands, cli.keep_going).await?);
         if shell.finished || (code != 0 && !cli.keep_going) {
             return Ok(code);
         }
     }
     let next = match &cli.file {
-        Some(file) if file.as_os_str() != "-" => {
-            let opened = std::fs::File::open(file);
-            let opened =
-                opened.map_err(|error| Failure::Said(format!("{} cannot be read: {error}", file.display())))?;
-            script::run(shell, std::io::BufReader::new(opened), cli.keep_going).await?
-        }
+        Some(file) if file.as_os_str() != "-" => script::run_file(shell, file, cli.keep_going).await?,
         None if !cli.command.is_empty() => 0,
         _ => script::run(shell, std::io::stdin().lock(), cli.keep_going).await?,
     };

@@ -1,5 +1,7 @@
 //! Colours of what is typed: commands, strings, numbers, operators, words of query languages.
 
+use jettra_client::syntax::{self, Language};
+
 use crate::commands;
 use crate::line::{self, Kind};
 use crate::vocabulary::KEYWORDS;
@@ -21,7 +23,7 @@ pub fn painted(input: &str) -> String {
     }
     let mut out = String::with_capacity(input.len() * 2);
     let mut at = 0;
-    for statement in line::shown(input) {
+    for statement in line::read(input).statements {
         let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
         let named = commands::find(&words).map_or(0, |(_, arguments)| words.len() - arguments.len());
         for (place, word) in statement.iter().enumerate() {
@@ -51,52 +53,26 @@ fn colour(out: &mut String, text: &str, colour: Option<&str>) {
 }
 
 /// Paints JSON, or a text of a query language.
-fn tokens(out: &mut String, mut text: &str, is_query: bool) {
-    while let Some(first) = text.chars().next() {
-        let (length, painted) = token(text, first, is_query);
-        let (token, rest) = text.split_at(length);
-        colour(out, token, painted);
-        text = rest;
+fn tokens(out: &mut String, text: &str, is_query: bool) {
+    let language = if is_query { Language::of(text) } else { Language::JavaScript };
+    for token in syntax::tokens(text, language) {
+        // A field may be a path: `address.city: …`.
+        let path = text[token.end()..].trim_start_matches(|c: char| c.is_alphanumeric() || matches!(c, '_' | '.'));
+        let is_field = path.trim_start().starts_with(':');
+        let is_keyword =
+            || is_query && language == Language::Sql && KEYWORDS.split(' ').any(|keyword| token.is(keyword));
+        let painted = match token.kind {
+            syntax::Kind::Space | syntax::Kind::Symbol => None,
+            syntax::Kind::Comment | syntax::Kind::MisplacedComment => Some(COMMENT),
+            syntax::Kind::Word if token.text.starts_with('$') => Some(OPERATOR),
+            _ if is_field => Some(FIELD),
+            syntax::Kind::Quoted | syntax::Kind::Regex => Some(STRING),
+            _ if token.text.starts_with(|c: char| c.is_ascii_digit()) => Some(NUMBER),
+            _ if matches!(token.text, "true" | "false" | "null") => Some(NUMBER),
+            _ => is_keyword().then_some(COMMAND),
+        };
+        colour(out, token.text, painted);
     }
-}
-
-/// The length of the token that a text begins with, and its colour.
-fn token(text: &str, first: char, is_query: bool) -> (usize, Option<&'static str>) {
-    let names = |length: usize| text[length..].trim_start().starts_with(':');
-    let while_in = |is_in: fn(char) -> bool| text.find(|c| !is_in(c)).unwrap_or(text.len());
-    match first {
-        '"' | '\'' | '`' => {
-            let length = quoted(text, first);
-            (length, Some(if names(length) { FIELD } else { STRING }))
-        }
-        '-' if is_query && text.starts_with("--") => (text.find('\n').unwrap_or(text.len()), Some(COMMENT)),
-        _ if first.is_ascii_digit() => (while_in(|c| c.is_ascii_alphanumeric() || c == '.'), Some(NUMBER)),
-        _ if first.is_alphabetic() || matches!(first, '_' | '$') => {
-            let length = while_in(|c| c.is_alphanumeric() || matches!(c, '_' | '$' | '.'));
-            let word = &text[..length];
-            let is_keyword = || is_query && KEYWORDS.split(' ').any(|keyword| keyword.eq_ignore_ascii_case(word));
-            let painted = match word {
-                _ if first == '$' => Some(OPERATOR),
-                _ if names(length) => Some(FIELD),
-                "true" | "false" | "null" => Some(NUMBER),
-                _ => is_keyword().then_some(COMMAND),
-            };
-            (length, painted)
-        }
-        _ => (first.len_utf8(), None),
-    }
-}
-
-/// The length of what stands in quotes, with them; up to the end where they are open.
-fn quoted(text: &str, quote: char) -> usize {
-    let mut is_escaped = false;
-    for (at, c) in text.char_indices().skip(1) {
-        if c == quote && !is_escaped {
-            return at + 1;
-        }
-        is_escaped = c == '\\' && !is_escaped;
-    }
-    text.len()
 }
 
 #[cfg(test)]

@@ -105,7 +105,7 @@ fn edited(text: &str) -> Result<String, Failure> {
             "{editor:?} ended with {ended}, so nothing was run; EDITOR names another one"
         )));
     }
-    let written = std::fs::read_to_string(file.path())?;
+    let written = crate::encoding::read_to_string(file.path())?;
     report::progress(written.trim_end());
     Ok(written)
 }
@@ -128,7 +128,13 @@ fn forget_typed_ahead() {}
 
 /// Runs the statements of a line, up to one that fails.
 fn line(runtime: &Runtime, shell: &mut Shell, typed: &str) -> Result<(), Failure> {
-    for statement in &line::read(typed).statements {
+    let read = line::read(typed);
+    // Only text from the editor can end like this.
+    if let Some(open) = read.open {
+        report::complain(&Failure::not_closed(open), shell.settings.format.unwrap_or_default());
+        return Ok(());
+    }
+    for statement in &read.statements {
         if shell.finished || !step(runtime, shell, statement)? {
             break;
         }
@@ -208,7 +214,11 @@ fn prompt(shell: &Shell, asked: &Asked) -> String {
         _ => String::new(),
     };
     let database = shell.database.as_ref().map(|database| format!(":{database}")).unwrap_or_default();
-    let within = if shell.transaction.is_some() { " (transaction)" } else { "" };
+    let within = match shell.transaction {
+        _ if shell.is_transaction_failed => " (failed transaction)",
+        Some(_) => " (transaction)",
+        None => "",
+    };
     format!("jettra{node}{database}{within}> ")
 }
 

@@ -1,14 +1,49 @@
 //! Commands from an argument or from a pipe.
 
-use std::io::{BufRead, Read};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Seek};
+use std::path::Path;
 
+use crate::encoding::Decoder;
 use crate::failure::Failure;
 use crate::line::{Reader, Statement};
 use crate::report::{self, Report};
 use crate::shell::Shell;
 
-/// The longest line, and the longest statement, to read, bytes: larger than any document a node takes.
-const LONGEST: usize = 32 * 1024 * 1024;
+/// The maximum length of a statement, in bytes: larger than any document a node takes.
+const MAX_STATEMENT_BYTES: usize = 32 * 1024 * 1024;
+/// The size of one read from a file, in bytes.
+const READ_BYTES: usize = 256 * 1024;
+
+/// Runs the statements of an argument, as [`run`] does.
+///
+/// # Errors
+/// If the text ends inside a quote, bracket or comment, or the output cannot be written.
+pub async fn run_text(shell: &mut Shell, text: &str, keep_going: bool) -> Result<u8, Failure> {
+    let mut script = Script { shell, reader: Reader::default(), keep_going, code: 0 };
+    script.push(text).await?;
+    script.end().await
+}
+
+/// Runs the statements of a file, as [`run`] does. Nothing runs if a regular file has bytes that are not text.
+///
+/// # Errors
+/// If the file cannot be read or the output cannot be written.
+pub async fn run_file(shell: &mut Shell, path: &Path, keep_going: bool) -> Result<u8, Failure> {
+    let open = || {
+        let mut input = BufReader::with_capacity(READ_BYTES, File::open(path)?);
+        if input.get_ref().metadata()?.is_file() {
+            let start = input.stream_position()?;
+            let mut decoder = Decoder::new(&mut input);
+            while decoder.next()?.is_some() {}
+            input.seek(io::SeekFrom::Start(start))?;
+        }
+        Ok(input)
+    };
+    let input =
+        open().map_err(|error: io::Error| Failure::Said(format!("{} cannot be read: {error}", path.display())))?;
+    run(shell, input, keep_going).await
+}
 
 /// Runs every statement of `input`, as soon as it is whole. Returns the exit code of the first that failed, or 0. After
 /// that one the rest is not run, unless `keep_going`.
@@ -16,37 +51,66 @@ const LONGEST: usize = 32 * 1024 * 1024;
 /// # Errors
 /// If the input cannot be read or the output cannot be written.
 pub async fn run(shell: &mut Shell, input: impl BufRead, keep_going: bool) -> Result<u8, Failure> {
-    let mut code = 0;
-    let mut lines = Lines { input, number: 0, bytes: Vec::new() };
-    let mut reader = Reader::default();
-    while let Some(line) = lines.next()? {
-        reader.push(line);
-        if reader.pending() > LONGEST {
-            return Err(lines.wrong(&format!("a statement is longer than {LONGEST} bytes, or not closed")));
+    let mut script = Script { shell, reader: Reader::default(), keep_going, code: 0 };
+    let mut decoder = Decoder::new(input);
+    let unreadable = |error| Failure::Said(format!("the commands cannot be read: {error}"));
+    while !script.is_stopped()
+        && let Some(text) = decoder.next().map_err(unreadable)?
+    {
+        script.push(&text).await?;
+        if script.reader.pending() > MAX_STATEMENT_BYTES {
+            let line = decoder.line();
+            return Err(Failure::Said(format!(
+                "line {line}: a statement is longer than {MAX_STATEMENT_BYTES} bytes, or not closed"
+            )));
         }
-        for statement in &reader.whole() {
-            code = first(code, step(shell, statement).await?);
-            if shell.finished || !(code == 0 || keep_going) {
-                return Ok(code);
+    }
+    script.end().await
+}
+
+/// A script that is running.
+struct Script<'a> {
+    shell: &'a mut Shell,
+    reader: Reader,
+    keep_going: bool,
+    /// The exit code of the first statement that failed, or 0.
+    code: u8,
+}
+
+impl Script<'_> {
+    fn is_stopped(&self) -> bool {
+        self.shell.finished || (self.code != 0 && !self.keep_going)
+    }
+
+    async fn push(&mut self, text: &str) -> Result<(), Failure> {
+        self.reader.push(text);
+        let statements = self.reader.whole();
+        self.run(&statements).await
+    }
+
+    async fn end(mut self) -> Result<u8, Failure> {
+        let read = std::mem::take(&mut self.reader).end();
+        self.run(read.runnable()).await?;
+        match read.open {
+            Some(open) if !self.is_stopped() => Err(Failure::not_closed(open)),
+            _ => Ok(self.code),
+        }
+    }
+
+    async fn run(&mut self, statements: &[Statement]) -> Result<(), Failure> {
+        for statement in statements {
+            if self.is_stopped() {
+                break;
             }
+            self.code = first(self.code, step(self.shell, statement).await?);
         }
+        Ok(())
     }
-    let read = reader.end();
-    if let Some(open) = read.open {
-        return Err(Failure::Said(format!("the input ends inside of {open}, which is not closed")));
-    }
-    for statement in &read.statements {
-        code = first(code, step(shell, statement).await?);
-        if shell.finished || !(code == 0 || keep_going) {
-            break;
-        }
-    }
-    Ok(code)
 }
 
 /// After the last command: a transaction that is still under way is a failure. Returns the exit code.
 pub async fn end(shell: &Shell) -> u8 {
-    let Ok(transaction) = shell.transaction() else { return 0 };
+    let Ok(transaction) = shell.transaction() else { return shell.is_transaction_failed.into() };
     // Where its node is not reached, it ends by itself.
     transaction.rollback().await.ok();
     let failure =
@@ -79,68 +143,5 @@ async fn step(shell: &mut Shell, statement: &Statement) -> Result<u8, Failure> {
             Ok(failure.exit_code())
         }
         Ok(code) => Ok(code),
-    }
-}
-
-/// The lines of an input, each with its end.
-struct Lines<I> {
-    input: I,
-    /// That of the last line, from 1.
-    number: u64,
-    bytes: Vec<u8>,
-}
-
-impl<I: BufRead> Lines<I> {
-    /// The next line. A byte order mark, which editors put before the first, is left out.
-    fn next(&mut self) -> Result<Option<&str>, Failure> {
-        self.bytes.clear();
-        self.number += 1;
-        let read = self.input.by_ref().take(LONGEST as u64 + 1).read_until(b'\n', &mut self.bytes);
-        if read.map_err(|error| Failure::Said(format!("the commands cannot be read: {error}")))? == 0 {
-            return Ok(None);
-        }
-        if self.bytes.len() > LONGEST {
-            return Err(self.wrong(&format!("it is longer than {LONGEST} bytes")));
-        }
-        match std::str::from_utf8(&self.bytes) {
-            Ok(line) if self.number == 1 => Ok(Some(line.strip_prefix('\u{feff}').unwrap_or(line))),
-            Ok(line) => Ok(Some(line)),
-            Err(error) => Err(self.not_text(error.valid_up_to())),
-        }
-    }
-
-    /// What to say of a byte that is no UTF-8.
-    fn not_text(&self, at: usize) -> Failure {
-        let byte = self.bytes.get(at).copied().unwrap_or_default();
-        let column = String::from_utf8_lossy(&self.bytes[..at]).chars().count() + 1;
-        let utf_16 = self.number == 1 && (self.bytes.starts_with(b"\xff\xfe") || self.bytes.starts_with(b"\xfe\xff"));
-        let seems = if utf_16 { " (it seems to be UTF-16)" } else { "" };
-        self.wrong(&format!("the byte 0x{byte:02X} in column {column} is not UTF-8{seems}; save the commands as UTF-8"))
-    }
-
-    fn wrong(&self, what: &str) -> Failure {
-        Failure::Said(format!("line {}: {what}", self.number))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn lines(input: &[u8]) -> Result<Vec<String>, String> {
-        let mut lines = Lines { input, number: 0, bytes: Vec::new() };
-        let mut all = Vec::new();
-        while let Some(line) = lines.next().map_err(|failure| failure.to_string())? {
-            all.push(line.to_owned());
-        }
-        Ok(all)
-    }
-
-    #[test]
-    fn lines_are_read_as_editors_write_them() {
-        assert_eq!(lines(b"\xef\xbb\xbfuse a\r\nuse b").unwrap(), ["use a\r\n", "use b"]);
-        let wrong = lines("use a\nuse é".as_bytes().split_last().unwrap().1).unwrap_err();
-        assert!(wrong.starts_with("line 2: the byte 0xC3 in column 5 is not UTF-8"), "{wrong}");
-        assert!(lines(b"\xff\xfeu\0s\0").unwrap_err().contains("UTF-16"));
     }
 }

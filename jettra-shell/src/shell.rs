@@ -46,6 +46,10 @@ pub struct Shell {
     pub is_agreed: bool,
     /// The transaction under way, and the client that is within none.
     pub transaction: Option<(Transaction, JettraClient)>,
+    /// Whether `begin` failed, or a statement of a script's transaction. Statements are skipped until `commit` or `rollback`.
+    pub is_transaction_failed: bool,
+    /// The database whose collections were listed last, and these collections.
+    pub listed_collections: (String, Vec<String>),
 }
 
 impl Shell {
@@ -64,6 +68,8 @@ impl Shell {
             is_attended: false,
             is_agreed: false,
             transaction: None,
+            is_transaction_failed: false,
+            listed_collections: Default::default(),
         })
     }
 
@@ -85,6 +91,20 @@ impl Shell {
         let within = transaction.client().clone();
         let outside = std::mem::replace(&mut self.client, within);
         self.transaction = Some((transaction, outside));
+        self.is_transaction_failed = false;
+    }
+
+    /// Ends a failed transaction. Returns whether there was one.
+    pub async fn discard_failed_transaction(&mut self) -> bool {
+        if !std::mem::take(&mut self.is_transaction_failed) {
+            return false;
+        }
+        if let Ok(transaction) = self.transaction() {
+            self.leave();
+            // If its node cannot be reached, the transaction expires.
+            transaction.rollback().await.ok();
+        }
+        true
     }
 
     /// Goes on within none.

@@ -12,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::options::IndexOptions;
 use crate::request::Request;
 use crate::retry::Safety;
-use crate::wire::{IndexView, StatusAnswer};
+use crate::wire::{IndexReport, IndexView, StatusAnswer};
 
 const INDEX: &str = "/api/index";
 /// A node waits up to 30 s until the index is ready.
@@ -51,27 +51,35 @@ impl JettraClient {
         paths: &str,
         options: &IndexOptions,
     ) -> Result<StatusAnswer> {
-        let mut body = json!({"database": database, "collection": collection, "keys": keys(paths)?});
-        if options.unique {
-            body["unique"] = true.into();
-        }
-        if options.sparse {
-            body["sparse"] = true.into();
-        }
-        if let Some(name) = &options.name {
-            body["name"] = name.as_str().into();
-        }
-        if let Some(after) = options.expire_after {
-            body["expireAfterSeconds"] = after.as_secs().into();
-        }
-        let mut body = body.to_string();
-        if let Some(filter) = &options.filter {
-            // Not through a value: its numbers stay as they are.
-            body.truncate(body.len() - 1);
-            body = format!("{body},\"filter\":{}}}", checked("the filter", filter)?);
-        }
-        // Not numbered: while it waits for the index, other writes go on. Asked for again, it changes nothing.
-        self.call_json(Request::post(INDEX, Safety::Idempotent).bytes(body.into()).patient(PATIENCE)).await
+        self.call_json(creation(database, collection, paths, options)?).await
+    }
+
+    /// As [`create_index`](JettraClient::create_index), and reports the effect of a new TTL index on the existing documents.
+    ///
+    /// # Errors
+    /// As `create_index`.
+    pub async fn create_index_with_report(
+        &self,
+        database: &str,
+        collection: &str,
+        paths: &str,
+        options: &IndexOptions,
+    ) -> Result<IndexReport> {
+        self.call_json(creation(database, collection, paths, options)?).await
+    }
+
+    /// Reports the effect of a TTL index on the existing documents, without creating it.
+    ///
+    /// # Errors
+    /// Code `bad_request` from a node that is too old to support it.
+    pub async fn preview_index(
+        &self,
+        database: &str,
+        collection: &str,
+        paths: &str,
+        options: &IndexOptions,
+    ) -> Result<IndexReport> {
+        self.call_json(creation(database, collection, paths, options)?.param("dry_run", "true")).await
     }
 
     /// The indexes of a collection, beside that by `_id`, which every one has.
@@ -90,6 +98,31 @@ impl JettraClient {
         let request = place(Request::write(Method::DELETE, INDEX), database, collection);
         self.call(request.param("name", name)).await.map(drop)
     }
+}
+
+/// The request that creates an index.
+fn creation(database: &str, collection: &str, paths: &str, options: &IndexOptions) -> Result<Request> {
+    let mut body = json!({"database": database, "collection": collection, "keys": keys(paths)?});
+    if options.unique {
+        body["unique"] = true.into();
+    }
+    if options.sparse {
+        body["sparse"] = true.into();
+    }
+    if let Some(name) = &options.name {
+        body["name"] = name.as_str().into();
+    }
+    if let Some(after) = options.expire_after {
+        body["expireAfterSeconds"] = after.as_secs().into();
+    }
+    let mut body = body.to_string();
+    if let Some(filter) = &options.filter {
+        // Not through a value: its numbers stay as they are.
+        body.truncate(body.len() - 1);
+        body = format!("{body},\"filter\":{}}}", checked("the filter", filter)?);
+    }
+    // Not numbered: while it waits for the index, other writes go on. Asked for again, it changes nothing.
+    Ok(Request::post(INDEX, Safety::Idempotent).bytes(body.into()).patient(PATIENCE))
 }
 
 /// `a,b:desc` as `[["a",1],["b",-1]]`.

@@ -241,6 +241,9 @@ impl JettraClient {
         for (name, value) in wanted.parameters() {
             body[name] = value.into();
         }
+        if wanted.without_ttl {
+            body["ttl"] = false.into();
+        }
         self.call_json(Request::post("/api/restore", Safety::Once).json(&body).patient(LONG)).await
     }
 
@@ -265,7 +268,7 @@ impl JettraClient {
     ) -> Result<Restored> {
         readable(path.as_ref())?;
         let mut request = Request::post("/api/restore/upload", Safety::Once).patient(LONG);
-        for (name, value) in wanted.parameters() {
+        for (name, value) in wanted.parameters().chain(wanted.without_ttl.then_some(("ttl", "false"))) {
             request = request.param(name, value);
         }
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await

@@ -7,6 +7,35 @@
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+/// The response to a request that creates or previews an index.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct IndexReport {
+    /// `created`, `building` or `dry_run`.
+    pub status: String,
+    /// `ttl` as a sentence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// Present for a TTL index that did not exist before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl: Option<TtlReport>,
+}
+
+/// The effect of a TTL index on the existing documents.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct TtlReport {
+    /// The number of documents that were examined.
+    pub examined: u64,
+    /// The number of them that expire immediately.
+    pub expire_now: u64,
+    /// The number of them that have no usable date, and so never expire.
+    pub without_date: u64,
+    /// False if the scan stopped at its time limit.
+    pub complete: bool,
+}
+
 /// How far an index is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -19,7 +19,7 @@ pub use cluster::{
 pub use doctor::{Diagnosis, Finding};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
-pub use index::{IndexState, IndexView};
+pub use index::{IndexReport, IndexState, IndexView, TtlReport};
 pub use query::{Candidate, CommandAnswer, Explanation};
 pub use transfer::{
     BackupFile, BackupMade, BackupSchedule, BackupVerified, BatchWritten, Begun, ImportError, Imported, LastBackup,

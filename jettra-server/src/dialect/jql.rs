@@ -14,7 +14,7 @@ pub(super) fn insert(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<
     if reader.keyword("INSERT").is_err() || reader.keyword("INTO").is_err() {
         return Ok(None);
     }
-    let collection = collection(&mut reader);
+    let collection = collection(&mut reader, "DOC");
     if reader.keyword("DOC").is_err() {
         return Ok(None);
     }
@@ -29,7 +29,7 @@ pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Resu
     reader.dollars = Dollars::Paths;
     reader.keyword("AGGREGATE")?;
     reader.keyword("IN")?;
-    let collection = collection(&mut reader)?;
+    let collection = collection(&mut reader, "PIPELINE")?;
     reader.keyword("PIPELINE")?;
     let pipeline = value_of(
         &mut reader,
@@ -40,13 +40,13 @@ pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Resu
     Ok(Statement::Aggregate { collection, pipeline })
 }
 
-/// The name of a collection, in quotes or up to the next blank.
-fn collection(reader: &mut Reader<'_>) -> Result<CollectionName> {
+/// The name of a collection, in quotes or up to the next blank; `keyword` follows it.
+fn collection(reader: &mut Reader<'_>, keyword: &str) -> Result<CollectionName> {
     let quote = reader.peek().filter(|c| matches!(c, '"' | '\'' | '`'));
     let place = reader.place();
     let name = match quote {
         Some(_) => reader.quoted()?,
-        None => reader.run(|c| !c.is_whitespace() && !"([{;\"'`".contains(c)).to_owned(),
+        None => reader.name_before(keyword).to_owned(),
     };
     CollectionName::parse(&name).map_err(|error| place.named_in(error))
 }

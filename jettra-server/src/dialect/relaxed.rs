@@ -212,22 +212,7 @@ fn has_constructed_date(json: &[u8]) -> bool {
 /// `/text/flags` as `{"$regex":"text","$options":"flags"}`.
 fn write_regex(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
     let place = reader.place();
-    reader.expect('/')?;
-    let (mut text, mut is_in_class) = (String::new(), false);
-    loop {
-        match reader.advance() {
-            None | Some('\n') => return Err(place.error("a regular expression without its closing slash")),
-            Some('/') if !is_in_class => break,
-            Some('\\') => match reader.advance() {
-                Some('/') => text.push('/'),
-                next => text.extend(['\\'].into_iter().chain(next)),
-            },
-            Some(c) => {
-                is_in_class = c == '[' || (is_in_class && c != ']');
-                text.push(c);
-            }
-        }
-    }
+    let text = reader.regex()?;
     let flags = reader.run(char::is_alphanumeric);
     if let Some(other) = flags.chars().find(|flag| !"imsx".contains(*flag)) {
         return Err(

@@ -1,5 +1,10 @@
 //! The text of a command: a place in it, and a reader that goes through it.
+//!
+//! The extent of comments, strings and regex literals comes from [`syntax`], which the shell uses too.
 
+use std::cell::Cell;
+
+use jettra_client::syntax::{self, Kind, Language};
 use sqlparser::tokenizer::Location;
 
 use super::parameters::{Dollars, Parameters};
@@ -19,8 +24,15 @@ impl Place {
 
     /// What comes right after `text`.
     pub fn after(text: &str) -> Place {
-        let line = text.rsplit('\n').next().unwrap_or_default();
-        Place { line: 1 + text.matches('\n').count() as u64, column: 1 + line.chars().count() as u64 }
+        Place::START.advanced_by(text)
+    }
+
+    /// The place after `text`, if `text` starts here.
+    fn advanced_by(self, text: &str) -> Place {
+        text.chars().fold(self, |Place { line, column }, c| match c {
+            '\n' => Place { line: line + 1, column: 1 },
+            _ => Place { line, column: column + 1 },
+        })
     }
 
     /// Where the SQL parser saw something; it knows no place for what it made itself.
@@ -45,10 +57,32 @@ impl Place {
     }
 }
 
+/// SQL with a space in place of each character of its comments, so that all tokens keep their line and column.
+///
+/// # Errors
+/// `bad_request` for a comment that is not closed, or that could be an operator.
+pub(super) fn without_comments(sql: &str) -> Result<String> {
+    let mut plain = String::with_capacity(sql.len());
+    for token in syntax::tokens(sql, Language::Sql) {
+        let error = |message| Err(Place::after(&plain).error(message));
+        match token.kind {
+            Kind::MisplacedComment => {
+                return error("in SQL, // and # start a comment only at the start of a line: use --");
+            }
+            Kind::Comment if !token.is_closed => return error("a comment without its closing */"),
+            Kind::Comment | Kind::Space => plain.extend(token.text.chars().map(|c| if c == '\n' { c } else { ' ' })),
+            _ => plain.push_str(token.text),
+        }
+    }
+    Ok(plain)
+}
+
 /// Goes through a text from its start to its end.
 pub(super) struct Reader<'a> {
     text: &'a str,
     at: usize,
+    /// The last offset whose place was computed, so that the text is counted only once.
+    counted: Cell<(usize, Place)>,
     parameters: Parameters<'a>,
     /// What `$` means where it is.
     pub dollars: Dollars,
@@ -56,7 +90,8 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub fn new(text: &'a str, parameters: &'a [Vec<u8>]) -> Self {
-        Reader { text, at: 0, parameters: Parameters::new(parameters), dollars: Dollars::Plain }
+        let counted = Cell::new((0, Place::START));
+        Reader { text, at: 0, counted, parameters: Parameters::new(parameters), dollars: Dollars::Plain }
     }
 
     /// The value of a parameter, which comes next.
@@ -79,21 +114,15 @@ impl<'a> Reader<'a> {
 
     /// Where it is now.
     pub fn place(&self) -> Place {
-        Place::after(self.text.get(..self.at).unwrap_or_default())
+        let (from, known) = Some(self.counted.get()).filter(|(from, _)| *from <= self.at).unwrap_or((0, Place::START));
+        let place = known.advanced_by(self.text.get(from..self.at).unwrap_or_default());
+        self.counted.set((self.at, place));
+        place
     }
 
     /// Goes over white space and comments.
     pub fn skip_blank(&mut self) {
-        loop {
-            let rest = self.rest();
-            let text = rest.trim_start();
-            self.at += rest.len() - text.len();
-            self.at += match text.get(..2) {
-                Some("//" | "--") => text.find('\n').unwrap_or(text.len()),
-                Some("/*") => text.get(2..).and_then(|inside| inside.find("*/")).map_or(text.len(), |end| end + 4),
-                _ => return,
-            };
-        }
+        self.at += syntax::blank_len(self.rest());
     }
 
     /// The next character, whatever it is.
@@ -133,7 +162,42 @@ impl<'a> Reader<'a> {
     /// The next word: letters, digits, `_` and `$`; empty where there is none.
     pub fn word(&mut self) -> &'a str {
         self.skip_blank();
-        self.run(|c| c.is_alphanumeric() || matches!(c, '_' | '$'))
+        let word = &self.rest()[..syntax::word_len(self.rest())];
+        self.at += word.len();
+        word
+    }
+
+    /// An unquoted collection name of JQL, which `keyword` follows. A name may contain `--`, so that starts a comment only if
+    /// the keyword comes after the comment.
+    pub fn name_before(&mut self, keyword: &str) -> &'a str {
+        let (start, rest) = (self.at, self.rest());
+        let name = self.run(|c| !c.is_whitespace() && !"([{;\"'`".contains(c));
+        let Some((length, _)) = name.char_indices().find(|(at, _)| syntax::starts_comment(&name[*at..])) else {
+            return name;
+        };
+        let next = &rest[length + syntax::blank_len(&rest[length..])..];
+        if !next[..syntax::word_len(next)].eq_ignore_ascii_case(keyword) {
+            return name;
+        }
+        self.at = start + length;
+        &name[..length]
+    }
+
+    /// The pattern of a regex literal, whose opening slash comes next. The flags are left unread.
+    pub fn regex(&mut self) -> Result<String> {
+        let rest = self.rest();
+        let length = syntax::regex_len(rest);
+        let length = length.ok_or_else(|| self.place().error("a regular expression without its closing slash"))?;
+        self.at += length;
+        let mut pattern = String::new();
+        let mut characters = rest.get(1..length - 1).unwrap_or_default().chars();
+        while let Some(c) = characters.next() {
+            match (c == '\\').then(|| characters.next()).flatten() {
+                Some('/') => pattern.push('/'),
+                escaped => pattern.extend([c].into_iter().chain(escaped)),
+            }
+        }
+        Ok(pattern)
     }
 
     /// Goes over this keyword, in whatever case it is written.
@@ -148,17 +212,17 @@ impl<'a> Reader<'a> {
 
     /// The text between two quotes, with the escapes of JavaScript; the first quote comes next.
     pub fn quoted(&mut self) -> Result<String> {
-        let start = self.place();
-        let unfinished = || start.error("a text without its closing quote");
-        let quote = self.advance().ok_or_else(unfinished)?;
+        let length = syntax::quoted_len(self.rest(), Language::JavaScript);
+        let end = self.at + length.ok_or_else(|| self.place().error("a text without its closing quote"))?;
+        self.advance();
         let mut text = String::new();
-        loop {
-            match self.advance().ok_or_else(unfinished)? {
+        while let Some(c) = self.advance().filter(|_| self.at < end) {
+            match c {
                 '\\' => self.escape(&mut text)?,
-                c if c == quote => return Ok(text),
                 c => text.push(c),
             }
         }
+        Ok(text)
     }
 
     fn escape(&mut self, text: &mut String) -> Result<()> {
@@ -188,6 +252,7 @@ impl<'a> Reader<'a> {
             }
             // A line that goes on.
             Some('\n') => {}
+            Some('\r') => self.at += usize::from(self.rest().starts_with('\n')),
             Some(c) if !c.is_alphanumeric() => text.push(c),
             _ => return Err(place.error("an unknown escape in a text")),
         }

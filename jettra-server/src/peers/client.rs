@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use jettra_client::tls_failure::{self, Caller};
 use jettra_client::wire::{ErrorBody, ErrorCode};
 use reqwest::Upgraded;
 use serde::de::DeserializeOwned;
@@ -281,6 +282,7 @@ impl Peer {
             why = cause.to_string();
             source = cause.source();
         }
+        let why = tls_failure::explain(&why, Caller::Node).unwrap_or(why);
         let url = self.target.url.clone();
         if e.is_connect() { PeerError::Unreachable { url, why } } else { PeerError::NoAnswer { url, why } }
     }

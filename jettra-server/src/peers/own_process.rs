@@ -10,6 +10,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::TokioIo;
+use jettra_client::tls_failure::{self, Caller};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde::Serialize;
@@ -52,7 +53,8 @@ impl OwnProcess {
             let name = ServerName::try_from(parsed.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned());
             let name = name.map_err(|e| unreachable(e.to_string()))?;
             let greeted = tokio::time::timeout(HANDSHAKE, TlsConnector::from(tls).connect(name, stream)).await;
-            Either::Right(greeted.map_err(|e| unreachable(e.to_string()))?.map_err(|e| unreachable(e.to_string()))?)
+            let explained = |why: String| unreachable(tls_failure::explain(&why, Caller::Node).unwrap_or(why));
+            Either::Right(greeted.map_err(|e| unreachable(e.to_string()))?.map_err(|e| explained(e.to_string()))?)
         } else {
             Either::Left(stream)
         };

@@ -2,12 +2,14 @@
 //!
 //! - [`Tls`]: what the files say now. They are read again when they change; one that cannot be used changes nothing and
 //!   is told by the doctor.
+//! - `check`: faults of the node's certificate that make others reject it
 //! - `certs`: the small authority of `jettra-server certs`
 //!
 //! Between nodes TLS is no proof of who calls: each call is sealed within the cluster's secret all the same, so a
 //! certificate of the same authority makes nobody a node.
 
 pub mod certs;
+mod check;
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,10 +19,8 @@ use std::time::{Duration, SystemTime};
 
 use jettra_client::tls::{certificates, private_key};
 use parking_lot::{Mutex, RwLock};
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::ServerCertVerifier as _;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::pki_types::CertificateDer;
+use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::{Deserialize, Serialize};
 
@@ -101,6 +101,7 @@ impl Tls {
             host: config.advertise_url.host().trim_matches(['[', ']']).to_owned(),
         };
         let now = files.read()?;
+        files.warn_of_rejection(&now);
         Ok(Arc::new(Tls { files, now: RwLock::new(now), problem: Mutex::default() }))
     }
 
@@ -140,6 +141,7 @@ impl Tls {
             });
             match read {
                 Ok(read) => {
+                    self.files.warn_of_rejection(&read);
                     *self.now.write() = read;
                     *self.problem.lock() = None;
                     tracing::info!("the certificates have changed and are used from now on");
@@ -157,6 +159,12 @@ impl Tls {
 }
 
 impl Files {
+    fn warn_of_rejection(&self, read: &Read) {
+        if let Some(problem) = check::warning(&read.chain, &read.roots, &self.host, self.client_auth) {
+            tracing::warn!(problem, "the shell, the Rust client or other nodes will reject TlsCert");
+        }
+    }
+
     fn stamps(&self) -> Stamps {
         let stamp = |path: &PathBuf| {
             let found = std::fs::metadata(path).ok()?;
@@ -173,7 +181,7 @@ impl Files {
         if let Some(path) = &self.ca {
             let (pem, wrong) = (content("TlsCa", path)?, unusable("TlsCa", path));
             for certificate in certificates(&pem).map_err(|e| wrong(&e))? {
-                roots.add(certificate).map_err(|e| wrong(&e))?;
+                roots.add(certificate).map_err(|e| wrong(&check::explained(&e)))?;
             }
             tls = tls.authority(&pem).map_err(|e| wrong(&e))?;
         }
@@ -187,7 +195,7 @@ impl Files {
         let chain = certificates(&cert_pem).map_err(|e| wrong(&e))?;
         let private = private_key(&key_pem).map_err(|e| unusable("TlsKey", key)(&e))?;
         warn_of_readers(key);
-        check_name(&chain[0], &self.host).map_err(|e| wrong(&e))?;
+        check::name(&chain[0], &self.host).map_err(|e| wrong(&e))?;
         let good_until = end_of(&chain[0]).map_err(|e| wrong(&e))?;
 
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -204,7 +212,15 @@ impl Files {
         };
         let mut server = builder.with_single_cert(chain.clone(), private).map_err(|e| match e {
             rustls::Error::InconsistentKeys(_) => {
-                format!("TlsKey {} is not the key of the certificate {}", key.display(), cert.display())
+                format!(
+                    "TlsKey {} is not the key of the certificate {}: give the key that it was created with, and put the node's \
+                     certificate first in the file",
+                    key.display(),
+                    cert.display()
+                )
+            }
+            rustls::Error::General(e) => {
+                unusable("TlsKey", key)(&format!("{e}; use ECDSA, Ed25519 or RSA with at least 2048 bits"))
             }
             e => wrong(&e),
         })?;
@@ -220,16 +236,13 @@ impl Files {
 impl Read {
     /// Whether who believes the authorities of `TlsCa` believes the certificate now.
     fn is_believed(&self, host: &str) -> Result<(), String> {
-        let [certificate, others @ ..] = &self.chain[..] else { return Ok(()) };
         if self.roots.is_empty() {
             return Ok(());
         }
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(self.roots.clone()), provider).build();
-        let verifier = verifier.map_err(|e| e.to_string())?;
-        let name = ServerName::try_from(host).map_err(|e| format!("{host}: {e}"))?;
-        let verified = verifier.verify_server_cert(certificate, others, &name, &[], UnixTime::now());
-        verified.map(drop).map_err(|e| format!("who believes the authorities of TlsCa does not believe TlsCert: {e}"))
+        let verified = check::verify(&self.chain, self.roots.clone(), host);
+        verified.map_err(|e| {
+            format!("who believes the authorities of TlsCa does not believe TlsCert: {} ({e})", check::explained(&e))
+        })
     }
 }
 
@@ -262,15 +275,6 @@ fn warn_of_readers(key: &Path) {
     if std::fs::metadata(key).is_ok_and(|found| found.permissions().mode() & 0o004 != 0) {
         tracing::warn!(key = %key.display(), "every user of this machine can read the key of the certificate: chmod 600 it");
     }
-}
-
-/// Whether a certificate is for the host under which the node is reached: else nobody would believe it.
-fn check_name(certificate: &CertificateDer<'_>, host: &str) -> Result<(), String> {
-    let parsed = ParsedCertificate::try_from(certificate).map_err(|e| e.to_string())?;
-    let name = ServerName::try_from(host).map_err(|e| format!("{host}: {e}"))?;
-    rustls::client::verify_server_name(&parsed, &name).map_err(|_| {
-        format!("it is not for {host}, where AdvertiseUrl says that this node is reached: set AdvertiseUrl to a URL that it is for, or take another certificate")
-    })
 }
 
 /// When a certificate ends, in milliseconds since 1970.

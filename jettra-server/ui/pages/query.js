@@ -15,6 +15,8 @@ import { databases, href, LOCAL } from "./data/store.js";
 import { queryEditor } from "./query/editor.js";
 import { historyList, remember } from "./query/history.js";
 import { collectionsOf, kindOf, NAMES, placeOf, rangeOf } from "./query/language.js";
+import { codeOf } from "./query/lexer.js";
+import { missingNotices } from "./query/missing.js";
 import { planView } from "./query/plan.js";
 import { resultView } from "./query/result.js";
 import { explain, run } from "./query/run.js";
@@ -27,8 +29,8 @@ const EXAMPLES = [
   ["[{\"$group\": {\"_id\": \"$customer\", \"n\": {\"$sum\": 1}}}]", "a pipeline over the chosen collection"],
 ];
 // Never one press of a key away.
-const DESTROYS = /(?:^|\n|\*\/)\s*(?:DELETE|DROP)\b|\.\s*(?:drop|dropIndex|deleteMany|deleteOne|remove)\s*\(/i;
-const WRITES = /(?:^|\n|\*\/)\s*(?:INSERT|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save)\w*\s*\(/i;
+const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop|dropIndex|deleteMany|deleteOne|remove)\s*\(/i;
+const WRITES = /^\s*(?:INSERT|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save)\w*\s*\(/i;
 // While the tab is open.
 const NOTHING = { text: "", db: null, col: null, sort: "", fields: "", tx: null };
 const kept = { ...NOTHING };
@@ -135,7 +137,7 @@ export function queryPage(main, { route }) {
     if (running) return;
     const asked = { ...kept, kind: kindOf(kept.text), here };
     const isCommand = asked.kind !== "filter" && asked.kind !== "pipeline";
-    if (!isExplained && isCommand && DESTROYS.test(asked.text)
+    if (!isExplained && isCommand && DESTROYS.test(codeOf(asked.text))
       && !await confirm({ title: "Run this?", text: "It deletes what it names.", content: h("pre", { class: "query-asked" }, asked.text.trim()), confirm: "Run it", danger: true })) return;
     const mine = new AbortController();
     running = mine;
@@ -152,11 +154,12 @@ export function queryPage(main, { route }) {
       const answer = await (isExplained ? explain : run)(asked, { signal: mine.signal });
       clearTimeout(showing);
       show(asked, answer, performance.now() - began);
+      noteMissing(asked);
     } catch (error) {
       clearTimeout(showing);
       if (mine.signal.aborted) fill(result, h("p", { class: "callout" }, "Stopped."));
       else refused(asked, error, () => start(isExplained, LOCAL));
-      if ((mine.signal.aborted || error.isUnreachable) && isCommand && !isExplained && WRITES.test(asked.text)) result.append(h("p", { class: "callout" }, "The node may have done it all the same: look before you run it again."));
+      if ((mine.signal.aborted || error.isUnreachable) && isCommand && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The node may have done it all the same: look before you run it again."));
       if (here.tx && error.code === "not_found" && error.message.includes("no transaction")) {
         kept.tx = null;
         drawTransaction();
@@ -175,6 +178,16 @@ export function queryPage(main, { route }) {
     if (hadFocus) (is ? stop : begin).focus();
   }
 
+  const calledBy = (asked) => (asked.kind === "filter" || asked.kind === "pipeline" ? [asked.col] : [...new Set(collectionsOf(asked.text).values())]);
+
+  async function noteMissing(asked) {
+    if (/^\s*INSERT\b|\.\s*(?:drop|insert\w*)\s*\(/i.test(codeOf(asked.text))) return;
+    const shown = result.firstChild;
+    // A collection that a transaction creates is not listed before the commit.
+    const notices = await missingNotices(asked.db, calledBy(asked), !asked.here.tx);
+    if (result.firstChild === shown) result.prepend(...notices.map((notice) => h("p", { class: "callout warn", role: "status" }, notice)));
+  }
+
   function show(asked, answer, took) {
     if (answer.plan) {
       fill(result, planView(answer.plan, { advise: (paths) => advise(asked, paths) }));
@@ -187,18 +200,16 @@ export function queryPage(main, { route }) {
       return;
     }
     const { db: database } = asked;
-    const called = asked.kind === "filter" || asked.kind === "pipeline" ? [asked.col] : [...new Set(collectionsOf(asked.text).values())];
+    const called = calledBy(asked);
     // Only documents as they are stored have an address.
     const isDocuments = asked.kind === "filter" || (called.length === 1 && /^\s*(?:db\s*\.\s*[\w-]+\s*\.\s*find|FIND\s+IN|SELECT\s+\*)/i.test(asked.text));
-    const missing = called.filter((name) => name && !names.collections(database).includes(name));
     fill(result, resultView({
       answer,
       more: (after, limit) => run(asked, { after, limit }),
       name: called[0] ?? "result",
       link: (id) => (isDocuments ? href(database, called[0], id) : null),
       took: duration(took),
-      empty: missing.length ? `There is no collection ${missing.join(", ")} in ${database} yet.`
-        : asked.kind === "filter" && !/\w/.test(asked.text) ? "There is no document here yet." : "Nothing is found.",
+      empty: asked.kind === "filter" && !/\w/.test(asked.text) ? "There is no document here yet." : "Nothing is found.",
     }));
     say(`${answer.rows.length} rows`);
   }

@@ -94,7 +94,7 @@ impl Connection {
         };
         match timeout(PATIENCE, exchange).await {
             Ok(Ok(())) => self.answer.outcome(),
-            Ok(Err(error)) => Err(error.to_string()),
+            Ok(Err(error)) => Err(super::target::explained(error.to_string())),
             Err(_) => Err(format!("no answer within {} s", PATIENCE.as_secs())),
         }
     }

@@ -4,6 +4,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jettra_client::tls_failure::{self, Caller};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use reqwest::{Client, Method, Request, Url};
 
@@ -137,5 +138,10 @@ fn innermost(error: &reqwest::Error) -> String {
     while let Some(source) = cause.source() {
         cause = source;
     }
-    cause.to_string()
+    explained(cause.to_string())
+}
+
+/// An error text, with its cause and remedy if it is a TLS failure.
+pub fn explained(error: String) -> String {
+    tls_failure::explain(&error, Caller::Client).unwrap_or(error)
 }

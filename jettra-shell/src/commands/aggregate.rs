@@ -2,6 +2,7 @@
 
 use super::{Argument, Command};
 use crate::failure::Failure;
+use crate::language;
 use crate::relaxed;
 use crate::report::Report;
 use crate::shell::Shell;
@@ -24,5 +25,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let pipeline = relaxed::checked("the pipeline", pipeline)?;
     let rows = shell.client.aggregate_with(shell.database()?, collection, &pipeline, &shell.reading()).await;
-    rows.map(Report::Rows).map_err(|error| Failure::in_text(error, &pipeline))
+    let rows = rows.map_err(|error| Failure::in_text(error, &pipeline))?;
+    let mut collections = language::collections(&pipeline);
+    collections.push((*collection).to_owned());
+    shell.note_missing(&collections, rows.is_empty()).await;
+    Ok(Report::Rows(rows))
 }

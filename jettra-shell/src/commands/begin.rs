@@ -10,7 +10,7 @@ use crate::shell::Shell;
 /// Begins a transaction.
 pub const COMMAND: Command = Command {
     name: "begin",
-    aliases: &[],
+    aliases: &["begin transaction", "begin work", "start transaction"],
     usage: "begin",
     help: "begin a transaction: what follows is seen by nobody else until commit",
     arguments: &[],

@@ -30,6 +30,21 @@ impl Command {
     pub fn names(&self) -> impl Iterator<Item = &'static str> + use<> {
         std::iter::once(self.name).chain(self.aliases.iter().copied())
     }
+
+    /// Whether anything may follow its name.
+    pub fn takes_arguments(&self) -> bool {
+        self.usage != self.name
+    }
+
+    /// Whether its usage has a part in `[…]`.
+    pub fn takes_optional_arguments(&self) -> bool {
+        self.usage.contains('[')
+    }
+
+    /// The number of `<…>` before the first optional part of its usage.
+    pub fn required_arguments(&self) -> usize {
+        self.usage.split('[').next().unwrap_or_default().matches(" <").count()
+    }
 }
 
 /// What an argument is, as far as it can be completed.

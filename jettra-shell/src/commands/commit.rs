@@ -11,7 +11,7 @@ use crate::shell::Shell;
 /// Commits a transaction.
 pub const COMMAND: Command = Command {
     name: "commit",
-    aliases: &[],
+    aliases: &["commit transaction", "commit work"],
     usage: "commit",
     help: "carry the transaction out, if nothing that it read has changed",
     arguments: &[],
@@ -20,6 +20,9 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
+    if shell.discard_failed_transaction().await {
+        return Err(Failure::Said("the transaction has failed and was rolled back; nothing of it is written".into()));
+    }
     let transaction = shell.transaction()?;
     match transaction.commit().await {
         Ok(rev) => {

@@ -26,5 +26,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let count = shell.client.count_with(shell.database()?, collection, filter.as_deref(), &shell.reading()).await;
     let count = count.map_err(|error| Failure::in_text(error, filter.as_deref().unwrap_or_default()))?;
+    if count == 0 {
+        shell.note_missing(&[collection], true).await;
+    }
     Ok(Report::Said(counted(count, "document"), json!({"count": count})))
 }

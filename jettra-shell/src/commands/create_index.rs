@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jettra_client::wire::{IndexState, IndexView};
+use jettra_client::wire::{IndexReport, IndexState, IndexView};
 use jettra_client::{Error, IndexOptions};
 use serde_json::json;
 
@@ -56,18 +56,26 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Err(Failure::Usage(COMMAND.usage));
     }
     let (client, database) = (&shell.client, shell.database()?);
+    if shell.is_attended && !shell.is_agreed && words.contains(&"--expire") {
+        // An older node has no preview; any other error recurs when the index is created.
+        let preview = client.preview_index(database, collection, paths, &options).await.ok();
+        let deletes = |report: &IndexReport| report.ttl.as_ref().is_some_and(|ttl| ttl.expire_now > 0 || !ttl.complete);
+        if let Some(message) = preview.filter(deletes).and_then(|report| report.message) {
+            shell.confirm(&format!("{}. Create the index?", text::plain(&message)))?;
+        }
+    }
     let building = async || {
         let indexes = client.get_indexes(database, collection).await?;
         Ok::<_, Error>(indexes.into_iter().find(|index| index.state == IndexState::Building))
     };
     let made = async {
-        let mut answer = client.create_index(database, collection, paths, &options).await?;
+        let mut answer = client.create_index_with_report(database, collection, paths, &options).await?;
         // A person waits for the end of it; Ctrl-C ends the waiting, and not the building.
         while shell.is_attended && answer.status == "building" {
             tokio::time::sleep(LOOK).await;
             if building().await?.is_none() {
                 // The same once more says how it ended.
-                answer = client.create_index(database, collection, paths, &options).await?;
+                answer.status = client.create_index(database, collection, paths, &options).await?.status;
             }
         }
         Ok(answer)
@@ -81,7 +89,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         }
         _ => format!("Created the index on {paths}"),
     };
-    Ok(Report::Said(said, json!(answer)))
+    let effect = answer.message.as_ref().map(|message| format!("; {}", text::plain(message))).unwrap_or_default();
+    Ok(Report::Said(said + &effect, json!(answer)))
 }
 
 fn seconds(text: &str) -> Result<Duration, Failure> {

@@ -8,7 +8,7 @@ use super::{Argument, Command};
 use crate::failure::Failure;
 use crate::report::{Report, counted, table};
 use crate::shell::Shell;
-use crate::text;
+use crate::{language, text};
 
 /// Shows how a query is answered.
 pub const COMMAND: Command = Command {
@@ -23,23 +23,28 @@ pub const COMMAND: Command = Command {
 /// Explains what `find` would do with the same words, or a text of a query language.
 pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let database = shell.database()?;
-    let explanation = match arguments {
+    let (explanation, collections) = match arguments {
         // No collection has such a name.
         [query] if query.contains(char::is_whitespace) || query.contains('(') => {
-            of_text(shell, database, query).await?
+            (of_text(shell, database, query).await?, language::collections(query))
         }
         _ => {
             let query = Query::read(arguments, COMMAND.usage)?;
             let options = query.options.read(shell.reading());
             let explained = shell.client.explain(database, query.collection, &options).await;
-            explained.map_err(|error| Failure::in_text(error, &query.filter))?
+            (explained.map_err(|error| Failure::in_text(error, &query.filter))?, vec![query.collection.to_owned()])
         }
     };
+    shell.note_missing(&collections, false).await;
     Ok(report(&explanation))
 }
 
 async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<Explanation, Failure> {
-    let text = if query.starts_with("db") { format!("{query}.explain()") } else { format!("EXPLAIN {query}") };
+    let text = match language::first_word(query).as_str() {
+        // Appended to a comment, `.explain()` would be ignored and the query would run.
+        "db" => format!("{}.explain()", language::without_trailing_comments(query)),
+        _ => format!("EXPLAIN {query}"),
+    };
     let output = shell.client.command_with(database, &text, &[], &shell.reading()).await;
     Ok(output.map_err(|error| Failure::in_text(error, &text))?.parse()?)
 }

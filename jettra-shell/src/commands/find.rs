@@ -39,6 +39,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     let found = shell.client.query_documents(shell.database()?, query.collection, &options).await;
     let mut found = found.map_err(|error| Failure::in_text(error, &query.filter))?;
+    if found.is_empty() {
+        shell.note_missing(&[query.collection], true).await;
+    }
     if !query.has_limit && found.len() > SHOWN {
         found.truncate(SHOWN);
         let next = query.offset + SHOWN as u64;

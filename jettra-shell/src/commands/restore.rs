@@ -18,9 +18,11 @@ use crate::text;
 pub const COMMAND: Command = Command {
     name: "restore",
     aliases: &[],
-    usage: "restore <file> <db> [from=<its name then>] [col=<one collection> [as=<new name>]] [at=<revision or time>]",
+    usage: "restore <file> <db> [from=<its name then>] [col=<one collection> [as=<new name>]] [at=<revision or time>] \
+            [ttl=false]",
     help: "put a database out of a backup in the place of the one that is there, or one collection beside the others; at= shows it \
-           as it was before, by a backup of all; a path with a slash is a file on this machine",
+           as it was before, by a backup of all; ttl=false leaves out TTL indexes, so that expired documents \
+           stay; a path with a slash is a file on this machine",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -36,6 +38,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
             "col" => wanted.collection(value),
             "as" => wanted.named(value),
             "at" => wanted.at(value),
+            "ttl" if value == "false" => wanted.without_ttl(),
+            "ttl" if value == "true" => wanted,
             _ => return Err(Failure::Usage(COMMAND.usage)),
         };
     }

@@ -8,7 +8,7 @@ use crate::shell::Shell;
 /// Ends a transaction without a trace.
 pub const COMMAND: Command = Command {
     name: "rollback",
-    aliases: &[],
+    aliases: &["rollback transaction", "rollback work"],
     usage: "rollback",
     help: "end the transaction without a trace",
     arguments: &[],
@@ -17,8 +17,10 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
-    let transaction = shell.transaction()?;
-    shell.leave();
-    transaction.rollback().await?;
+    if !shell.discard_failed_transaction().await {
+        let transaction = shell.transaction()?;
+        shell.leave();
+        transaction.rollback().await?;
+    }
     Ok(Report::status("Rolled back", "rolledback"))
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Command, exactly, explain};
 use crate::failure::Failure;
-use crate::language::behind_comments;
+use crate::language;
 use crate::report::{Report, counted};
 use crate::shell::Shell;
 use crate::text;
@@ -26,11 +26,13 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if query.is_empty() {
         return Err(Failure::Usage(COMMAND.usage));
     }
-    if deletes(query) {
-        shell.confirm("It deletes what it names. Go on?")?;
+    if let Some(warning) = language::warning(query) {
+        shell.confirm(&format!("{warning} Go on?"))?;
     }
     let output = shell.client.command_with(shell.database()?, query, &[], &shell.reading()).await;
-    let output = output.map_err(|error| Failure::in_text(error, query))?;
+    let output = output.map_err(|error| with_line_hint(Failure::in_text(error, query), query))?;
+    let is_empty = matches!(output.as_str().trim(), "[]" | "null" | "0");
+    shell.note_missing(&language::collections(query), is_empty).await;
     if let Some(answer) = output.answer() {
         return Ok(Report::Said(said(&answer), json!(answer)));
     }
@@ -40,11 +42,15 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     shown(&output, query)
 }
 
-/// Whether documents, indexes or collections go by it. What only looks so is asked about too.
-fn deletes(query: &str) -> bool {
-    let text: String = behind_comments(query).chars().filter(|c| !c.is_whitespace()).collect::<String>().to_lowercase();
-    let methods = [".drop(", ".dropindex(", ".deletemany(", ".deleteone(", ".remove("];
-    ["delete", "drop"].iter().any(|word| text.starts_with(word)) || methods.iter().any(|method| text.contains(method))
+/// Explains a syntax error after a line break, where the user may have meant to start another command.
+fn with_line_hint(failure: Failure, query: &str) -> Failure {
+    match failure {
+        Failure::At(failure, place) if query.contains('\n') && failure.to_string().starts_with("expected the end") => {
+            let hint = "note: a line that is not a command continues the query before it, so nothing was run; end a query with ';'";
+            Failure::At(failure, format!("{place}\n{hint}"))
+        }
+        failure => failure,
+    }
 }
 
 fn said(answer: &CommandAnswer) -> String {
@@ -65,9 +71,7 @@ fn shown(output: &CommandOutput, query: &str) -> Result<Report, Failure> {
     let rows: Vec<Document> = output.parse()?;
     let are_documents = rows.iter().all(|row| row.as_str().starts_with('{'));
     // What SQL selects are columns; the other languages show documents.
-    let query = behind_comments(query);
-    let selects = query.get(.."select".len()).is_some_and(|first| first.eq_ignore_ascii_case("select"));
-    let makes_rows =
-        query.contains("aggregate(") || query.get(..9).is_some_and(|first| first.eq_ignore_ascii_case("aggregate"));
-    Ok(if are_documents && !selects && !makes_rows { Report::Documents(rows) } else { Report::Rows(rows) })
+    let makes_rows = matches!(language::first_word(query).as_str(), "select" | "aggregate")
+        || language::methods(query).contains(&"aggregate");
+    Ok(if are_documents && !makes_rows { Report::Documents(rows) } else { Report::Rows(rows) })
 }

@@ -3,4 +3,5 @@
 mod auth;
 mod peers;
 mod tls;
+mod tls_failures;
 mod users;

@@ -135,6 +135,15 @@ async fn each_language_is_completed_answered_and_remembered() {
     ask(&browser, "db.nothing.find()").await;
     browser.shows("#result", "There is no collection nothing").await;
 
+    ask(&browser, "/* FROM old */ SELECT COUNT(*) FROM ordrs").await;
+    browser.shows("#result", "There is no collection ordrs in shop. Did you mean orders?").await;
+
+    // A comment neither hides a deletion nor makes Explain run it.
+    ask(&browser, "db.exact.deleteMany /* all */ ({}) // .find().explain()").await;
+    browser.press("dialog", "Cancel").await;
+    browser.press("form", "Explain").await;
+    browser.shows("#result", "Only what finds documents can be explained").await;
+
     // What deletes asks first.
     ask(&browser, "DELETE FROM exact WHERE TRUE").await;
     browser.press("dialog", "Cancel").await;

@@ -162,10 +162,11 @@ pub(super) fn was_removed() -> Error {
 /// The error for the client that asked for the registration, from what the node itself answered.
 pub(super) fn cannot_register(url: &str, e: PeerError) -> Error {
     match e {
-        PeerError::Unreachable { why, .. } if why.contains("certificate") => Error::bad_request(format!(
-            "the certificate of {url} is not believed here ({why}): make it with the authority of this cluster (jettra-server \
-             certs), and name that as TlsCa"
-        )),
+        PeerError::Unreachable { why, .. } | PeerError::NoAnswer { why, .. }
+            if jettra_client::tls_failure::is_explained(&why) =>
+        {
+            Error::bad_request(format!("cannot connect to {url}: {why}"))
+        }
         PeerError::Unreachable { why, .. } => Error::bad_request(format!(
             "nothing answers at {url} ({why}): start the node with \"distributed\": true and register it again"
         )),

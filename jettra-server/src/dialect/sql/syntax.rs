@@ -9,7 +9,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
-use crate::dialect::text::Place;
+use crate::dialect::text::{Place, without_comments};
 use crate::error::{Error, Result};
 
 /// Words and signs without a comma between them, those in brackets included: room for 1 000 conditions.
@@ -121,7 +121,7 @@ pub(super) fn place_of(text: &str, keyword: &str) -> Option<Place> {
 
 /// The tokens of a text. Each `?` becomes `$1`, `$2` and so on, and numbers in paths become names.
 fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
-    let tokenized = Tokenizer::new(&SQL, text).tokenize_with_location();
+    let tokenized = Tokenizer::new(&SQL, &without_comments(text)?).tokenize_with_location();
     let mut tokens = tokenized
         .map_err(|error| Place::of(error.location).unwrap_or(Place::START).error(in_our_words(&error.message)))?;
     let (mut parameters, mut is_after_point) = (0, false);

@@ -7,12 +7,13 @@
 //   explained(text, kind)      the command that explains this one, its lines one further down; null where there is none
 
 import { rangeAt } from "../../json.js";
+import { codeOf } from "./lexer.js";
 
 export const NAMES = { filter: "Mongo filter", pipeline: "Pipeline", shell: "Mongo shell", sql: "SQL", jql: "JQL" };
 
 export function kindOf(text) {
-  const start = text.trimStart();
-  if (start === "" || start[0] === "{") return "filter";
+  const start = codeOf(text).trimStart();
+  if (text.trim() === "" || start[0] === "{") return "filter";
   if (start[0] === "[") return "pipeline";
   if (/^db\s*[.[]/i.test(start) || /^db?$/i.test(start)) return "shell";
   return /^(?:FIND|AGGREGATE)\b|^INSERT\s+INTO\s+\S+\s+DOC\b/i.test(start) ? "jql" : "sql";
@@ -23,10 +24,14 @@ export const BEFORE = String.raw`\b(?:FROM|JOIN|INTO|UPDATE|(?:FIND|AGGREGATE)\s
 const CLAUSE = /^(?:ON|JOIN|INNER|LEFT|WHERE|GROUP|HAVING|ORDER|LIMIT|OFFSET|SET|VALUES|DOC|PIPELINE)$/i;
 
 export function collectionsOf(text) {
-  const [, called] = /^\s*db\s*\.\s*([\w-]+)/i.exec(text) ?? [];
+  const code = codeOf(text, true);
+  const called = (/^\s*db\s*(?:\[|\.\s*getCollection\s*\()\s*["']([^"']+)/i.exec(code)
+    ?? /^\s*db\s*\.\s*([\p{L}\p{N}_.-]+?)\s*\.\s*\w+\s*\(/iu.exec(code) ?? /^\s*db\s*\.\s*([\p{L}\p{N}_-]+)/iu.exec(code))?.[1];
   if (called) return new Map([[called, called]]);
   const found = new Map();
-  for (const [, quoted, plain, alias] of text.matchAll(new RegExp(`${BEFORE}(?:["\`]([^"\`]+)["\`]|([\\p{L}_][\\p{L}\\p{N}_-]*))(?:\\s+(?:AS\\s+)?(\\w+))?`, "giu"))) {
+  // FROM in a function call or after DISTINCT introduces no collection.
+  const clauses = code.replace(/\([^()]*\)|\bDISTINCT\s+FROM\b|[[{][^]*/gi, " ? ");
+  for (const [, quoted, plain, alias] of clauses.matchAll(new RegExp(`${BEFORE}(?:["\`]([^"\`]+)["\`]|([\\p{L}_][\\p{L}\\p{N}_-]*))(?=\\s+(?:AS\\s+)?(\\w+)|)`, "giu"))) {
     const name = quoted ?? plain;
     found.set(alias && !CLAUSE.test(alias) ? alias : name, name);
   }
@@ -60,9 +65,12 @@ export function rangeOf(text, at) {
 }
 
 export function explained(text, kind) {
-  const plain = text.replace(/[\s;]+$/, "");
-  if (/^\s*EXPLAIN\b/i.test(plain) || /\.explain\s*\(\s*\)$/.test(plain)) return `\n${plain}`;
-  if (kind === "shell") return /\.find\s*\(/.test(plain) ? `\n${plain}.explain()` : null;
+  // Without comments: one at the end would swallow .explain(), and the command would run.
+  const code = codeOf(text).replace(/[\s;]+$/, "");
+  const start = code.length - code.trimStart().length;
+  const plain = code.slice(0, start) + text.slice(start, code.length);
+  if (/^\s*EXPLAIN\b/i.test(plain) || /\.\s*explain\s*\(\s*\)$/.test(code)) return `\n${plain}`;
+  if (kind === "shell") return /\.\s*find\s*\(/.test(code) ? `\n${plain}.explain()` : null;
   // FIND has the expressions of SELECT.
   if (kind === "jql") return /^\s*FIND\s+IN\b/i.test(plain) ? `EXPLAIN SELECT * FROM\n${plain.replace(/^\s*FIND\s+IN/i, (words) => words.replace(/\S/g, " "))}` : null;
   return /^\s*SELECT\b/i.test(plain) ? `EXPLAIN\n${plain}` : null;

@@ -9,6 +9,7 @@ import { api, ApiError } from "../../api.js";
 import { fault } from "../../json.js";
 import { readRows } from "../data/store.js";
 import { explained } from "./language.js";
+import { codeOf } from "./lexer.js";
 
 // Characters of an answer that are kept; documents of one page.
 const MOST = 32 << 20;
@@ -36,7 +37,7 @@ export async function run(asked, { signal, after, limit = PAGE }) {
   const answer = await readRows("POST", "/api/command", { query: { db, ...here }, body: { command: text }, signal }, MOST);
   if (answer.rows) return answer;
   // One document, or none: everything else that is no array tells something.
-  if (/\.findOne\s*\(/.test(text)) return { rows: answer.text === "null" ? [] : [answer.text], isWhole: true, next: null };
+  if (/\.\s*findOne\s*\(/.test(codeOf(text))) return { rows: answer.text === "null" ? [] : [answer.text], isWhole: true, next: null };
   const told = JSON.parse(answer.text);
   return told?.plan ? { plan: answer.text } : { message: told?.message ?? answer.text, count: told?.count };
 }

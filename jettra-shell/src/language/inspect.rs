@@ -1,0 +1,133 @@
+//! What a query does, judged by its tokens: comments and strings do not count.
+
+use jettra_client::syntax::{self, Kind, Language, Token};
+
+fn tokens(query: &str, language: Language) -> Vec<Token<'_>> {
+    syntax::tokens(query, language).filter(|token| !token.is_blank()).collect()
+}
+
+/// The first word of a query, in lower case.
+pub fn first_word(query: &str) -> String {
+    let rest = &query[syntax::blank_len(query)..];
+    rest[..syntax::word_len(rest)].to_lowercase()
+}
+
+/// The methods that a mongosh query calls.
+pub fn methods(query: &str) -> Vec<&str> {
+    let tokens = tokens(query, Language::of(query));
+    let calls = tokens.windows(3).filter(|call| call[0].text == "." && call[2].text == "(");
+    calls.map(|call| call[1].text).collect()
+}
+
+/// A query up to its last token, so that more can be appended to it.
+pub fn without_trailing_comments(query: &str) -> &str {
+    &query[..tokens(query, Language::of(query)).last().map_or(0, Token::end)]
+}
+
+/// What to tell a person before a query runs, if it deletes or overwrites data.
+pub fn warning(query: &str) -> Option<&'static str> {
+    let verb = first_word(query);
+    let mut actions = methods(query);
+    actions.push(&verb);
+    actions.into_iter().find_map(|action| match action {
+        "delete" | "drop" | "dropIndex" | "deleteMany" | "deleteOne" | "remove" => Some("It deletes what it names."),
+        "update" | "updateMany" | "updateOne" | "replaceOne" => Some("It changes the documents that it matches."),
+        _ => None,
+    })
+}
+
+/// The collections that a query, or a pipeline alone, expects to exist.
+pub fn collections(query: &str) -> Vec<String> {
+    let is_pipeline = query.starts_with('[');
+    let language = if is_pipeline { Language::JavaScript } else { Language::of(query) };
+    let tokens = tokens(query, language);
+    let mut names = match language {
+        _ if is_pipeline => Vec::new(),
+        Language::JavaScript => receiver(&tokens).into_iter().collect(),
+        Language::Sql => sources(query, &tokens),
+    };
+    for (at, _) in tokens.iter().enumerate().filter(|(_, token)| unquoted(token) == "$lookup") {
+        let from = tokens[at..].windows(3).find(|member| unquoted(&member[0]) == "from" && member[1].text == ":");
+        names.extend(from.map(|member| unquoted(&member[2]).to_owned()));
+    }
+    names.sort();
+    names.dedup();
+    names
+}
+
+/// The collection whose method a mongosh query calls, unless the method creates or drops it.
+fn receiver(tokens: &[Token<'_>]) -> Option<String> {
+    let is_call = |call: &[Token<'_>]| call[1].text == "(" && call[0].text != "getCollection";
+    let method = tokens.windows(2).position(is_call)?;
+    if tokens[method].text == "drop" || tokens[method].text.starts_with("insert") {
+        return None;
+    }
+    let parts =
+        tokens.get(1..method)?.iter().filter(|token| token.kind != Kind::Symbol && token.text != "getCollection");
+    Some(parts.map(unquoted).collect::<Vec<_>>().join("."))
+}
+
+/// The collections after `FROM`, `JOIN`, `UPDATE` and JQL's `IN`, outside of brackets.
+fn sources(query: &str, tokens: &[Token<'_>]) -> Vec<String> {
+    let (mut names, mut depth) = (Vec::new(), 0);
+    for (at, pair) in tokens.windows(2).enumerate() {
+        let (keyword, name) = (&pair[0], &pair[1]);
+        depth +=
+            i32::from(matches!(keyword.text, "(" | "[" | "{")) - i32::from(matches!(keyword.text, ")" | "]" | "}"));
+        let is_other_use = at > 0 && (tokens[at - 1].is("distinct") || tokens[at - 1].text == ".");
+        let introduces = match keyword.text.to_lowercase().as_str() {
+            "from" | "join" => depth == 0 && !is_other_use,
+            "update" => at == 0,
+            "in" => at == 1,
+            _ => false,
+        };
+        match name.kind {
+            Kind::Quoted if introduces => names.push(unquoted(name).to_owned()),
+            // JQL takes names such as `order-lines` without quotes.
+            Kind::Word if introduces => {
+                let rest = query[name.start..].split(|c: char| !(c.is_alphanumeric() || "_.-".contains(c)));
+                names.extend(rest.take(1).filter_map(|name| name.split("--").next()).map(str::to_owned));
+            }
+            _ => {}
+        }
+    }
+    names
+}
+
+fn unquoted<'a>(token: &Token<'a>) -> &'a str {
+    token.text.trim_matches(['\'', '"', '`'])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_queries_that_destroy_data_have_a_warning() {
+        for query in ["/* a */ update c SET n = 0", "DELETE FROM c", "db.c./**/deleteMany /**/ ({})", "db.c.updateOne("]
+        {
+            assert!(warning(query).is_some(), "{query}");
+        }
+        for query in ["SELECT 'a.drop()' FROM c", "db.c.find() // .remove(", "INSERT INTO updates (a) VALUES (1)"] {
+            assert_eq!(warning(query), None, "{query}");
+        }
+    }
+
+    #[test]
+    fn collections_are_found_in_every_language() {
+        for (query, expected) in [
+            ("SELECT 'from x' FROM a JOIN \"b c\" ON a.x IS DISTINCT FROM y -- from z", "a,b c"),
+            ("SELECT TRIM(' ' FROM x) FROM a", "a"),
+            ("UPDATE a SET n = 1 WHERE n IN (1)", "a"),
+            ("AGGREGATE IN a-b PIPELINE [{$lookup: {from: 'c'}}]", "a-b,c"),
+            ("db.a.b.find({from: 'x'}).limit(1)", "a.b"),
+            ("db['a'].countDocuments()", "a"),
+            ("db.getCollection('a').find()", "a"),
+            (r#"[{"$lookup": {"from": "c"}}]"#, "c"),
+            ("db.a.drop()", ""),
+            ("INSERT INTO a (n) VALUES (1)", ""),
+        ] {
+            assert_eq!(collections(query).join(","), expected, "{query}");
+        }
+    }
+}
