@@ -545,7 +545,7 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
         ("fields", r#"["v"]"#, "fields"),
         ("fields", r#"{"a":1,"b":0}"#, "_id"),
         ("fields", r#"{"a":{"$slice":1}}"#, "fields"),
-        ("fields", "a..b", "a..b"),
+        ("fields", r#"{"a..b":1}"#, "a..b"),
         ("explain", "maybe", "explain"),
         ("offset", "-1", "offset"),
         ("limit", "1.5", "limit"),
