@@ -45,6 +45,7 @@ mod report;
 mod room;
 mod route;
 mod shown;
+mod submit;
 #[cfg(test)]
 mod tests;
 mod time;

@@ -131,12 +131,12 @@ impl Cluster {
     /// `busy`, `no_leader`, `not_leader` (forwarding forbidden), `timeout` (outcome unknown).
     pub async fn write(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         let Some(deed) = deed(&command.op).filter(|_| call.is_told()) else {
-            return self.carry_out(call, command).await;
+            return self.submit(call, command).await;
         };
         // Whoever asked may be gone before it is done.
         let (node, call, command) = (self.clone(), call.clone(), command.clone());
         let doing = async move {
-            let done = node.carry_out(&call, &command).await;
+            let done = node.submit(&call, &command).await;
             match done.as_ref().map(|done| &done.outcome.result) {
                 // What was so before is no change.
                 Ok(Ok(Answer::Done { changed: false })) => {}

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::common::{Answer, Node};
+use crate::common::{Answer, LIMIT, Node, eventually};
 use crate::compatibility::levels::node_at_level;
 
 async fn begin(node: &Node) -> String {
@@ -186,4 +186,25 @@ async fn an_update_of_many_counts_an_unchanged_document_only_if_it_is_still_ther
         assert_eq!(updated["count"], 200 - u64::from(is_delete_first), "{updated} {deleted}");
         assert_eq!(updated["modified"], 199, "{updated}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_gets_its_first_response_although_the_disk_has_filled_since() {
+    let mut node = Node::standalone(json!({})).await;
+    let insert = async |node: &Node, (name, value): (&str, &str)| {
+        node.send(node.request("POST", "/api/doc?db=d&col=c").header(name, value).body("{}")).await
+    };
+    let headers = [("Idempotency-Key", "k"), ("Jettra-Session", "s;1;0")];
+    let first = [insert(&node, headers[0]).await.ok(), insert(&node, headers[1]).await.ok()];
+    node.configure("DiskReserveBytes", 1_u64 << 40);
+    node.restart().await;
+    eventually(LIMIT, "writes are rejected", async || {
+        let answer = node.try_post("/api/doc?db=d&col=other", "{}").await?;
+        if answer.status == 507 { Ok(()) } else { Err(answer.shown()) }
+    })
+    .await;
+    for (header, first) in headers.into_iter().zip(first) {
+        assert_eq!(insert(&node, header).await.ok(), first);
+    }
+    insert(&node, ("Idempotency-Key", "new")).await.error("storage_full");
 }

@@ -8,7 +8,7 @@ use crate::common::{Answer, LIMIT, Node, eventually};
 use crate::compatibility::levels::node_at_level;
 
 /// Enough documents that a restore is still loading them when another request arrives.
-const BULK: u64 = 6_000;
+const BULK: u64 = 3_000;
 
 /// Backs up a database `live`, then writes one more document to it.
 async fn backed_up(node: &Node) -> Value {
@@ -33,8 +33,8 @@ async fn send(node: &Node, (method, path, body): (&str, &str, &str), staging: &s
     node.send(node.request(method, &path.replace("STAGING", staging)).body(body.replace("STAGING", staging))).await
 }
 
-/// Restores `live` while `change` is sent to its staging database. Returns the responses to both, the second if it was sent.
-async fn restore_beside(node: &Node, file: &Value, change: (&str, &str, &str)) -> (Answer, Option<Answer>) {
+/// Restores `live` while `change` is sent to its staging database.
+async fn restore_beside(node: &Node, file: &Value, change: (&str, &str, &str)) -> Answer {
     let is_done = AtomicBool::new(false);
     let restore = async {
         let answer = node.post("/api/restore", json!({ "file": file, "db": "live" })).await;
@@ -46,19 +46,19 @@ async fn restore_beside(node: &Node, file: &Value, change: (&str, &str, &str)) -
             if let Some(staging) = staging_names(node, "/api/dbs").await.pop()
                 && count(node, &staging, "first").await == 2
             {
-                return Some(send(node, change, &staging).await);
+                send(node, change, &staging).await;
+                return;
             }
         }
-        None
     };
-    tokio::join!(restore, interfere)
+    tokio::join!(restore, interfere).0
 }
 
 /// Checks that a restore either fails and leaves `live` alone, or is complete. Repeats until `change` arrives in time.
 async fn assert_detected(node: &Node, file: &Value, change: (&str, &str, &str)) {
     for _ in 0..10 {
         node.put("/api/doc?db=live&col=later&id=x", "{}").await.ok();
-        let (restored, _) = restore_beside(node, file, change).await;
+        let restored = restore_beside(node, file, change).await;
         let first = node.get("/api/query?db=live&col=first").await.ok();
         assert_eq!(first, json!([{ "_id": "a", "n": 1 }, { "_id": "b", "n": 2 }]), "{change:?}");
         assert_eq!(node.get("/api/index?db=live&col=first").await.ok().as_array().unwrap().len(), 1, "{change:?}");
@@ -107,6 +107,11 @@ async fn a_restore_is_protected_below_feature_level_8() {
     let node = node_at_level(root.path(), 7).await;
     let file = backed_up(&node).await;
     assert_detected(&node, &file, DROP).await;
+    // `apply` cannot verify the restore here, so other changes are rejected.
+    for change in MODIFICATIONS {
+        let error = send(&node, change, "restoring.1.0123456789abcdef").await.error("conflict");
+        assert!(error["message"].as_str().unwrap().contains("staging area"), "{change:?}: {error}");
+    }
     assert_eq!(node.post("/api/restore", json!({ "file": file, "db": "live" })).await.ok()["documents"], BULK + 2);
 }
 

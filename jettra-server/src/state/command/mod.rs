@@ -24,7 +24,7 @@ use bytes::Bytes;
 use jettra_client::wire::{EventKind, Role, Status};
 use serde::{Deserialize, Serialize};
 
-use super::model::{Audit, NewEvent, Settings, Staging, UserRole};
+use super::model::{Audit, NewEvent, Settings, Staging, UserRole, staging_name};
 use crate::document::json::parse_u64;
 use crate::document::names::shown;
 use crate::document::{
@@ -376,6 +376,26 @@ impl Op {
             | Op::DigestCheck
             | Op::SetSettings(_)
             | Op::RaiseFeatureLevel { .. } => false,
+        }
+    }
+
+    /// Whether it modifies the staging area of a restore other than by dropping all of it.
+    pub fn modifies_staging(&self) -> bool {
+        let is_staging = |name: &str| staging_name(name).is_some();
+        let inside = |db: &DatabaseName, col: &CollectionName| is_staging(db.as_str()) || is_staging(col.as_str());
+        match self {
+            Op::Write(write) => inside(&write.db, &write.col),
+            Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+                writes.iter().any(|write| inside(&write.db, &write.col))
+            }
+            Op::Load { db, col, .. }
+            | Op::CreateCollection { db, name: col }
+            | Op::CreateIndex { db, col, .. }
+            | Op::DeleteIndex { db, col, .. } => inside(db, col),
+            Op::RenameCollection { db, from, to } => inside(db, from) || inside(db, to),
+            Op::CreateDatabase { name: db, .. } | Op::DeleteCollection { db, .. } => is_staging(db.as_str()),
+            Op::RenameDatabase { from, to, .. } => is_staging(from.as_str()) || is_staging(to.as_str()),
+            _ => false,
         }
     }
 }

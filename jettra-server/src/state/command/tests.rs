@@ -164,6 +164,18 @@ fn commands() -> Vec<Command> {
                     .map(|text| Document::parse(&"{}".into(), 100).unwrap().with_id(id(text)).unwrap())
                     .into(),
             },
+            Op::FinishRestore {
+                staging: Staging::Database { from: "staging".parse().unwrap(), to: db() },
+                fingerprint: "00ff".into(),
+            },
+            Op::FinishRestore {
+                staging: Staging::Collection {
+                    db: db(),
+                    from: "staging".parse().unwrap(),
+                    to: "users".parse().unwrap(),
+                },
+                fingerprint: "00ff".into(),
+            },
         ]
         .map(Command::new),
     );
