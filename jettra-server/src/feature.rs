@@ -17,7 +17,7 @@
 //! | 5 | rules that hold for a collection that is made anew or renamed, and go through a bounded amount for one command ([`RULES_HOLD`]); transactions that see a renamed collection ([`RENAMES`]); what is kept for repeats, bounded in bytes, cut in steps, and of a user, not of a name ([`REQUESTS`]); indexes that are dropped by their name alone, or by their paths alone ([`INDEX_NAMES`]); documents that are changed together where no others have come ([`SEARCHES`]); deletes that are bounded in bytes ([`DELETES`]) |
 //! | 6 | a new key for tokens ([`TOKEN_KEY`]) |
 //! | 7 | documents that come in bulk name their collection once, in the log and among the changes ([`BULK`]); what indexes, references and schemas make of one command is bounded in memory ([`FAN_OUT`]) |
-//! | 8 | commit validation over multikey indexes ([`MULTIKEY_CONFLICTS`]); verified restores ([`VERIFIED_RESTORES`]); a work budget for schemas and partial-index filters ([`APPLY_BUDGET`]); indexes for rules stored earlier ([`RULE_INDEXES`]); eviction of idle sessions first ([`SESSION_EVICTION`]); date literals and plausible TTL dates ([`DATES`]) |
+//! | 8 | commit validation over multikey indexes ([`MULTIKEY_CONFLICTS`]); verified restores ([`VERIFIED_RESTORES`]); a work budget for each command ([`APPLY_BUDGET`]); indexes for rules stored earlier ([`RULE_INDEXES`]); eviction of idle sessions first ([`SESSION_EVICTION`]); the count of replaced documents in a load ([`LOAD_COUNTS`]); date literals and plausible TTL dates ([`DATES`]) |
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -31,7 +31,7 @@ pub const MULTIKEY_CONFLICTS: u64 = 8;
 pub const DATES: u64 = 8;
 /// From this level on, the last command of a restore verifies the staging database.
 pub const VERIFIED_RESTORES: u64 = 8;
-/// From this level on, schemas and partial-index filters are charged against the work budget of a command.
+/// From this level on, rules, indexes and read validation are charged against the step budget of a command.
 pub const APPLY_BUDGET: u64 = 8;
 /// Raising a cluster to this level creates the indexes that its stored rules lack.
 pub const RULE_INDEXES: u64 = 8;

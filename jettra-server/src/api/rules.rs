@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::answer::Answer;
 use super::indexes::make_index;
@@ -15,7 +16,8 @@ use super::{Access, App, Route, route};
 use crate::auth::Role;
 use crate::cluster::Call;
 use crate::document::path::Path;
-use crate::document::rule::{Rule, Rules, Work};
+use crate::document::rule::{Needed, Rule, Rules, Work};
+use crate::document::steps::StepBudget;
 use crate::document::value::{self, Kind};
 use crate::document::{CollectionName, Filter, Sort, order_key};
 use crate::error::{Error, Result};
@@ -46,12 +48,32 @@ fn rules_in(app: &App, write: &Write) -> Result<Option<Bytes>> {
 /// Refuses rules that somebody writes now and that cannot be kept. What comes from elsewhere is not asked so much: it may have what
 /// the old product took, and did nothing with.
 pub(super) fn check_anew(app: &App, writes: &[Write]) -> Result<()> {
-    for write in writes {
-        let Some(json) = rules_in(app, write)? else { continue };
-        Rules::check_new(&json)?;
-        Rules::parse(&json)?;
+    compile(app, writes, Rules::check_new).map(drop)
+}
+
+/// Checks and compiles the rules that `writes` make, within the budget of `apply`. Returns the indexes that each needs.
+fn compile<'a>(
+    app: &App,
+    writes: &'a [Write],
+    check: fn(&[u8]) -> Result<()>,
+) -> Result<Vec<(&'a Write, Vec<Needed>)>> {
+    if writes.iter().all(|write| write.col.as_str() != RULES) {
+        return Ok(Vec::new());
     }
-    Ok(())
+    let compile_all = || {
+        let (budget, mut compiled) = (StepBudget::at_level(app.cluster.state()?.feature_level()), Vec::new());
+        for write in writes {
+            let Some(json) = rules_in(app, write)? else { continue };
+            check(&json)?;
+            compiled.push((write, Rules::parse_within(&json, &budget)?.needed_in_turn()));
+        }
+        Ok(compiled)
+    };
+    // This can take seconds, and the worker's other tasks may include Raft's heartbeats.
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(compile_all),
+        _ => compile_all(),
+    }
 }
 
 /// [`check_anew`], then [`make_indexes`].
@@ -64,9 +86,10 @@ pub(super) async fn make_indexes_anew(app: &Arc<App>, call: &Call, writes: &[Wri
 /// ready.
 pub(super) async fn make_indexes(app: &Arc<App>, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
     let mut made = Vec::new();
-    for write in writes {
-        let Some(json) = rules_in(app, write)? else { continue };
-        for needed in Rules::parse(&json)?.needed_in_turn() {
+    // A restore brings rules back as they were stored.
+    let check: fn(&[u8]) -> Result<()> = if call.is_step { |_| Ok(()) } else { Rules::check_schemas };
+    for (write, all_needed) in compile(app, writes, check)? {
+        for needed in all_needed {
             let col = CollectionName::parse(&needed.collection)?;
             let known = app.cluster.state()?.indexes(&write.db, &col);
             if known.iter().any(|(index, _)| index.is_ready() && needed.is_served_by(&index.definition)) {
@@ -92,7 +115,9 @@ async fn check(app: &Arc<App>, request: Request) -> Result<Answer> {
         None
     } else {
         let compact = crate::document::json::compact(&request.body);
-        Some(Rules::parse(&compact.map_err(|e| Error::bad_request(format!("the body is not JSON: {e}")))?)?)
+        let compact = compact.map_err(|e| Error::bad_request(format!("the body is not JSON: {e}")))?;
+        Rules::check_schemas(&compact)?;
+        Some(Rules::parse(&compact)?)
     };
     run(app, &request, (db, CollectionName::parse(RULES)?), true, move |out, read| {
         let budget = Budget::new(read.watch(out));

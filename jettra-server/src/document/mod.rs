@@ -12,6 +12,7 @@
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
+//! - [`steps`]: the work budget of a replicated command; `regex_cost`: what a pattern takes of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
 //! - [`compose`]: objects and arrays that are made of others
@@ -34,9 +35,11 @@ pub mod order_key;
 mod patch;
 pub mod path;
 pub mod projection;
+mod regex_cost;
 pub mod rule;
 pub mod schema;
 pub mod sort;
+pub mod steps;
 pub mod update;
 pub mod value;
 mod work;

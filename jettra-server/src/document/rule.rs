@@ -13,7 +13,9 @@ use super::names::shown;
 use super::number::Number;
 use super::order_key;
 use super::path::Path;
-use super::schema::Schema;
+use super::regex_cost::RegexCost;
+use super::schema::{Schema, check_keywords};
+use super::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
 use super::value::{self, Kind};
 pub use super::work::Work;
 use crate::error::{Error, Result};
@@ -27,6 +29,10 @@ pub const SIMPLE: u64 = 64;
 const EXPRESSION: u64 = 128 << 10;
 /// The same for one test of a schema.
 const TEST: u64 = 256;
+/// Steps to parse one byte of a rule, to compile one byte of a schema, and to produce one byte of a compiled expression.
+const RULE_BYTE_STEPS: u64 = 64;
+const SCHEMA_BYTE_STEPS: u64 = 1_024;
+const COMPILED_BYTE_STEPS: u64 = 32;
 /// What `type` may be.
 const TYPES: [&str; 15] = [
     "validation",
@@ -66,7 +72,7 @@ enum Test {
     NotNegative,
     /// Bounds of numbers, as written.
     Within(Option<Box<str>>, Option<Box<str>>),
-    Matches(Pattern),
+    Matches(Pattern, RegexCost),
     /// The list as it was written, and what sorts as its values do.
     OneOf(Box<[u8]>, Arc<BTreeSet<Vec<u8>>>),
     Schema(Schema),
@@ -92,9 +98,8 @@ impl Rules {
     /// # Errors
     /// `bad_request`.
     pub fn check_new(document: &[u8]) -> Result<()> {
-        let lists = value::members(document).filter(|(_, list)| value::kind(list) == Kind::Array);
-        let rules = lists.flat_map(|(_, list)| value::elements(list)).flat_map(value::members);
-        for (field, rule) in rules {
+        Rules::check_schemas(document)?;
+        for (field, rule) in unparsed(document) {
             let text = |name: &str| value::member(rule, name).map(|value| value::text(value).into_owned());
             let is_bound = matches!(text("type").as_deref(), Some("min_value" | "max_value"));
             if let Some(bound) = text("value").filter(|bound| is_bound && bound.trim() != bound) {
@@ -115,11 +120,29 @@ impl Rules {
         Ok(())
     }
 
+    /// Rejects a schema in MongoDB's dialect or with a misspelled keyword, which would check nothing.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn check_schemas(document: &[u8]) -> Result<()> {
+        unparsed(document).filter(|(field, _)| field == ".").try_for_each(|(_, rule)| {
+            ["schema", "value"].into_iter().filter_map(|name| value::member(rule, name)).try_for_each(check_keywords)
+        })
+    }
+
     /// Reads a checked document of `_rules`.
     ///
     /// # Errors
     /// `bad_request` with what is wrong and where: a rule that is not understood is none that is kept.
     pub fn parse(document: &[u8]) -> Result<Rules> {
+        Rules::parse_within(document, &StepBudget::new(u64::MAX))
+    }
+
+    /// [`Rules::parse`], charging the compilation to `budget`.
+    ///
+    /// # Errors
+    /// As [`Rules::parse`]; `too_large` if the budget runs out.
+    pub fn parse_within(document: &[u8], budget: &StepBudget) -> Result<Rules> {
         let mut rules = BTreeMap::new();
         let (mut count, place) = (0, Place::default());
         for (collection, list) in value::members(document).filter(|(name, _)| name != "_id") {
@@ -133,10 +156,11 @@ impl Rules {
                 let (Some((field, rule)), None) = (fields.next(), fields.next()) else {
                     return Err(at(&format!("{} is no object with one field", quoted(one))));
                 };
-                own.push(
-                    Rule::parse(&field, rule, &place)
-                        .map_err(|e| at(&format!("{}: {}", shown(&field), e.message())))?,
-                );
+                budget.charge(rule.len() as u64 * if field == "." { SCHEMA_BYTE_STEPS } else { RULE_BYTE_STEPS })?;
+                let rule = Rule::parse(&field, rule, &place);
+                let rule = rule.map_err(|e| at(&format!("{}: {}", shown(&field), e.message())))?;
+                budget.charge(rule.compiled_bytes() * COMPILED_BYTE_STEPS)?;
+                own.push(rule);
                 count += 1;
                 if count > MOST {
                     return Err(Error::too_large(format!("a document of _rules has {MOST} rules at most")));
@@ -150,6 +174,11 @@ impl Rules {
     /// The rules of a collection.
     pub fn of(&self, collection: &str) -> &[Rule] {
         self.0.get(collection).map_or(&[], |rules| rules)
+    }
+
+    /// The number of collections and rules.
+    pub fn size(&self) -> u64 {
+        self.0.values().map(|rules| 1 + rules.len() as u64).sum()
     }
 
     /// The collections that have rules, with them.
@@ -284,7 +313,8 @@ impl Rule {
             }
             "regex" => {
                 let pattern = text("value").ok_or_else(|| Error::bad_request("value is missing: an expression"))?;
-                Test::Matches(regex(&pattern, &text("options").unwrap_or_default(), place)?)
+                let options = text("options").unwrap_or_default();
+                Test::Matches(regex(&pattern, &options, place)?, RegexCost::of(&pattern, &options))
             }
             "enum" => match given("value").filter(|value| value::kind(value) == Kind::Array) {
                 Some(values) => {
@@ -311,12 +341,42 @@ impl Rule {
         Ok(Rule { field: field.to_owned(), path, test })
     }
 
+    /// The size of its compiled regular expressions, in bytes.
+    fn compiled_bytes(&self) -> u64 {
+        match &self.test {
+            Test::Matches(pattern, _) => pattern.bytes as u64,
+            // The validator compiles each a second time.
+            Test::Schema(schema) => 2 * schema.compiled_bytes,
+            _ => 0,
+        }
+    }
+
+    /// Charges for reading the values that the rule is about.
+    fn charge(&self, document: &[u8], shape: Shape, budget: &StepBudget) -> Result<()> {
+        let per_value = match &self.test {
+            Test::Schema(_) | Test::Unique => return Ok(()),
+            Test::NotNull | Test::NotEmpty => return budget.charge(2 * shape.walk(&self.path)),
+            Test::Within(min, max) => VALUE_STEPS + min.iter().chain(max).map(|bound| bound.len() as u64).sum::<u64>(),
+            _ => VALUE_STEPS,
+        };
+        charge_path(budget, &self.path, (document, shape), per_value)
+    }
+
     /// Looks at a document alone (checked, compact JSON).
     ///
     /// # Errors
     /// `validation_failed` with the sentence of the old product; `too_large` where that would take too much `work`.
     pub fn check(&self, document: &[u8], work: &mut Work) -> Result<()> {
+        self.check_measured(document, Shape::of(document), work)
+    }
+
+    /// [`Rule::check`] for a document whose shape is known.
+    ///
+    /// # Errors
+    /// As [`Rule::check`].
+    pub fn check_measured(&self, document: &[u8], shape: Shape, work: &mut Work) -> Result<()> {
         work.take(document.len(), SIMPLE)?;
+        self.charge(document, shape, &work.steps)?;
         let wrong = |what: String| {
             let message = format!("Validation Error: Field '{}' {what}", self.field);
             Err(Error::new(ErrorCode::ValidationFailed, message).with("field", self.field.clone()))
@@ -366,8 +426,9 @@ impl Rule {
                     });
                 }
             }
-            Test::Matches(pattern) => {
+            Test::Matches(pattern, cost) => {
                 for value in values() {
+                    work.steps.charge(cost.steps(value.len()))?;
                     work.take(value.len(), (pattern.bytes as u64).min(EXPRESSION))?;
                     if value::kind(value) != Kind::String || !pattern.finds(&value::text(value))? {
                         return wrong(format!("must be a text that fits {}", shown(&pattern.text)));
@@ -383,7 +444,7 @@ impl Rule {
                 work.take(document.len(), schema.tests.saturating_mul(TEST))?;
                 // Less than for a rule of its own: few bytes of a document are looked through, and the largest one is to pass.
                 work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION / 4))?;
-                return schema.check(document, work);
+                return schema.check(document, shape, work);
             }
             Test::Exists(..) | Test::Unique => {}
         }
@@ -420,6 +481,11 @@ impl Rule {
         let Test::Exists(_, path) = &self.test else { return Vec::new() };
         vec![self.field.clone(), format!("{}.{}", self.field, path.text())]
     }
+}
+
+/// The rules in a document of `_rules`, each with its field, as JSON.
+fn unparsed(document: &[u8]) -> impl Iterator<Item = (std::borrow::Cow<'_, str>, &[u8])> {
+    value::members(document).flat_map(|(_, list)| value::elements(list)).flat_map(value::members)
 }
 
 /// A document that has nothing but `value` at `path`.
@@ -474,6 +540,26 @@ mod tests {
         check(&schema("1"), "1,".repeat(100_000).trim_end_matches(',')).unwrap();
         let refused = check(&schema(&many(10_000)), "1,".repeat(400_000).trim_end_matches(',')).unwrap_err();
         assert_eq!(refused.code(), ErrorCode::TooLarge);
+    }
+
+    /// Replicas must count alike. If this fails after a dependency update, the new count needs a new feature level.
+    #[test]
+    fn the_steps_of_a_validation_are_pinned() {
+        let rules =
+            br##"{"c":[{".":{"type":"schema","schema":{"$defs":{"n":{"anyOf":[{"type":"integer"},{"enum":["a",[1]]},
+            {"properties":{"k":{"items":{"$ref":"#/$defs/n"},"uniqueItems":true}},"required":["k"]}]}},
+            "properties":{"t":{"$ref":"#/$defs/n"},"s":{"pattern":"^a+$","maxLength":9}},
+            "patternProperties":{"^x":{"type":"null"}},"unevaluatedProperties":false}}}]}"##;
+        let rules = Rules::parse(&super::super::json::compact(rules).unwrap()).unwrap();
+        let steps = |document: &str| {
+            let mut work = Work::bounded();
+            (rules.of("c")[0].check(document.as_bytes(), &mut work).is_ok(), work.steps.used())
+        };
+        let valid = steps(r#"{"t":{"k":[1,"a",{"k":[[1]]}]},"s":"aa","x1":null}"#);
+        assert_eq!(
+            [valid, steps(r#"{"t":{"k":[1,1.0]}}"#), steps(r#"{"other":1}"#)],
+            [(true, 4_556), (false, 1_642), (false, 568)]
+        );
     }
 
     #[test]

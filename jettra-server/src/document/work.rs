@@ -1,6 +1,7 @@
 //! What the rules for one command may take, since all else waits meanwhile. Each replica must refuse the same commands: so it is
 //! counted, not timed, and what counts depends on the feature level.
 
+use super::steps::StepBudget;
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -16,12 +17,19 @@ const TOLD: usize = 1_000;
 pub struct Work {
     left: u64,
     level: u64,
+    /// The steps of the whole command, which its indexes share.
+    pub steps: StepBudget,
 }
 
 impl Work {
     /// All that a cluster of this feature level allows.
     pub fn at_level(level: u64) -> Work {
-        Work { left: MOST, level }
+        Work::within(level, StepBudget::at_level(level))
+    }
+
+    /// The work of rules within a command that has these `steps`.
+    pub fn within(level: u64, steps: StepBudget) -> Work {
+        Work { left: MOST, level, steps }
     }
 
     /// The same of the highest level.

@@ -22,7 +22,7 @@ use super::types::{Reply, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::document::NodeName;
 use crate::lasting::panic_text;
 use crate::planted::{self, Bug};
-use crate::state::{Halt, Importer, LogEntry, MemberInfo, Payload, Pin, State};
+use crate::state::{Halt, Importer, LogEntry, MemberInfo, Payload, Pin, State, UNMETERED_STEPS};
 
 /// Bytes of entries applied in one batch, about.
 const BATCH_BYTES: usize = 1 << 20;
@@ -30,6 +30,9 @@ const BATCH_BYTES: usize = 1 << 20;
 const BATCH_ENTRIES: usize = 1024;
 /// Bytes of entries that are applied at once, on the thread that got them.
 const HERE_BYTES: usize = 64 << 10;
+/// Steps, about two milliseconds, after which the remaining entries move to a thread that may block. A short command can
+/// be expensive, for example a patch of a large document under a schema.
+const HERE_STEPS: u64 = UNMETERED_STEPS - 1;
 
 /// Entries that [`Bug::ApplyTwice`] applies once more.
 const AGAIN: u64 = 16;
@@ -131,13 +134,16 @@ impl Machine {
             #[cfg(test)]
             dies: self.dies,
         };
-        let applied = if is_here {
-            std::panic::catch_unwind(AssertUnwindSafe(|| work.run()))
-                .map_err(|panic| format!("apply panicked: {}", panic_text(&*panic)))
-        } else {
-            tokio::task::spawn_blocking(move || work.run()).await.map_err(|e| e.to_string())
-        };
-        applied.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
+        let mut next = Some(work);
+        while let Some(work) = next {
+            let applied = if work.is_here {
+                std::panic::catch_unwind(AssertUnwindSafe(|| work.run()))
+                    .map_err(|panic| format!("apply panicked: {}", panic_text(&*panic)))
+            } else {
+                tokio::task::spawn_blocking(move || work.run()).await.map_err(|e| e.to_string())
+            };
+            next = applied.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
+        }
         metrics::histogram!("jettra_apply_seconds").record(started.elapsed().as_secs_f64());
         self.applied.send_replace(last.index);
         self.store.look_at(&self.store.state());
@@ -157,19 +163,23 @@ struct Work {
 
 impl Work {
     /// Applies them, answers who waits, and deletes what was superseded where that is due; the rest goes each second.
-    fn run(self) -> Result<(), Halt> {
+    /// Returns the entries that are too expensive for an async thread.
+    fn run(mut self) -> Result<Option<Work>, Halt> {
         #[cfg(test)]
         assert!(!self.dies, "a bug");
-        let outcomes = apply_entries(&self.state, &self.batch)?;
-        for ((_, responder), outcome) in self.batch.into_iter().zip(outcomes) {
+        let outcomes = apply_within(&self.state, &self.batch, if self.is_here { HERE_STEPS } else { u64::MAX })?;
+        for ((_, responder), outcome) in self.batch.drain(..outcomes.len()).zip(outcomes) {
             if let Some(responder) = responder {
                 responder.send(outcome);
             }
         }
+        if !self.batch.is_empty() {
+            return Ok(Some(Work { is_here: false, ..self }));
+        }
         if self.state.owes() && !(self.is_here && self.state.is_busy()) {
             self.state.reclaim_owed()?;
         }
-        Ok(())
+        Ok(None)
     }
 }
 
@@ -184,6 +194,15 @@ fn size(entry: &Entry) -> usize {
 pub(super) fn apply_entries(
     state: &State,
     batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
+) -> Result<Vec<Reply>, Halt> {
+    apply_within(state, batch, u64::MAX)
+}
+
+/// See [`State::apply_within`].
+fn apply_within(
+    state: &State,
+    batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
+    allowance: u64,
 ) -> Result<Vec<Reply>, Halt> {
     let positions: Vec<[u8; 16]> = batch.iter().map(|(entry, _)| position(entry.log_id)).collect();
     let raws: Vec<Bytes> = batch
@@ -210,7 +229,7 @@ pub(super) fn apply_entries(
             },
         })
         .collect();
-    let outcomes = state.apply(&entries)?;
+    let outcomes = state.apply_within(&entries, allowance)?;
     Ok(entries
         .iter()
         .zip(outcomes)

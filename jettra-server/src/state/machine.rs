@@ -12,6 +12,7 @@ use super::model::{Applied, DigestCheck, Halt, Horizon, LogEntry, META_FORMAT, O
 use super::pins::{Pin, Pins};
 use super::stage::Stage;
 use super::view::View;
+use crate::document::steps::StepBudget;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
 
@@ -94,17 +95,38 @@ impl State {
         self.view().meta.time_ms
     }
 
+    /// Applies all the entries.
+    #[cfg(test)]
+    pub fn apply(&self, entries: &[LogEntry<'_>]) -> Result<Vec<Outcome>, Halt> {
+        self.apply_within(entries, u64::MAX)
+    }
+
     /// Applies entries in order, and returns the outcome of each. Each is atomic; many go together, as long as what they write
-    /// takes no more than 32 MiB.
+    /// takes no more than 32 MiB. The first entry that exceeds `allowance` steps in total leaves no trace; it and the
+    /// following ones remain to be applied. With `u64::MAX`, all are applied.
     ///
     /// All entries are held in memory until the end: the caller bounds a call to about 1 MiB. After an error the node stops.
-    pub fn apply(&self, entries: &[LogEntry<'_>]) -> Result<Vec<Outcome>, Halt> {
-        let mut outcomes = Vec::with_capacity(entries.len());
-        while let Some(rest) = entries.get(outcomes.len()..).filter(|rest| !rest.is_empty()) {
+    pub fn apply_within(&self, entries: &[LogEntry<'_>], mut allowance: u64) -> Result<Vec<Outcome>, Halt> {
+        let (mut outcomes, is_limited) = (Vec::with_capacity(entries.len()), allowance < u64::MAX);
+        let mut is_deferred = false;
+        while let Some(rest) = entries.get(outcomes.len()..).filter(|rest| !rest.is_empty() && !is_deferred) {
             self.staged(|stage| {
                 for entry in rest {
+                    let before = is_limited.then(|| stage.meta.clone());
                     stage.begin(entry.index, entry.position)?;
-                    outcomes.push(apply::entry(stage, entry.index, &entry.payload)?);
+                    stage.budget = StepBudget::at_level(stage.core.feature_level).with_allowance(allowance);
+                    let outcome = apply::entry(stage, entry.index, &entry.payload)?;
+                    if let Some(before) = before {
+                        is_deferred = stage.budget.is_deferred();
+                        if is_deferred {
+                            stage.discard();
+                            stage.meta = before;
+                            break;
+                        }
+                        allowance = allowance.saturating_sub(stage.budget.used());
+                    }
+                    stage.commit();
+                    outcomes.push(outcome);
                     if stage.run_bytes() > RUN {
                         break;
                     }

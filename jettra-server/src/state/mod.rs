@@ -57,7 +57,7 @@ mod tests;
 mod upkeep;
 mod view;
 
-pub use apply::{RULES, TOUCHED};
+pub use apply::{RULES, TOUCHED, UNMETERED_STEPS};
 pub use command::{
     Action, By, Command, Condition, IndexBy, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version,
     Write, stamp,

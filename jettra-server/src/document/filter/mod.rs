@@ -3,6 +3,7 @@
 //! A filter is parsed once (`parse`) and then looks at raw JSON; no tree is made of a document. `implies` says whether
 //! whatever passes one filter passes another, `show` writes it as JSON again.
 
+mod cost;
 mod dates;
 mod implies;
 mod parse;

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use super::charge_read;
 use super::commit::look_back;
 use super::documents::writes;
 use crate::document::Filter;
+use crate::document::steps::Shape;
 use crate::error::Error;
 use crate::state::command::{Search, Write};
-use crate::state::model::{Answer, AnswerOrHalt, Change};
+use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope};
 use crate::state::stage::Stage;
 
 pub(super) fn amend(
@@ -42,13 +44,20 @@ fn no_others(stage: &Stage<'_>, search: &Search, place: &Write, found: &[Write])
         };
         if known.insert(id.clone())
             && let Some(document) = stage.live(collection, id)?
-            && filter.matches(document.body().map_or(&[][..], |body| body)).unwrap_or(true)
+            && may_match(stage, &filter, &document)
         {
             return Err(others(db, col, rev));
         }
         Ok(())
     })?;
     if is_whole { Ok(()) } else { Err(others(db, col, stage.rev)) }
+}
+
+/// Without the budget to tell, a document counts as a match: a retry has fewer changes to examine.
+fn may_match(stage: &Stage<'_>, filter: &Filter, document: &Envelope) -> bool {
+    let body = document.body().map_or(&[][..], |body| body);
+    let charged = charge_read(stage, Some(document)).and_then(|()| filter.charge(&stage.budget, body, Shape::of(body)));
+    charged.and_then(|()| filter.matches(body)).unwrap_or(true)
 }
 
 fn others(db: &str, col: &str, rev: u64) -> AnswerOrHalt {

@@ -10,8 +10,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use super::charge_read;
 use super::documents::writes;
 use crate::document::names::shown;
+use crate::document::steps::Shape;
 use crate::error::Error;
 use crate::feature;
 use crate::planted::{self, Bug};
@@ -23,6 +25,8 @@ use crate::storage::keys::{self, CollectionId};
 
 /// Changes that are looked at for one command: all else waits meanwhile. One that is further behind has lost.
 const MOST_CHANGES: usize = 50_000;
+/// Steps to decode and examine one change.
+const CHANGE_STEPS: u64 = 200;
 const STEP: ChunkLimit = ChunkLimit { pairs: 4_000, bytes: 1 << 20 };
 
 pub(super) fn commit(
@@ -53,10 +57,9 @@ fn collection(stage: &Stage<'_>, read: &Reads) -> Option<CollectionId> {
 fn documents(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
     let collection = collection(stage, read);
     for (id, rev) in &read.seen.documents {
-        let now = match collection {
-            Some(collection) => stage.live(collection, id)?.map_or(0, |document| document.rev),
-            None => 0,
-        };
+        let document = collection.map(|collection| stage.live(collection, id)).transpose()?.flatten();
+        charge_read(stage, document.as_ref())?;
+        let now = document.map_or(0, |document| document.rev);
         if now != *rev {
             let (db, col) = (read.db.as_str(), read.col.as_str());
             let what = if now == 0 { "deleted" } else { "written" };
@@ -156,6 +159,9 @@ pub(super) fn look_back(
                 if looked_at > MOST_CHANGES {
                     return Ok(false);
                 }
+                if stage.budget.charge(CHANGE_STEPS).is_err() {
+                    return Ok(false);
+                }
                 look(change.position.rev, &change)?;
             }
         }
@@ -197,8 +203,16 @@ impl<'a> Covered<'a> {
             return Ok(false);
         };
         let body = document.body().map_or(&[][..], |body| body);
+        let shape = Shape::of(body);
+        // Without the budget to tell, the document counts as a conflict: a retry has fewer changes to examine.
+        if charge_read(stage, Some(&document)).is_err() {
+            return Ok(true);
+        }
         Ok(self.keys.iter().any(|(number, ranges)| {
             stage.core.catalog.index(collection, CollectionId(*number)).is_none_or(|index| {
+                if index.definition.charge(&stage.budget, body, shape).is_err() {
+                    return true;
+                }
                 // What cannot be in the index is not there.
                 let keys = index.definition.keys_of(body).unwrap_or_default();
                 keys.iter().any(|key| ranges.contains(&crate::random::to_hex(key)))

@@ -4,10 +4,12 @@ use std::borrow::Borrow;
 
 use bytes::Bytes;
 
+use super::LOOKUP_STEPS;
 use super::catalog::collection_for_writing;
 use super::indexes::{self, Claims};
 use super::rules::{self, RULES, References};
 use crate::document::names::shown;
+use crate::document::steps::Shape;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, too_large};
 use crate::error::Error;
 use crate::feature;
@@ -19,6 +21,8 @@ use crate::storage::keys::{self, CollectionId};
 /// Bytes of stored documents that the writes of one command may read, make anew and take away, where documents are not larger
 /// themselves: a short command could take minutes else, and all of the memory.
 pub const TOUCHED: u64 = 128 << 20;
+/// Steps for one byte of an earlier version that becomes current again.
+const RESTORED_BYTE_STEPS: u64 = 4;
 
 /// Carries the writes out in order; the first error is the answer to all of them.
 pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
@@ -103,6 +107,8 @@ fn one(
         None => None,
     };
     let live = old.as_ref().and_then(|old| Some((old.rev, old.body()?)));
+    // The old document is hashed and copied into the history.
+    stage.budget.charge(2 * LOOKUP_STEPS + live.map_or(0, |(_, body)| body.len() as u64))?;
     let is_by_itself = matches!(write.action, Action::Save(_) | Action::Delete { .. });
     // What was there is kept, whatever comes in its place.
     if !is_by_itself || stage.core.feature_level >= feature::DELETES {
@@ -125,6 +131,8 @@ fn one(
         (Action::Save(document), Some(collection)) => (document.json.clone(), collection),
         (Action::Update { patch, .. }, Some(collection)) => {
             let (_, body) = live.ok_or_else(|| absent(id))?;
+            // Each level of the patch scans its part of the document again.
+            stage.budget.charge((body.len() + patch.json().len()) as u64 * Shape::of(patch.json()).depth)?;
             let merged = patch
                 .merged_into(body)
                 .map_err(|error| Halt::damage(format!("document {:?} is not JSON: {error}", id.as_str())))?;
@@ -136,7 +144,9 @@ fn one(
                 None => None,
             };
             let state = state.ok_or_else(|| no_version(id, *version))?;
-            (state.body().cloned().unwrap_or_default(), collection)
+            let body = state.body().cloned().unwrap_or_default();
+            stage.budget.charge(RESTORED_BYTE_STEPS * body.len() as u64)?;
+            (body, collection)
         }
         (Action::Check { .. }, _) => {
             return Ok(WriteResult { rev: live.map_or(0, |(rev, _)| rev), ..written });

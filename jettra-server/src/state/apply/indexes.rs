@@ -9,6 +9,7 @@ use super::catalog::{collection_for_writing, next_id, save_doc};
 use super::documents::delete;
 use super::rules::{self, RULES};
 use crate::document::names::shown;
+use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition};
 use crate::error::Error;
 use crate::feature;
@@ -28,6 +29,10 @@ const STEP: ChunkLimit = ChunkLimit { pairs: 4_000, bytes: 2 << 20 };
 const EXPIRED: usize = 1_000;
 /// And their bytes, after which no further one is.
 const EXPIRED_BYTES: usize = 16 << 20;
+/// Steps after which a build step or an expiry takes no further document.
+const BACKGROUND_STEPS: u64 = MAX_STEPS / 32;
+/// Steps to add or remove one index entry.
+const ENTRY_STEPS: u64 = 1_000;
 /// Documents that a failed index names.
 const NAMED: usize = 10;
 /// Indexes of one collection, beside that by `_id`.
@@ -169,6 +174,11 @@ pub(super) fn keep(
     // Of what is taken away, only that of earlier documents counts: one alone can always be deleted.
     claims.check_bytes(stage)?;
     let indexes = stage.core.catalog.indexes(collection);
+    for document in [old, new].into_iter().flatten().filter(|_| !indexes.is_empty()) {
+        let shape = Shape::of(document);
+        let mut kept = indexes.iter().filter(|index| index.is_kept());
+        kept.try_for_each(|index| index.definition.charge(&stage.budget, document, shape))?;
+    }
     for index in indexes.iter().filter(|index| index.is_kept()) {
         let keys = |document: Option<&[u8]>| -> std::result::Result<Vec<Vec<u8>>, Error> {
             document.map_or(Ok(Vec::new()), |document| index.definition.keys_of(document))
@@ -178,11 +188,13 @@ pub(super) fn keep(
         note_multikey(stage, index, after.len())?;
         for key in before.iter().filter(|key| after.binary_search(key).is_err()) {
             claims.entry_bytes += ENTRY_BYTES + key.len() + id.len();
+            stage.budget.charge(ENTRY_STEPS)?;
             stage.leave(index.id, key, id)?;
         }
         for key in after.iter().filter(|key| before.binary_search(key).is_err()) {
             claims.entry_bytes += ENTRY_BYTES + key.len() + id.len();
             claims.check_bytes(stage)?;
+            stage.budget.charge(ENTRY_STEPS)?;
             stage.enter(index.id, key, id)?;
             if index.definition.unique {
                 claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), id: id.to_owned(), write });
@@ -302,7 +314,22 @@ fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>) -> Result<()> {
 pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
     let Some(index) = stage.core.catalog.index(collection, id).cloned() else { return Ok(UNCHANGED) };
     let IndexState::Building { after, looked_at } = &index.state else { return Ok(UNCHANGED) };
-    let (documents, last) = next_documents(stage, collection, after)?;
+    let (mut documents, mut last) = next_documents(stage, collection, after)?;
+    if stage.core.feature_level >= feature::APPLY_BUDGET {
+        match affordable(stage, &index, &documents) {
+            Ok(count) if count == documents.len() => {}
+            Ok(count) => {
+                documents.truncate(count);
+                last = documents.last().map(|(id, _)| id.clone());
+            }
+            Err(id) => {
+                let why = format!("indexing document {} exceeds the work limit of one write", shown(&id));
+                forget_entries(stage, &index);
+                set(stage, Index { state: IndexState::Failed { why, ids: vec![id] }, ..(*index).clone() })?;
+                return Ok(CHANGED);
+            }
+        }
+    }
     let mut clashes: Vec<String> = Vec::new();
     let mut most = 0;
     for (id, envelope) in &documents {
@@ -351,6 +378,23 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
     Ok(CHANGED)
 }
 
+/// How many of `documents` one build step takes, at least one; or the id of one that is too expensive to index.
+///
+/// An index gets only its share of the limit, because a later write of the document pays for all indexes together.
+fn affordable(stage: &Stage<'_>, index: &Index, documents: &Documents) -> std::result::Result<usize, String> {
+    let share = MAX_STEPS / stage.core.catalog.indexes(index.collection).len().max(1) as u64;
+    let mut steps = 0;
+    for (n, (id, envelope)) in documents.iter().enumerate() {
+        let (body, budget) = (envelope.body().map_or(&[][..], |body| body), StepBudget::new(share));
+        index.definition.charge(&budget, body, Shape::of(body)).map_err(|_| id.clone())?;
+        steps += budget.used();
+        if steps >= BACKGROUND_STEPS {
+            return Ok(n + 1);
+        }
+    }
+    Ok(documents.len())
+}
+
 /// Documents by id, as they are stored.
 type Documents = Vec<(String, Envelope)>;
 
@@ -390,6 +434,8 @@ fn next_documents(stage: &Stage<'_>, collection: CollectionId, after: &str) -> R
 /// `expire`: deletes documents whose time is over by cluster time, the longest overdue first.
 pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer> {
     let (mut deleted, mut bytes) = (0, 0);
+    // A rejection would stop expiry for good, so the steps only decide how many documents this command takes.
+    stage.budget = StepBudget::new(u64::MAX);
     let mut all = stage.core.catalog.with_due(stage.core.feature_level);
     stage.dues.retain(|known, _| all.iter().any(|(_, _, _, due)| due == known));
     let is_fair = stage.core.feature_level >= feature::DELETES;
@@ -424,6 +470,9 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer> {
                 bytes += if stage.core.feature_level >= feature::FAN_OUT { claims.entry_bytes } else { 0 };
                 deleted += usize::from(size.is_some());
                 bytes += size.filter(|_| is_fair).unwrap_or(0);
+                if stage.core.feature_level >= feature::APPLY_BUDGET && stage.budget.used() >= BACKGROUND_STEPS {
+                    bytes = EXPIRED_BYTES;
+                }
                 if deleted == EXPIRED || bytes >= EXPIRED_BYTES {
                     break;
                 }

@@ -18,7 +18,7 @@ mod users;
 use bytes::Bytes;
 
 use super::command::{By, Command, Op};
-use super::model::{Answer, AnswerOrHalt, Halt, Issued, Outcome, Payload, system};
+use super::model::{Answer, AnswerOrHalt, Envelope, Halt, Issued, Outcome, Payload, system};
 use super::stage::Stage;
 use crate::error::Error;
 
@@ -30,9 +30,14 @@ pub(super) use rules::AllRules;
 pub use rules::RULES;
 pub(super) use users::{may, take_users};
 
-/// Applies the entry that the stage has begun, and commits what it stages.
+/// Steps to look up one key in the store.
+const LOOKUP_STEPS: u64 = 2_000;
+/// Steps assumed for a command whose work is not counted. An allowance below this keeps such commands off async threads.
+pub const UNMETERED_STEPS: u64 = 1 << 21;
+
+/// Applies the entry that the stage has begun; the caller commits what it stages.
 pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) -> Result<Outcome, Halt> {
-    let outcome = match payload {
+    Ok(match payload {
         Payload::Blank => {
             #[cfg(feature = "planted-bugs")]
             crate::planted::note_leader(stage.rev);
@@ -44,20 +49,36 @@ pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) ->
             stage.meta.membership = Some(Bytes::copy_from_slice(raw));
             Outcome::of(stage.rev, Ok(Answer::None))
         }
-    };
-    stage.commit();
-    Ok(outcome)
+    })
 }
 
 fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, Halt> {
     let refuse = |what: String| Halt::Command { index, what };
     let (Command { request, op }, head) = Command::decode(bytes).map_err(|error| refuse(error.to_string()))?;
     let time_ms = head.time_ms.ok_or_else(|| refuse("it has no time".to_owned()))?;
+    if let Err(deferred) = stage.budget.charge(base_steps(&op)) {
+        return Ok(Outcome::of(stage.rev, Err(deferred)));
+    }
     stage.meta.time_ms = stage.meta.time_ms.max(time_ms);
     match request {
         Some(request) => requests::once(stage, &request, head.by.as_ref(), &op),
         None => run_for(stage, head.by.as_ref(), &op).map(|(outcome, _)| outcome),
     }
+}
+
+/// The steps that a command is charged up front. Commands on the catalog and the cluster are not charged as they go, so they
+/// count as [`UNMETERED_STEPS`].
+fn base_steps(op: &Op) -> u64 {
+    match op {
+        Op::Write(_) | Op::Batch(_) | Op::Amend { .. } | Op::Commit { .. } | Op::Load { .. } => 0,
+        Op::TokenIssue { .. } | Op::TokenRenew { .. } | Op::Audit(_) => LOOKUP_STEPS,
+        _ => UNMETERED_STEPS,
+    }
+}
+
+/// Charges for reading a stored document.
+fn charge_read(stage: &Stage<'_>, document: Option<&Envelope>) -> Result<(), Error> {
+    stage.budget.charge(LOOKUP_STEPS + document.and_then(Envelope::body).map_or(0, |body| body.len() as u64 / 8))
 }
 
 /// Carries out an operation where the right that it was asked by still holds; and says whether that decides the request.

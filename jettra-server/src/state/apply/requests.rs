@@ -147,6 +147,12 @@ fn by_session(
     };
     let known = stage.live(queue.records, &id)?;
     let is_new = known.is_none();
+    // The record is parsed and written anew.
+    if let Err(deferred) =
+        stage.budget.charge(known.as_ref().and_then(Envelope::body).map_or(0, |body| 4 * body.len() as u64))
+    {
+        return Ok(Outcome::of(stage.rev, Err(deferred)));
+    }
     let mut doc = match known.filter(|record| !is_over(record, ttl_ms, stage.now_ms())) {
         Some(record) => system::parse(record.body().map_or(&[], |body| body), "a session's record")?,
         None => SessionDoc { id, acked: 0, outcomes: Vec::new() },

@@ -1,16 +1,18 @@
 //! The rules of a database, kept with each write of its documents.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use jettra_client::wire::ErrorCode;
 
-use super::indexes;
+use super::{LOOKUP_STEPS, charge_read, indexes};
 use crate::document::names::shown;
 use crate::document::order_key;
 use crate::document::path::Path;
 use crate::document::rule::{Needed, Rules, SIMPLE, Work, document_with};
+use crate::document::steps::{Shape, charge_path};
 use crate::document::value::{self, Kind};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -30,6 +32,11 @@ pub type AllRules = BTreeMap<CollectionId, BTreeMap<String, Arc<Rules>>>;
 
 const STEP: ChunkLimit = ChunkLimit { pairs: 1_000, bytes: 1 << 20 };
 
+/// Steps to pass over one rule that does not apply to a write, to list the indexes of one rule, and to compare one referenced value.
+const RULE_STEPS: u64 = 8;
+const NEEDED_STEPS: u64 = 400;
+const VALUE_STEPS: u64 = 200;
+
 /// A document of `_rules` is written, or deleted. Refuses what is no rule, and one that needs an index that is not ready.
 pub(super) fn change(
     stage: &mut Stage<'_>,
@@ -41,7 +48,7 @@ pub(super) fn change(
     if stage.core.feature_level < feature::RULES {
         return Ok(());
     }
-    let rules = body.map(Rules::parse).transpose()?;
+    let rules = body.map(|body| Rules::parse_within(body, &stage.budget)).transpose()?;
     let holds = stage.core.feature_level >= feature::RULES_HOLD;
     for needed in rules.iter().flat_map(if holds { Rules::needed_in_turn } else { Rules::needed }) {
         let col = CollectionName::parse(&needed.collection)?;
@@ -164,7 +171,9 @@ pub(super) fn index(stage: &mut Stage<'_>, db: &DatabaseName, col: &CollectionNa
     if stage.core.feature_level < feature::RULES_HOLD || col.as_str().starts_with('_') {
         return Ok(());
     }
-    for needed in rules_of(stage, db.as_str()).iter().flat_map(|rules| rules.needed_by(col.as_str())) {
+    let all = rules_of(stage, db.as_str());
+    stage.budget.charge(all.iter().map(|rules| rules.size() * NEEDED_STEPS).sum())?;
+    for needed in all.iter().flat_map(|rules| rules.needed_by(col.as_str())) {
         let collection = stage.core.catalog.collection(db.as_str(), col.as_str());
         let indexes = collection.map(|collection| stage.core.catalog.indexes(collection));
         let is_served = |index: &Arc<Index>| index.is_ready() && needed.is_served_by(&index.definition);
@@ -292,10 +301,12 @@ pub(super) fn keep(
         // What it referred to after an earlier write of the same command is of no interest any more.
         references.last.insert((db.to_owned(), of()), write);
     }
+    let (old_shape, new_shape) = (OnceCell::new(), OnceCell::new());
     for rules in rules_of(stage, db) {
+        stage.budget.charge(RULE_STEPS * (1 + rules.size()))?;
         if let Some(new) = new {
             for rule in rules.of(col) {
-                rule.check(new, &mut references.work)?;
+                rule.check_measured(new, *new_shape.get_or_init(|| Shape::of(new)), &mut references.work)?;
                 let Some((target, path, values)) = rule.refers(new) else { continue };
                 let to = |value: &[u8]| (target.to_owned(), path.text().to_owned(), value.to_vec());
                 for value in values {
@@ -307,6 +318,10 @@ pub(super) fn keep(
         for (source, rule) in rules.all() {
             let Some((_, path)) = rule.target().filter(|(target, _)| *target == col) else { continue };
             references.work.take_too(old.len() + new.map_or(0, <[u8]>::len), SIMPLE)?;
+            for (document, shape) in [(Some(old), &old_shape), (new, &new_shape)] {
+                let Some(document) = document else { continue };
+                charge_path(&stage.budget, path, (document, *shape.get_or_init(|| Shape::of(document))), VALUE_STEPS)?;
+            }
             let left: BTreeSet<_> = new.iter().flat_map(|new| each(path, new)).map(order_key::of).collect();
             // What is null refers to nothing.
             let is_one = |value: &&[u8]| **value != *b"null" || stage.core.feature_level < feature::RULES_HOLD;
@@ -338,7 +353,11 @@ fn each<'a>(path: &Path, document: &'a [u8]) -> Vec<&'a [u8]> {
 impl References {
     /// None yet.
     pub fn new(stage: &Stage<'_>) -> References {
-        References { all: Vec::new(), last: HashMap::new(), work: Work::at_level(stage.core.feature_level) }
+        References {
+            all: Vec::new(),
+            last: HashMap::new(),
+            work: Work::within(stage.core.feature_level, stage.budget.clone()),
+        }
     }
 
     fn add(&mut self, reference: Reference) -> Result<()> {
@@ -357,7 +376,11 @@ impl References {
                 continue;
             }
             let placed = |error: Error| if is_batch { error.with("operation", write as u64) } else { error };
-            let is_there = has(stage, &db, &target, &path, &value)?;
+            let has = |col: &str, path: &str| match has(stage, &db, col, path, &value) {
+                Err(AnswerOrHalt::Answer(error)) if stage.budget.available() == 0 => Err(placed(error).into()),
+                found => found,
+            };
+            let is_there = has(&target, &path)?;
             let Some((source, paths)) = from else {
                 if !is_there {
                     let value = if value::kind(&value) == Kind::String {
@@ -375,7 +398,7 @@ impl References {
                 continue;
             }
             for path in paths {
-                if has(stage, &db, &source, &path, &value)? {
+                if has(&source, &path)? {
                     let message = format!(
                         "Referential Integrity Violation: Cannot delete document in '{target}' because it is referenced by '{source}'"
                     );
@@ -391,7 +414,10 @@ impl References {
 fn has(stage: &Stage<'_>, db: &str, col: &str, path: &str, value: &[u8]) -> Result<bool> {
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(false) };
     if Path::parse(path)?.is_id() {
-        return Ok(value::kind(value) == Kind::String && stage.live(collection, &value::text(value))?.is_some());
+        let found =
+            if value::kind(value) == Kind::String { stage.live(collection, &value::text(value))? } else { None };
+        charge_read(stage, found.as_ref())?;
+        return Ok(found.is_some());
     }
     // Its index comes with its first document.
     if stage.core.feature_level >= feature::RULES_HOLD && stage.stats(collection).count == 0 {
@@ -409,6 +435,7 @@ fn has(stage: &Stage<'_>, db: &str, col: &str, path: &str, value: &[u8]) -> Resu
         return Err(Error::unavailable(message).into());
     };
     for key in index.definition.keys_of(&document_with(path, value))? {
+        stage.budget.charge(2 * LOOKUP_STEPS)?;
         if stage.other_holder(index.id, &key, "")?.is_some() {
             return Ok(true);
         }

@@ -15,6 +15,7 @@ use bytes::Bytes;
 
 use super::model::{DigestCheck, Envelope, Halt, META_APPLIED, Meta, Saves, Stats, StatsMap, Tracker};
 use super::view::{Core, View};
+use crate::document::steps::StepBudget;
 use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};
@@ -52,6 +53,8 @@ pub struct Stage<'a> {
     pub rev: u64,
     /// Whether who asked for this entry may make databases.
     pub makes_databases: bool,
+    /// The steps that this entry has taken.
+    pub budget: StepBudget,
     numbers: Numbers,
     /// The last changes of this entry, where they are saves: their record is not staged yet.
     saves: Option<Saves>,
@@ -102,6 +105,7 @@ impl<'a> Stage<'a> {
             meta: view.meta.clone(),
             rev: view.rev(),
             makes_databases: true,
+            budget: StepBudget::new(u64::MAX),
             numbers: Numbers::default(),
             saves: None,
             checks: Vec::new(),

@@ -1,5 +1,6 @@
 //! The state as a whole.
 
+mod budget;
 mod changes;
 mod concurrency;
 mod dates;
@@ -7,6 +8,7 @@ mod indexes;
 mod journal;
 mod model;
 mod properties;
+mod restore;
 mod rules;
 mod scrub;
 mod stories;

@@ -1,5 +1,8 @@
 //! JSON Schema as a rule: compiled once, and weighed, since whoever writes one decides how long all others wait.
 
+mod keywords;
+mod metered;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -7,8 +10,12 @@ use jettra_client::wire::ErrorCode;
 use jsonschema::{Draft, PatternOptions};
 use serde_json::Value;
 
+pub use self::keywords::check_keywords;
+use self::metered::{Metered, MeteredJson, Prices};
 use super::filter::{Place, regex};
 use super::json::check_for_tree;
+use super::regex_cost::RegexCost;
+use super::steps::Shape;
 use super::work::Work;
 use crate::error::{Error, Result};
 use crate::feature;
@@ -25,6 +32,10 @@ const MOST_HELD: u64 = 200_000;
 /// compiles or drops it. References make chains of thousands, which begin anew at each level of a document.
 const STACK_A_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
 const STACK_A_PART: usize = 16 * STACK_A_LINK;
+/// Steps to parse one value of a document into a tree, and to drop it.
+const PARSE_STEPS: u64 = 80;
+/// Steps for a test that does not read the document, such as that of the schema `true`.
+const TEST_STEPS: u64 = 4;
 
 /// By these a part of a schema hands its value on to others.
 const LINKS: [&str; 9] =
@@ -38,7 +49,7 @@ fn with_stack<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
 
 /// The library's form of a schema, and the stack that it was made with.
 #[derive(Debug)]
-struct Compiled(Option<jsonschema::Validator>, usize);
+struct Compiled(Option<jsonschema::Validator<MeteredJson>>, usize);
 
 impl Drop for Compiled {
     fn drop(&mut self) {
@@ -61,6 +72,9 @@ pub struct Schema {
     is_boundless: bool,
     /// Bytes of its largest expression, compiled.
     pub pattern_bytes: u64,
+    /// Bytes of all its expressions, compiled.
+    pub compiled_bytes: u64,
+    prices: Prices,
 }
 
 impl Schema {
@@ -83,7 +97,8 @@ impl Schema {
     }
 
     fn compile(json: &Value, place: &Place, stack: usize) -> Result<Schema> {
-        let pattern_bytes = largest_pattern(json, place)? as u64;
+        let mut patterns = Patterns::default();
+        patterns.add(json, place)?;
         let mut look = Tests::new(json);
         let tests = look.of(json);
         // For these the library follows each reference as often as it is led there.
@@ -92,7 +107,7 @@ impl Schema {
         // What references lead to is tested once for a value, however often they lead there.
         let tests = if look.turn_anywhere(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
         // The engine that takes linear time, as everywhere.
-        let options = jsonschema::options()
+        let options = jsonschema::options_for::<MeteredJson>()
             .with_draft(Draft::Draft202012)
             .with_pattern_options(PatternOptions::regex().size_limit(PATTERN));
         let built = options.build(json);
@@ -106,7 +121,9 @@ impl Schema {
             tells,
             has_alternatives,
             is_boundless,
-            pattern_bytes,
+            pattern_bytes: patterns.largest,
+            compiled_bytes: patterns.total,
+            prices: Prices { reference: links as u64 / 4, ..patterns.prices },
         });
         built.map_err(|e| Error::bad_request(format!("the schema is none that is taken: {e}")))
     }
@@ -115,7 +132,7 @@ impl Schema {
     ///
     /// # Errors
     /// `validation_failed`, with the place; `too_large`; `bad_request` for a document that the library would misread.
-    pub fn check(&self, document: &[u8], work: &Work) -> Result<()> {
+    pub fn check(&self, document: &[u8], shape: Shape, work: &Work) -> Result<()> {
         if work.has(feature::FAN_OUT) {
             if self.is_boundless {
                 return Err(Error::too_large(
@@ -125,8 +142,12 @@ impl Schema {
             }
             check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
         }
+        let per_value = self.tests.saturating_mul(TEST_STEPS).saturating_add(PARSE_STEPS);
+        work.steps.charge(shape.values.saturating_mul(per_value).saturating_add(2 * document.len() as u64))?;
         let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
-        with_stack(self.links * depth(&document) * STACK_A_LINK, || self.validate(&document, work))
+        with_stack(self.links * depth(&document) * STACK_A_LINK, || {
+            metered::run(&work.steps, self.prices, || self.validate(&document, work))?
+        })
     }
 
     fn validate(&self, document: &Value, work: &Work) -> Result<()> {
@@ -134,14 +155,14 @@ impl Schema {
         // Of alternatives the library gathers every error. What was told at a lower level stays what is told there.
         let are_many = || self.has_alternatives && self.tests.saturating_mul(parts(document)) > MOST_HELD;
         if (work.has(feature::RULES_HOLD) && !self.tells) || (work.has(feature::FAN_OUT) && are_many()) {
-            if validator.is_valid(document) {
+            if validator.is_valid(Metered(document)) {
                 return Ok(());
             }
             let message =
                 "Validation Error: the document does not fit the schema, which has too many alternatives to say where";
             return Err(Error::new(ErrorCode::ValidationFailed, message).with("pointer", ""));
         }
-        let Err(wrong) = validator.validate(document) else { return Ok(()) };
+        let Err(wrong) = validator.validate(Metered(document)) else { return Ok(()) };
         let place = work.told(&wrong.instance_path().to_string()).to_owned();
         let at = if place.is_empty() { "the document".to_owned() } else { place.clone() };
         let mut what: String = wrong.to_string().chars().take(500).collect();
@@ -314,22 +335,43 @@ fn having(schema: &Value, keywords: &[&str]) -> usize {
     within + usize::from(keywords.iter().any(|name| schema.get(name).is_some()))
 }
 
-/// Whatever a schema says, its expressions are compiled here too, which sees to their bounds. Gives the bytes of the largest.
-fn largest_pattern(schema: &Value, place: &Place) -> Result<usize> {
-    let Value::Object(members) = schema else {
-        return inside(schema).try_fold(0, |largest, part| Ok(largest_pattern(part, place)?.max(largest)));
-    };
-    let mut largest = 0;
-    for (name, value) in members {
-        let patterns = match (name.as_str(), value) {
-            ("pattern", Value::String(pattern)) => vec![pattern],
-            ("patternProperties", Value::Object(patterns)) => patterns.keys().collect(),
-            _ => Vec::new(),
-        };
-        for pattern in patterns {
-            largest = largest.max(regex(pattern, "", place)?.bytes);
+/// The regular expressions of a schema.
+#[derive(Default)]
+struct Patterns {
+    /// The compiled size of the largest one and of all, in bytes.
+    largest: u64,
+    total: u64,
+    prices: Prices,
+}
+
+impl Patterns {
+    /// Adds every expression in `schema`. Each is compiled here too, which enforces the limits on its size.
+    fn add(&mut self, schema: &Value, place: &Place) -> Result<()> {
+        let Value::Object(members) = schema else { return inside(schema).try_for_each(|part| self.add(part, place)) };
+        for (name, value) in members {
+            match (name.as_str(), value) {
+                ("pattern", Value::String(pattern)) => {
+                    let cost = self.compile(pattern, place)?;
+                    self.prices.string = self.prices.string.or(cost);
+                }
+                ("patternProperties", Value::Object(patterns)) => {
+                    let mut all = RegexCost::default();
+                    for pattern in patterns.keys() {
+                        all = all.and(self.compile(pattern, place)?);
+                    }
+                    self.prices.name = self.prices.name.or(all);
+                }
+                _ => {}
+            }
+            self.add(value, place)?;
         }
-        largest = largest.max(largest_pattern(value, place)?);
+        Ok(())
     }
-    Ok(largest)
+
+    fn compile(&mut self, pattern: &str, place: &Place) -> Result<RegexCost> {
+        let bytes = regex(pattern, "", place)?.bytes as u64;
+        self.largest = self.largest.max(bytes);
+        self.total += bytes;
+        Ok(RegexCost::of(pattern, ""))
+    }
 }

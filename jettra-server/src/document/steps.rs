@@ -1,0 +1,183 @@
+//! The step budget of one command, and the cost of reading documents.
+//!
+//! `apply` runs commands one at a time, so the work of one delays all others. Every replica must reject the same commands,
+//! so work is counted, not timed. A step is meant to be roughly a nanosecond of an optimized build.
+//!
+//! All costs, here and wherever a [`StepBudget`] is charged, are replicated logic: changing one needs a new feature level.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use super::index::IndexDefinition;
+use super::path::Path;
+use crate::error::{Error, Result};
+use crate::feature;
+
+/// The steps that one command may take.
+pub const MAX_STEPS: u64 = 1 << 32;
+
+/// Steps to encode, sort and compare one value of an index key or a rule.
+pub(super) const VALUE_STEPS: u64 = 100;
+
+/// The steps that a command has taken. Clones share the count.
+#[derive(Debug, Clone)]
+pub struct StepBudget {
+    used: Rc<Cell<u64>>,
+    limit: u64,
+    /// Beyond this many steps the command is abandoned without a trace, to be applied again on a thread that may block.
+    allowance: u64,
+}
+
+impl StepBudget {
+    /// A budget with this limit.
+    pub fn new(limit: u64) -> StepBudget {
+        StepBudget { used: Rc::default(), limit, allowance: u64::MAX }
+    }
+
+    /// The budget of a command at a feature level. Below [`feature::APPLY_BUDGET`] steps are counted but not limited.
+    pub fn at_level(level: u64) -> StepBudget {
+        StepBudget::new(if level >= feature::APPLY_BUDGET { MAX_STEPS } else { u64::MAX })
+    }
+
+    /// The same budget, which also stops the command after `allowance` steps; see [`StepBudget::is_deferred`].
+    #[must_use]
+    pub fn with_allowance(self, allowance: u64) -> StepBudget {
+        StepBudget { allowance, ..self }
+    }
+
+    /// Counts steps that are about to be taken.
+    ///
+    /// # Errors
+    /// `too_large` if they exceed the limit or the allowance.
+    pub fn charge(&self, steps: u64) -> Result<()> {
+        self.used.set(self.used().saturating_add(steps));
+        if self.used() <= self.limit.min(self.allowance) { Ok(()) } else { Err(self.exhaust()) }
+    }
+
+    /// Marks the budget as exceeded, and returns the error that says so.
+    pub fn exhaust(&self) -> Error {
+        self.used.set(u64::MAX);
+        Error::too_large(
+            "checking rules and updating indexes for this request exceeds the work limit of one write: write fewer or smaller \
+             documents at once, or simplify or drop the rules and indexes of the collection",
+        )
+        .with("limit", self.limit)
+    }
+
+    /// The steps charged so far.
+    pub fn used(&self) -> u64 {
+        self.used.get()
+    }
+
+    /// The steps that can still be charged.
+    pub fn available(&self) -> u64 {
+        match self.limit.min(self.allowance) {
+            u64::MAX => u64::MAX,
+            cap => cap.saturating_sub(self.used()),
+        }
+    }
+
+    /// Whether the command has exceeded its allowance. Its result then depends on this node and must be discarded.
+    pub fn is_deferred(&self) -> bool {
+        self.used() > self.allowance
+    }
+}
+
+/// The dimensions of a JSON value that determine the cost of reading it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Shape {
+    bytes: u64,
+    /// The number of values at any depth, counting an empty container twice.
+    pub values: u64,
+    /// The deepest nesting of containers; 0 for a scalar.
+    pub depth: u64,
+}
+
+impl Shape {
+    /// Measures checked, compact JSON.
+    pub fn of(json: &[u8]) -> Shape {
+        let mut shape = Shape { bytes: json.len() as u64, values: 1, depth: 0 };
+        let (mut depth, mut bytes) = (0_u64, json.iter());
+        while let Some(byte) = bytes.next() {
+            match byte {
+                b'"' => {
+                    while bytes.find(|byte| matches!(byte, b'"' | b'\\')) == Some(&b'\\') {
+                        bytes.next();
+                    }
+                }
+                b'{' | b'[' => {
+                    depth += 1;
+                    shape.depth = shape.depth.max(depth);
+                    shape.values += 1;
+                }
+                b'}' | b']' => depth = depth.saturating_sub(1),
+                b',' => shape.values += 1,
+                _ => {}
+            }
+        }
+        shape
+    }
+
+    /// Steps to scan the value once.
+    pub fn scan(self) -> u64 {
+        self.bytes / 2 + 6 * self.values
+    }
+
+    /// Steps to follow a path: the value is scanned again at each level.
+    pub fn walk(self, path: &Path) -> u64 {
+        self.scan() * (path.names().len() as u64).min(self.depth)
+    }
+
+    /// The combined shape of the values at a path.
+    pub(super) fn at(path: &Path, document: &[u8]) -> Shape {
+        let mut all = Shape::default();
+        path.any(document, &mut |value| {
+            let one = Shape::of(value);
+            all = Shape {
+                bytes: all.bytes + one.bytes,
+                values: all.values + one.values,
+                depth: all.depth.max(one.depth),
+            };
+            false
+        });
+        all
+    }
+}
+
+/// Charges for finding the values at `path` and for `per_value` steps on each value in them.
+///
+/// # Errors
+/// `too_large`.
+pub fn charge_path(budget: &StepBudget, path: &Path, (document, shape): (&[u8], Shape), per_value: u64) -> Result<()> {
+    budget.charge(shape.walk(path))?;
+    let found = Shape::at(path, document);
+    budget.charge(found.scan() * (1 + found.depth) + found.values.saturating_mul(per_value))
+}
+
+impl IndexDefinition {
+    /// Charges for computing the keys and the expiry time of a document that has this shape.
+    ///
+    /// # Errors
+    /// `too_large`.
+    pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
+        for _ in 0..if self.expire_after.is_some() { 2 } else { 1 } {
+            if let Some(filter) = &self.filter {
+                filter.charge(budget, document, shape)?;
+            }
+            self.keys.iter().try_for_each(|part| charge_path(budget, &part.path, (document, shape), VALUE_STEPS))?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn punctuation_in_strings_is_not_structure() {
+        let shape = Shape::of(br#"{"a,[":"\",{\\","b":[1,[2]]}"#);
+        assert_eq!((shape.values, shape.depth), (6, 3));
+        assert_eq!(Shape::of(b"12"), Shape { bytes: 2, values: 1, depth: 0 });
+    }
+}
