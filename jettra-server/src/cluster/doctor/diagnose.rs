@@ -3,7 +3,7 @@
 use jettra_client::wire::{ClusterEvent, Quorum};
 
 use super::memory::Found;
-use super::{guesses, machines, own, replication, second, timing, votes};
+use super::{data, guesses, machines, own, replication, second, timing, votes};
 use crate::cluster::claim::Claim;
 use crate::cluster::report::Report;
 use crate::peers::Other;
@@ -102,6 +102,8 @@ const FINDINGS: &[Finding] = &[
     machines::versions,
     machines::certificates,
     machines::backups,
+    data::missing_backups,
+    data::unenforced_rules,
     votes::paused,
     guesses::guesses,
 ];

@@ -211,8 +211,6 @@ pub(super) fn backups(sight: &Sight, found: &mut Vec<Found>) {
         at_risk: "what was written since the last backup has no copy outside the cluster".to_owned(),
         next: format!("mend that, then see whether one can be made: {}", shell(sight, "backup")),
     }));
-    super::data::missing_backups(sight, found);
-    super::data::unenforced_rules(sight, found);
 }
 
 pub(super) fn certificates(sight: &Sight, found: &mut Vec<Found>) {

@@ -45,7 +45,7 @@ pub(super) fn leaderless(sight: &Sight, found: &mut Vec<Found>) {
             since,
             what: format!("there is no leader{lasts}, though {} of {} voters answer {}", quorum.active, quorum.voters, sight.asked),
             works: reads,
-            at_risk: "writes and linearizable reads wait; an election usually takes less than a second".to_owned(),
+            at_risk: "writes and linearizable reads wait; an election takes a few seconds at most".to_owned(),
             next: "wait two seconds and ask again: jettra-shell -c \"cluster doctor\"; if it stays so, look whether the voters reach one another".to_owned(),
         }
     } else {
