@@ -13,6 +13,7 @@ use jettra_client::wire::ErrorCode;
 
 use super::Cluster;
 use crate::error::{Error, Result};
+use crate::raft::{Consensus, ServerState};
 
 /// What is kept for making room, at most, in bytes: some hundred thousand deletes.
 const LAST: u64 = 32 << 20;
@@ -34,12 +35,18 @@ pub(super) fn log_limit(retain_bytes: u64, log_bytes: u64, missing_bytes: u64) -
 }
 
 impl Cluster {
+    /// Applies [`Cluster::has_room`] if this node leads. A follower forwards the command whatever its own disk holds.
+    pub(super) fn check_leader_space(&self, consensus: &Consensus, brings_in: bool) -> Result<()> {
+        self.has_room(brings_in)
+            .or_else(|e| if consensus.standing().0 == ServerState::Leader { Err(e) } else { Ok(()) })
+    }
+
     /// Refuses a client's command while the disk is nearly full; `brings_in` says whether it brings something in
     /// ([`Op::brings_in`](crate::state::Op::brings_in)).
     ///
     /// # Errors
     /// `storage_full`, with the place and the bytes.
-    pub(super) fn has_room(&self, brings_in: bool) -> Result<()> {
+    fn has_room(&self, brings_in: bool) -> Result<()> {
         let (free, reserve) = (self.disk_free.load(Ordering::Relaxed), self.reserve());
         let (needed, what) = match brings_in {
             true => (reserve, "writes"),

@@ -167,7 +167,7 @@ impl Cluster {
         let raw = unstamped.clone();
         let brings_in = command.op.brings_in();
         let here = move |consensus: Arc<Consensus>, limit| {
-            let stamped = if own { Ok(()) } else { node.has_room(brings_in) };
+            let stamped = if own { Ok(()) } else { node.check_leader_space(&consensus, brings_in) };
             let stamped = stamped.and_then(|()| stamp(&unstamped, node.time_ms()));
             let node = node.clone();
             async move {
@@ -312,7 +312,7 @@ impl Cluster {
                 let (command, _) = decoded.map_err(|e| Error::bad_request(format!("the forwarded command: {e}")))?;
                 if forward.principal != OWN {
                     self.check_right_of(&consensus, forward.by.as_ref(), limit).await?;
-                    self.has_room(command.op.brings_in())?;
+                    self.check_leader_space(&consensus, command.op.brings_in())?;
                 }
                 self.holds.pass(&command.op).await;
                 let stamped = stamp(raw.get().as_bytes(), self.time_ms())?;

@@ -18,15 +18,15 @@ async fn max_lag_fails_on_a_node_without_a_confirmed_leader() {
     network.partition(&[0, 3], &[1, 2]);
     write(&cluster.nodes[1], "b").await;
     for place in [0, 3] {
-        cluster.nodes[place].get(BOUNDED).await.error("unavailable");
+        let rejected = cluster.nodes[place].get(&BOUNDED.replace("max_lag=0", "max_lag=1000")).await;
+        rejected.error("unavailable");
+        assert!(rejected.body.contains("cannot tell how far behind it is"), "{}", rejected.body);
     }
     cluster.nodes[3].restart().await;
     let replica = &cluster.nodes[3];
     let unbounded = "/api/dbs?consistency=local";
     eventually(LIMIT, "reads without max_lag go on", async || replica.try_get(unbounded).await?.success()).await;
-    let rejected = replica.get(BOUNDED).await;
-    rejected.error("unavailable");
-    assert!(rejected.body.contains("cannot tell how far behind it is"), "{}", rejected.body);
+    replica.get(BOUNDED).await.error("unavailable");
 
     network.heal();
     eventually(LIMIT, "it answers again", async || replica.try_get(BOUNDED).await?.success()).await;
