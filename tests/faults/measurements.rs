@@ -125,7 +125,8 @@ async fn first_write(machines: &[Arc<Machine>], lost: Instant) -> Duration {
     loop {
         assert!(lost.elapsed() < GIVE_UP, "no write within {GIVE_UP:?} of losing the leader");
         let next = Instant::now() + Duration::from_millis(250);
-        for machine in machines.iter().cloned() {
+        for machine in machines {
+            let machine = Arc::clone(machine);
             attempts.spawn(async move {
                 while Instant::now() < next {
                     if machine.writes(10 * SECOND).await.is_ok() {

@@ -7,6 +7,8 @@
 mod browser;
 #[path = "../common/bucket.rs"]
 mod bucket;
+#[path = "../faults/network/caller.rs"]
+mod caller;
 #[path = "../common/mod.rs"]
 mod common;
 #[path = "../common/peer.rs"]

@@ -1,12 +1,12 @@
 //! Import and export formats: JSON, NDJSON and CSV, streamed in both directions.
 //!
-//! - [`documents`]: reads the documents of a file, and reports what it detected
-//! - [`options`]: the settings that override detection
-//! - [`encoding`]: detects the character encoding and converts to UTF-8
-//! - [`json`]: splits JSON and NDJSON into documents
-//! - [`table`]: CSV
-//! - [`extended`]: MongoDB's Extended JSON
-//! - [`compressed`]: gzip and zstd
+//! - `documents`: reads the documents of a file, and reports what it detected
+//! - `options`: the settings that override detection
+//! - `encoding`: detects the character encoding and converts to UTF-8
+//! - `json`: splits JSON and NDJSON into documents
+//! - `table`: CSV
+//! - `extended`: MongoDB's Extended JSON
+//! - `compressed`: gzip and zstd
 
 pub mod compressed;
 pub mod documents;

@@ -3,7 +3,7 @@
 //! It was generated from rustdoc's JSON output for that commit. It calls every function with its argument and return
 //! types, destructures every struct, matches every enum exhaustively, and requires every trait implementation. If it
 //! fails, restore the API; do not edit the program.
-#![allow(dead_code, clippy::too_many_arguments, clippy::type_complexity)]
+#![allow(dead_code, clippy::too_many_arguments, clippy::type_complexity, clippy::let_underscore_must_use)]
 
 use std::fmt::Debug;
 

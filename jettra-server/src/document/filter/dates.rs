@@ -10,12 +10,12 @@ pub(crate) enum DateCondition {
     /// The value is a date string that compares so with the instant.
     Compare(Comparison, Moment),
     /// The value equals one of the operands.
-    In(DateSet),
+    In(DateOperands),
 }
 
 /// The operands of an equality or `$in`, some of which are or contain date literals.
 #[derive(Debug, Clone)]
-pub(crate) struct DateSet {
+pub(crate) struct DateOperands {
     /// All operands as they were written.
     pub written: Vec<Operand>,
     /// The operands without a literal, sorted.

@@ -12,7 +12,7 @@ mod show;
 #[allow(clippy::unwrap_used)]
 mod tests;
 
-pub(crate) use dates::{DateCondition, DateSet, sorted};
+pub(crate) use dates::{DateCondition, DateOperands, sorted};
 pub(crate) use parse::{Place, Together, quoted, regex, unknown};
 
 use std::cmp::Ordering;

@@ -7,7 +7,7 @@ use jettra_client::nearest;
 use regex::RegexBuilder;
 
 use super::{
-    Comparison, Condition, DateCondition, DateSet, ElementTest, Filter, Operand, Pattern, Test, TypeName, sorted,
+    Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Pattern, Test, TypeName, sorted,
 };
 use crate::document::expression::Expression;
 use crate::document::names::shown;
@@ -382,7 +382,7 @@ fn among(values: &[&[u8]], at: &Place) -> Result<Condition> {
         return Ok(Condition::In(sorted(plain)));
     }
     let written = values.iter().map(|value| Operand((*value).into())).collect();
-    Ok(Condition::Date(DateCondition::In(DateSet { written, plain: sorted(plain), dated: sorted(dated) })))
+    Ok(Condition::Date(DateCondition::In(DateOperands { written, plain: sorted(plain), dated: sorted(dated) })))
 }
 
 /// Adapts a condition on the `_id` of a stored document, which is a string: a number stands for its text.

@@ -37,13 +37,15 @@ pub enum Staging {
     },
 }
 
+type Indexes = Arc<[Arc<Index>]>;
+
 /// The contents of a staging area at one revision.
 #[derive(Debug, Clone)]
 pub struct StagingContents {
     /// The revision that created the staging database or collection.
     pub created_at: u64,
     /// Each collection's statistics and indexes.
-    pub collections: BTreeMap<CollectionName, (Stats, Arc<[Arc<Index>]>)>,
+    pub collections: BTreeMap<CollectionName, (Stats, Indexes)>,
 }
 
 impl Staging {

@@ -162,7 +162,8 @@ async fn other_encodings_are_named_rather_than_guessed() {
     for (encoding, filler) in [("windows-1252", "x"), ("utf-8", "€"), ("utf-16le with mark", "😀")] {
         let name = format!("{}é", filler.repeat(400_001));
         let (_, found) = importer.run("format=csv", &encoded(&format!("_id,name\nabc,{name}\n"), encoding)).await;
-        assert!(found == json!({ "_id": "abc", "name": name }).to_string(), "{encoding}");
+        let expected = json!({ "_id": "abc", "name": name }).to_string();
+        assert!(found == expected, "{encoding}");
     }
     importer.check_rejected("format=csv", b"PK\x03\x04\x14\x00", "save it as CSV").await;
     importer.check_rejected("format=json", b"\xd0\xcf\x11\xe0\xa1\xb1", "save it as CSV").await;

@@ -2,9 +2,6 @@
 //!
 //! These tests check that the cluster makes progress. How long that takes is measured by the fault harness.
 
-#[path = "../../../faults/network/caller.rs"]
-#[allow(dead_code)]
-mod caller;
 mod catching_up;
 mod elections;
 mod proxy;

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::caller::Caller;
+use crate::caller::Caller;
 use crate::common::{Cluster, Whereabouts, free_ports};
 
 const CHUNK_BYTES: usize = 16 << 10;

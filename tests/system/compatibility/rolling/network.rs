@@ -9,11 +9,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::caller::Caller;
+use crate::caller::Caller;
 use crate::common::{Cluster, Whereabouts, free_ports};
-
-#[path = "../../../faults/network/caller.rs"]
-mod caller;
 
 /// How a partition looks to the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
