@@ -212,7 +212,10 @@ proptest! {
     ) {
         let memory = Rc::new(Memory::new(&documents, &INDEXES));
         let text = filter;
-        let (filter, sort) = (Filter::parse(text.as_bytes()).unwrap(), Sort::parse(sort).unwrap());
+        let filter = Filter::parse(text.as_bytes());
+        // A numeric range over `_id` is rejected, with or without an index.
+        prop_assume!(!filter.as_ref().is_err_and(|error| error.message().starts_with("_id is a string")));
+        let (filter, sort) = (filter.unwrap(), Sort::parse(sort).unwrap());
         let want = by_looking_at_all(&memory, &filter, &sort);
         let budget = Budget::new(|| Ok(()));
         let hints = std::iter::once(None).chain(memory.indexes.iter().map(|index| Some(index.definition.name.as_str()))).chain([Some("_id")]);

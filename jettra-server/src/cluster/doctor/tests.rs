@@ -195,7 +195,10 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                 let report = report(s, 1);
                 (report.fsyncs, report.fsync_p99_us, report.fsync_all_us) = (25, 2_000_000, 50_000_000);
             },
-            &[("the disk of node2 is slow: one fsync in a hundred takes 2000 ms", "/data/node2")],
+            &[
+                ("node2 needs 2000 ms to vote", "ElectionMinMs to 4000"),
+                ("the disk of node2 is slow: one fsync in a hundred takes 2000 ms", "/data/node2"),
+            ],
         ),
         (
             "a full disk of the leader",

@@ -240,13 +240,15 @@ fn filters_are_left_to_indexes() {
         NOT a = 1 → {}
         a <> 1 → {"a":{"$exists":true}}
         'x' = ANY(tags) → {"tags":"x"}
-        a = b → {}
         active → {"active":true}
         "#,
     ) {
         run(&memory, &format!("SELECT _id FROM users WHERE {condition}"), &[]).unwrap();
         assert_eq!(memory.asked(), [format!("users {want} {{}}")], "{condition}");
     }
+    // The queries before the last one find out whether `b` could be meant as text.
+    run(&memory, "SELECT _id FROM users WHERE a = b", &[]).unwrap();
+    assert_eq!(memory.asked().last().unwrap(), "users {} {}");
     memory.is_indexed.set(true);
     let joined = "SELECT o._id FROM orders o LEFT JOIN users u ON u._id = o.user_id AND u.age = 5 \
         WHERE o.total < 2 AND u.x IS NULL";

@@ -91,7 +91,7 @@ function table(columns, documents, setType) {
     const cells = valuesByPath(one, "", new Map());
     return h("tr", null, shown.map(({ name }) => h("td", null, seen(cells.get(name) ?? "", MAX_CELL_LENGTH))));
   });
-  return h("div", { class: "import-sample", tabindex: "0", role: "region", "aria-label": "First documents" },
+  return h("div", { class: "data-import-sample", tabindex: "0", role: "region", "aria-label": "First documents" },
     h("table", null, h("thead", null, h("tr", null, heads)), h("tbody", null, rows)));
 }
 

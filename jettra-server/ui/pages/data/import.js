@@ -48,9 +48,9 @@ class Settings {
   /** @type {Map<string, string>} */
   types = new Map();
   /** @type {HTMLElement} */
-  general = h("div", { class: "import-settings", hidden: true }, field("Format", this.format), field("Encoding", this.encoding));
+  general = h("div", { class: "data-import-settings", hidden: true }, field("Format", this.format), field("Encoding", this.encoding));
   /** @type {HTMLElement} */
-  table = h("div", { class: "import-settings", hidden: true }, field("Delimiter", this.csv.delimiter),
+  table = h("div", { class: "data-import-settings", hidden: true }, field("Delimiter", this.csv.delimiter),
     field("Decimal separator", this.csv.decimal), field("Header", this.csv.header), field("Key column", this.csv.key));
 
   /**
