@@ -142,10 +142,10 @@ impl Cluster {
                 || picture.applied.saturating_sub(index_then) >= self.options.raft.retain_entries
                 || consensus.state().is_filling()
                 || std::mem::take(&mut replayed);
-            // One that is asked for while another is under way would not be made.
+            // openraft drops a request while a checkpoint is in progress, so the interval repeats it until one covers everything.
             let interval = if missing > 0 { CHECKPOINT_INTERVAL_IF_LOW } else { CHECKPOINT_INTERVAL };
             let due = (grown && picture.snapshot >= index_then) || last_point.elapsed() >= interval;
-            if picture.applied > index_then && due && consensus.state().can_write() {
+            if picture.applied > picture.snapshot && due && consensus.state().can_write() {
                 consensus.durable_point().await;
                 (last_point, disk_then, index_then) = (Instant::now(), disk, picture.applied);
             }
