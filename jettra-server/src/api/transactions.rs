@@ -40,7 +40,7 @@ pub async fn tidy(app: Arc<App>) {
     let mut tick = tokio::time::interval(LOOK);
     loop {
         tick.tick().await;
-        app.transactions.tidy(|by| app.cluster.check_right(Some(by)).is_ok());
+        app.transactions.tidy(app.cluster.is_disk_full(), |by| app.cluster.check_right(Some(by)).is_ok());
         metrics::gauge!("jettra_transactions").set(app.transactions.count() as f64);
     }
 }

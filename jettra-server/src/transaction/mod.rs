@@ -39,6 +39,8 @@ use crate::state::{By, Command, Pin, State};
 pub const IDLE: Duration = Duration::from_secs(5 * 60);
 /// How long one may take in all.
 pub const LONGEST: Duration = Duration::from_secs(15 * 60);
+/// How long one may take while the disk of its node is full. Its snapshot keeps dropped data from being freed.
+const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
 /// Transactions of one node at once.
 pub const MOST: usize = 1_000;
 /// What one user may have of those: others come in beside him.
@@ -238,10 +240,13 @@ impl Transactions {
     }
 
     /// Ends those that have taken too long, or whose user was changed; and forgets why others ended long ago.
-    pub fn tidy(&self, may: impl Fn(&By) -> bool) {
+    pub fn tidy(&self, is_disk_full: bool, may: impl Fn(&By) -> bool) {
         let open: Vec<_> = self.0.lock().open.values().cloned().collect();
         for transaction in open {
-            let why = if transaction.used.lock().elapsed() > IDLE {
+            let blocks_space = is_disk_full && transaction.begun.elapsed() > MAX_AGE_ON_FULL_DISK;
+            let why = if blocks_space {
+                format!("it took longer than {} s while the disk of its node was full", MAX_AGE_ON_FULL_DISK.as_secs())
+            } else if transaction.used.lock().elapsed() > IDLE {
                 format!("nobody used it for {} min", IDLE.as_secs() / 60)
             } else if transaction.begun.elapsed() > LONGEST {
                 format!("it took longer than {} min", LONGEST.as_secs() / 60)
@@ -253,7 +258,7 @@ impl Transactions {
             // What becomes of a commit that is under way is not known yet.
             if transaction.work.try_lock().is_ok_and(|mut work| work.roll_back()) {
                 self.end_undone(&transaction.id, why);
-            } else if transaction.begun.elapsed() > 2 * LONGEST {
+            } else if blocks_space || transaction.begun.elapsed() > 2 * LONGEST {
                 self.end(&transaction.id, why);
             }
         }

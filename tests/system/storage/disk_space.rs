@@ -99,6 +99,12 @@ async fn full_node(disk: &SmallDisk, root: &Path, engine: &str) -> (Node, usize)
 async fn a_drop_restores_writes(engine: &str) {
     let (disks, root) = ([SmallDisk::new(DISK_MIB)], tempfile::tempdir().unwrap());
     let (mut node, batches) = full_node(&disks[0], root.path(), engine).await;
+    if engine == "fjall" {
+        // A client abandons its transaction after the commit was rejected. Its snapshot must not keep the data.
+        let transaction = node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
+        node.post(&format!("/api/doc?db=shop&col=small&tx={transaction}"), "{}").await.ok();
+        node.post(&format!("/api/tx/commit?txID={transaction}"), "").await.error("storage_full");
+    }
     node.delete("/api/cols?database=shop&collection=large").await.ok();
     space_returns(&node, &disks, batches).await;
     node.restart().await;
