@@ -13,7 +13,7 @@ impl State {
     /// Takes the users of a backup, as it has them, in the place of those of the same names; says whether an administrator is among them.
     ///
     /// # Errors
-    /// As [`State::apply`]; what are no users.
+    /// As [`State::apply_within`]; what are no users.
     pub fn take_users(&self, users: &[u8]) -> Result<bool, Halt> {
         let users: Vec<UserDoc> = system::parse(users, "the users of a backup")?;
         let has_admin = users.iter().any(|user| user.role == UserRole::Admin);
@@ -32,7 +32,7 @@ impl State {
     /// repeated requests stay; tokens of the old key count no more.
     ///
     /// # Errors
-    /// As [`State::apply`]; an `index` that was applied already.
+    /// As [`State::apply_within`]; an `index` that was applied already.
     pub fn begin_anew(
         &self,
         index: u64,
