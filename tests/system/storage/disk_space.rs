@@ -99,12 +99,6 @@ async fn full_node(disk: &SmallDisk, root: &Path, engine: &str) -> (Node, usize)
 async fn a_drop_restores_writes(engine: &str) {
     let (disks, root) = ([SmallDisk::new(DISK_MIB)], tempfile::tempdir().unwrap());
     let (mut node, batches) = full_node(&disks[0], root.path(), engine).await;
-    if engine == "fjall" {
-        // A client abandons its transaction after the commit was rejected. Its snapshot must not keep the data.
-        let transaction = node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
-        node.post(&format!("/api/doc?db=shop&col=small&tx={transaction}"), "{}").await.ok();
-        node.post(&format!("/api/tx/commit?txID={transaction}"), "").await.error("storage_full");
-    }
     node.delete("/api/cols?database=shop&collection=large").await.ok();
     space_returns(&node, &disks, batches).await;
     node.restart().await;
@@ -193,4 +187,23 @@ async fn runs_do_not_pile_up_while_a_full_compaction_does_not_fit() {
     node.restart().await;
     assert_eq!(node.get("/api/count?db=shop&col=small").await.ok()["count"], 16);
     assert_eq!(node.get("/api/count?db=shop&col=large").await.ok()["count"], 12 * BATCH_DOCUMENTS);
+}
+
+/// The snapshot of an abandoned transaction would keep dropped data on the disk for minutes.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_disk_aborts_a_transaction_whose_commit_was_rejected() {
+    let node = Node::standalone(json!({"DiskReserveBytes": 1u64 << 40})).await;
+    eventually(LIMIT, "the disk counts as full", async || {
+        let answer = node.try_post("/api/doc?db=shop&col=small", "{}").await?;
+        if answer.status == 507 { Ok(()) } else { Err(answer.shown()) }
+    })
+    .await;
+    let transaction = node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
+    node.post(&format!("/api/doc?db=shop&col=small&tx={transaction}"), "{}").await.ok();
+    node.post(&format!("/api/tx/commit?txID={transaction}"), "").await.error("storage_full");
+    eventually(2 * LIMIT, "the transaction is aborted", async || {
+        let answer = node.try_get(&format!("/api/count?db=shop&col=small&tx={transaction}")).await?;
+        if answer.body.contains("while the disk of its node was full") { Ok(()) } else { Err(answer.shown()) }
+    })
+    .await;
 }
