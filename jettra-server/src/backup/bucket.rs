@@ -28,7 +28,7 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// The bucket and folder at `s3://bucket/folder`. Where it is and who asks stands in the environment of the process:
+    /// The bucket and folder at `s3://bucket/folder`. The credentials and endpoint come from the environment:
     /// `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`, `AWS_ENDPOINT_URL`.
     ///
     /// # Errors

@@ -83,7 +83,7 @@ pub(super) async fn set(app: &Arc<App>, request: Request) -> Result<Answer> {
         Some(text) => {
             let every = humantime::parse_duration(text).ok().map(|every| every.as_millis());
             every.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0).ok_or_else(|| {
-                Error::bad_request(format!("every: {} is no time, such as \"6h\", \"30m\" or \"1d\"", shown(text)))
+                Error::bad_request(format!("every: {} is not a duration like \"6h\", \"30m\" or \"1d\"", shown(text)))
             })?
         }
     };
