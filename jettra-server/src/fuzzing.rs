@@ -12,12 +12,12 @@ use crate::dialect;
 use crate::document::rule::{Rules, Work};
 use crate::document::update::Update;
 use crate::document::{Document, Filter, Projection, Sort};
+use crate::formats::Format;
+use crate::formats::documents::documents;
 use crate::peers::{Handshake, ProveRequest};
 use crate::query::aggregate::Pipeline;
 use crate::raft::fuzzed;
 use crate::state::Command;
-use crate::transfer::Format;
-use crate::transfer::documents::documents;
 
 /// Bytes of the longest document.
 const MOST: usize = 1 << 20;

@@ -1,91 +1,63 @@
 //! A JettraDB node: a replicated JSON document database.
 //!
+//! To run a node inside another program, see [`config`] and [`node`]. The other public modules serve the project's tests.
+//!
 //! # Layout
 //!
-//! Bottom up; a module knows only those above it in this list. Public are the program itself, [`config`] and [`node`] for
-//! embedding a node, and what the tests name, so that the compiler finds whatever else nobody uses:
+//! From the lowest layer to the highest. A module imports only modules listed before it.
 //!
-//! - `limits`: the bounds and times that a user notices, or that another one depends on
-//! - `error`: the public error, a code from a closed table with a message that says what to do next
-//! - [`feature`]: what the nodes of a cluster have agreed to write
-//! - `descriptors`: how many files, and so connections, there may be at once
-//! - `clock`, `random`, `files`, [`sealed`]: where time and randomness enter; small files that survive a crash,
-//!   and that say when they are damaged
-//! - [`planted`]: bugs on purpose, for tests of the tests, in builds that never ship
-//! - `lasting`: work that others rely on, and what becomes of them where it dies
-//! - `courtesy`: how long work gives way to clients who write
-//! - `remedy`: why a node cannot go on, and what a person is told to do about it
-//! - `private`: what a node keeps is closed to other users of the machine
-//! - `document`: a document as bytes: names, JSON, patches, and which fields are shown
-//! - `storage`: bytes: ordered keys, atomic batches, scans, durable points
-//! - `state`: documents: the deterministic state machine; command in, outcome out
-//! - `query`: which index serves a query, and running it, over one revision
-//! - `dialect`: SQL, JQL and Mongo shell text as statements
-//! - [`peers`]: calls between nodes, and how each proves who it is
-//! - `raft`: consensus: openraft's glue, the log on disk, snapshots
-//! - `tls`: the certificate that this node shows, and whom it believes
-//! - `machine`: figures of the machine the node runs on
-//! - `cluster`: who belongs, and how a request reaches the leader
-//! - `auth`: who asks, and what they may do
-//! - `api`: HTTP, one file an area, thin
-//! - [`config`]: what a node is told at its start, from file, environment and flags
-//! - `output`, `telemetry`, `seldom`, `recent`, `signals`: standard output and error; log lines, and those that strangers cause; counts of a minute; what asks the program to stop
-//! - [`node`]: opens storage, joins or begins a cluster, serves, stops
-//! - `data_dir`, `repair`, `recover`: data directories that no node runs on: what is damaged, and how a cluster
-//!   that has lost its majority goes on
-//! - `old_data`: data of the product that this one replaces, recognised
-//! - `cli`, `demo`: the command line; a cluster on one machine to try things out
-//! - `fuzzing`: all that reads bytes from outside, for `fuzz/`
-//! - [`program`]: the program from its arguments to its exit code
+//! - `limits`, `error`, [`feature`], [`planted`]: limits, the public error type, feature levels, injected bugs
+//! - `sys`: clock, files, signals, throttling and task supervision
+//! - `storage`: ordered keys and values, atomic batches, checkpoints
+//! - `document`: names, JSON, filters, updates, index keys and validation rules
+//! - `state`: the deterministic state machine
+//! - `query`, `dialect`, `transaction`: query planning and execution; SQL, JQL and mongosh text; transactions
+//! - `formats`, `legacy`, `backup`: import and export formats; JettraDBVM's files; backup files
+//! - `tls`, [`peers`], `raft`: certificates; node-to-node transport; consensus and its log
+//! - `cluster`, `auth`: membership, routing to the leader, status and periodic tasks; users and tokens
+//! - [`config`]: settings from the file, the environment and flags
+//! - `service`: database operations and access control, independent of the protocol
+//! - `http`: parses HTTP requests, calls the service and renders responses
+//! - [`node`]: opens storage, joins or creates a cluster, serves, and shuts down
+//! - `offline`, `cli`: tools for the data directory of a stopped node; the command line ([`program`])
+//! - `fuzzing`: entry points for the fuzzers
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
-mod api;
 mod auth;
 mod backup;
 mod cli;
-mod clock;
 mod cluster;
 pub mod config;
-mod courtesy;
-mod data_dir;
-mod demo;
-mod descriptors;
 mod dialect;
 mod document;
 mod error;
 pub mod feature;
-mod files;
+mod formats;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
-mod lasting;
+mod http;
+mod legacy;
 mod limits;
-mod machine;
 pub mod node;
-mod old_data;
-mod output;
+mod offline;
 pub mod peers;
 pub mod planted;
-mod private;
-pub mod program;
 mod query;
 mod raft;
-mod random;
-mod recent;
-mod recover;
-mod remedy;
-mod repair;
-pub mod sealed;
-mod seldom;
-mod signals;
+#[cfg(test)]
+mod reference;
+mod service;
 mod state;
 mod storage;
-mod telemetry;
+mod sys;
 #[cfg(test)]
 mod testing;
 mod tls;
 mod transaction;
-mod transfer;
+
+pub use self::cli::run as program;
+pub use self::sys::checksummed as sealed;
 
 /// What lies in a data directory, opened without a node: for tests that look at what a power cut has left.
 pub mod on_disk {

@@ -87,6 +87,74 @@ pub const LOGINS: usize = 10_000;
 /// How long a registration or a promotion is waited for before it goes on in the background.
 pub const JOIN: Duration = Duration::from_secs(30);
 
+#[cfg(test)]
+pub const STOP_PROMISED: Duration = Duration::from_secs(5);
+
+/// How long one round of a leader with its majority may take that confirms a read.
+pub const LEADER_ROUND: Duration = Duration::from_secs(2);
+/// How long confirming the leader may take on any node, whoever waits: two such rounds, and the way.
+pub const CONFIRMING: Duration = Duration::from_secs(5);
+
+/// How long a request may ask to wait at most (`timeout=`).
+pub const TIMEOUT: Duration = Duration::from_secs(600);
+/// A connection that sends no complete head for so long is closed.
+pub const HEAD: Duration = Duration::from_secs(30);
+/// How long a body may take to arrive.
+pub const BODY: Duration = Duration::from_secs(60);
+/// Bytes in the longest body of a route that is open to everybody.
+pub const PUBLIC_BODY: usize = 8 << 10;
+/// KiB of such bodies at once.
+pub const STRANGERS_KIB: usize = 8 << 10;
+/// Requests of one HTTP/2 connection that are answered at once.
+pub const STREAMS: u32 = 64;
+
+/// Bytes of the longest command: the longest body that can be configured, and what a transaction has read. Whatever is in the log
+/// has to reach every member, however that one is configured.
+pub const COMMAND: usize = 3 << 29;
+
+/// Documents in one bulk request.
+pub const BULK_DOCUMENTS: usize = 10_000;
+/// Files that are imported at once.
+pub const IMPORTS: usize = 8;
+/// Queries that read a collection at once: each holds back what may be deleted.
+pub const SCANS: usize = 64;
+/// What one user may have of those.
+pub const SCANS_OF_ONE: usize = SCANS / 4 * 3;
+/// How long a query waits for its turn.
+pub const SCAN_TURN: Duration = Duration::from_secs(2);
+/// How long a query takes at most that does not say otherwise, unless it is for a whole collection.
+pub const QUERY: Duration = Duration::from_secs(30);
+/// Indexes that are built at once.
+pub const INDEX_BUILDS: usize = 2;
+/// How long an answer that makes an index waits until it is ready.
+pub const INDEX_BUILD: Duration = Duration::from_secs(30);
+/// A query that takes longer is broken off, since its view holds back what may be deleted.
+pub const SCAN: Duration = Duration::from_secs(600);
+/// Fields that a projection names.
+pub const FIELDS: usize = 100;
+/// Events of the journal in one answer.
+pub const EVENTS: usize = 10_000;
+
+/// Watchers of one node at once.
+pub const WATCHERS: usize = 1_000;
+/// A watcher is told its position after so long without a change.
+pub const WATCH_PROGRESS: Duration = Duration::from_secs(5);
+/// A watcher that takes nothing for so long is cut off. It is told something more often than that.
+pub const WATCH_IDLE: Duration = Duration::from_secs(10);
+/// Readers of the page's stream of one node at once.
+pub const PAGES: usize = 64;
+
+/// How long a token lives after it was issued or renewed, in milliseconds.
+pub const TOKEN_MS: u64 = 15 * 60 * 1000;
+/// How long it lives at most after it was issued, however often it is renewed, in milliseconds.
+pub const TOKEN_LONGEST_MS: u64 = 12 * 60 * 60 * 1000;
+
+/// Logins in one answer.
+pub const LOGINS: usize = 10_000;
+
+/// How long a registration or a promotion is waited for before it goes on in the background.
+pub const JOIN: Duration = Duration::from_secs(30);
+
 /// What `GET /api/config` tells of these and their like, beside the configuration.
 pub const TABLE: &[(&str, u64)] = &[
     ("bulkDocuments", BULK_DOCUMENTS as u64),

@@ -11,22 +11,22 @@ use std::time::Duration;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use tokio::sync::Semaphore;
 
-use crate::api::{
-    App, Kept, Lanes, Listener, RELAYED, Room, Shares, Watches, clear_restores, server, tidy_transactions,
-};
 use crate::auth::{Auth, host_of};
 use crate::cluster::identity::{self, Identity, Membership};
 use crate::cluster::{Call, Cluster, Options, Stop};
 use crate::config::{Config, PASSWORD_BYTES};
-use crate::descriptors;
+use crate::http::{
+    App, Kept, Lanes, Listener, RELAYED, Room, Shares, Watches, clear_restores, server, tidy_transactions,
+};
 use crate::limits;
-use crate::machine::Machine;
+use crate::offline::recover;
 use crate::peers::{Secret, Secrets};
 use crate::raft::Settings;
-use crate::recover;
-use crate::remedy::{Fault, Kind};
 use crate::state::{Command, Op};
 use crate::storage;
+use crate::sys::fatal::{FatalError, Kind};
+use crate::sys::fd_limit;
+use crate::sys::host_metrics::HostMetrics;
 use crate::tls::Tls;
 use crate::transaction::Transactions;
 
@@ -176,8 +176,8 @@ fn check_admin_password(config: &mut Config) -> Result<(), String> {
 
 /// Lowers `MaxConnections` to what the limit of open files leaves beside the node's own files.
 fn fit_connections(config: &mut Config) -> Result<(), String> {
-    let limit = descriptors::limit();
-    let most = descriptors::fit(config.max_connections, limit)?;
+    let limit = fd_limit::limit();
+    let most = fd_limit::fit(config.max_connections, limit)?;
     if most < config.max_connections {
         tracing::warn!(
             limit,
@@ -221,7 +221,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
     let before = secret(&config.cluster_secret_before);
     let ours = configured.is_none();
     let secrets = configured.or(stored).map(|now| Secrets { now, before });
-    let machine = Arc::new(Machine::new(&config.data_dir));
+    let machine = Arc::new(HostMetrics::new(&config.data_dir));
     let options = Options {
         data_dir: config.data_dir.clone(),
         backup_dir: config.backup_dir.clone().unwrap_or_else(|| config.data_dir.join("backups")),
@@ -255,9 +255,9 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
 /// What is said of a small file in `dir` that cannot be read or is damaged.
 fn unreadable(e: &std::io::Error, dir: &Path) -> String {
     match Kind::of(e) {
-        Kind::Damage => Fault::new(Kind::Damage, e.to_string()).told(dir),
+        Kind::Damage => FatalError::new(Kind::Damage, e.to_string()).told(dir),
         Kind::Other => format!("{}: {e}", dir.display()),
-        kind => Fault::new(kind, format!("{}: {e}", dir.display())).told(dir),
+        kind => FatalError::new(kind, format!("{}: {e}", dir.display())).told(dir),
     }
 }
 
@@ -266,7 +266,7 @@ fn lock(dir: &Path) -> Result<File, String> {
     let unusable = |e: std::io::Error| {
         format!("the data directory {} cannot be written: {e}: choose another with --data-dir", dir.display())
     };
-    crate::private::directory(dir)?;
+    crate::sys::permissions::directory(dir)?;
     let file = File::options().create(true).truncate(false).write(true).open(dir.join("lock")).map_err(unusable)?;
     match file.try_lock() {
         Ok(()) => Ok(file),
@@ -380,7 +380,7 @@ async fn give_identity(cluster: Arc<Cluster>) {
         }
         let op = Op::ClusterInit {
             cluster_id: consensus.cluster().to_owned(),
-            token_key: crate::random::bytes::<32>().to_vec(),
+            token_key: crate::sys::random::bytes::<32>().to_vec(),
             settings: crate::state::Settings::default(),
             feature_level: crate::feature::supported(),
         };

@@ -88,7 +88,7 @@ pub struct Attempts {
 
 impl Default for Attempts {
     fn default() -> Self {
-        Attempts { began: Instant::now(), key: crate::random::bytes(), paid: Mutex::default() }
+        Attempts { began: Instant::now(), key: crate::sys::random::bytes(), paid: Mutex::default() }
     }
 }
 

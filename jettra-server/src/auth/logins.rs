@@ -104,6 +104,6 @@ impl Auth {
     /// # Errors
     /// What the write says.
     pub async fn rotate_token_key(&self, call: &Call) -> Result<()> {
-        self.run((call, None), Op::RotateTokenKey { token_key: crate::random::bytes::<32>().to_vec() }).await
+        self.run((call, None), Op::RotateTokenKey { token_key: crate::sys::random::bytes::<32>().to_vec() }).await
     }
 }

@@ -14,10 +14,10 @@ use super::attempts::{Attempts, Network};
 use super::{ADMIN, Principal, parse_basic};
 use crate::config::PASSWORD_BYTES;
 use crate::error::{Error, Result};
-use crate::lasting::Unless;
-use crate::recent::Recent;
-use crate::seldom::Seldom;
 use crate::state::User;
+use crate::sys::log_limiter::LogLimiter;
+use crate::sys::supervise::DropGuard;
+use crate::sys::window_counter::WindowCounter;
 
 /// How long a password that was right is right without another look.
 const REMEMBERED: Duration = Duration::from_secs(300);
@@ -108,23 +108,23 @@ pub struct Verifier {
     turns: Mutex<HashMap<Keyed, Arc<tokio::sync::Mutex<()>>>>,
     attempts: Attempts,
     /// For the doctor.
-    wrong: Arc<Recent>,
+    wrong: Arc<WindowCounter>,
     /// For the log.
-    told: Seldom,
+    told: LogLimiter,
     /// A hash to check against when there is no such user, so that both take the same time.
     decoy: tokio::sync::OnceCell<String>,
 }
 
 impl Verifier {
     /// Counts in `wrong` what it refuses.
-    pub fn new(wrong: Arc<Recent>) -> Self {
+    pub fn new(wrong: Arc<WindowCounter>) -> Self {
         Verifier {
-            key: crate::random::bytes(),
+            key: crate::sys::random::bytes(),
             right: Mutex::default(),
             turns: Mutex::default(),
             attempts: Attempts::default(),
             wrong,
-            told: Seldom::every(TOLD),
+            told: LogLimiter::every(TOLD),
             decoy: tokio::sync::OnceCell::new(),
         }
     }
@@ -140,7 +140,7 @@ impl Verifier {
         }
         let turn = self.turns.lock().entry(keyed).or_default().clone();
         // Also where the client goes meanwhile.
-        let _last = Unless::new(|| {
+        let _last = DropGuard::new(|| {
             let mut turns = self.turns.lock();
             if turns.get(&keyed).is_some_and(|turn| Arc::strong_count(turn) <= 2) {
                 turns.remove(&keyed);

@@ -70,7 +70,7 @@ fn mac(state: &State, content: &[u8]) -> Result<[u8; 32]> {
 /// # Errors
 /// `unavailable` before the cluster has a key.
 pub fn issue(state: &State, user: &str, rev: u64, now: u64) -> Result<(String, Op)> {
-    let content = Content { id: crate::random::hex::<8>(), user: user.to_owned(), rev, issued: now };
+    let content = Content { id: crate::sys::random::hex::<8>(), user: user.to_owned(), rev, issued: now };
     let record = record(&content.id, user, rev, now);
     let content = serde_json::to_vec(&content).map_err(|e| Error::internal(e.to_string()))?;
     Ok((format!("{}.{}", BASE64.encode(&content), BASE64.encode(mac(state, &content)?)), record))

@@ -11,13 +11,13 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::file;
-use crate::courtesy::Courtesy;
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
-use crate::lasting::Waiting;
 use crate::state::State;
+use crate::sys::supervise::Waiting;
+use crate::sys::throttle::Throttle;
 
 /// Characters of the longest name of a backup's file.
 const LONGEST: usize = 200;
@@ -57,7 +57,7 @@ impl Shelf {
     /// # Errors
     /// `internal`: it cannot be.
     pub fn open(&self) -> Result<()> {
-        let made = std::fs::create_dir_all(&self.dir).and_then(|()| crate::files::keep_name(&self.dir));
+        let made = std::fs::create_dir_all(&self.dir).and_then(|()| crate::sys::files::keep_name(&self.dir));
         made.map_err(|e| failed(&self.dir, &e))
     }
 
@@ -151,7 +151,7 @@ impl Shelf {
             #[cfg(target_os = "linux")]
             rustix::process::setpriority_process(None, NICENESS).ok();
             let pin = state.pin();
-            let (mut courtesy, mut rested) = (Courtesy::new(SHARE, pin.rev()), Instant::now());
+            let (mut courtesy, mut rested) = (Throttle::new(SHARE, pin.rev()), Instant::now());
             let go_on = |records| {
                 shelf.records.store(records, Ordering::Relaxed);
                 std::thread::sleep(courtesy.rest(rested.elapsed(), state.applied().rev, 0));
@@ -164,7 +164,7 @@ impl Shelf {
             };
             let written = file::write(&part, &state, &pin, &cluster, db.as_ref(), go_on);
             let written = written.map_err(|why| Error::new(ErrorCode::Internal, why)).and_then(|(manifest, digest)| {
-                let replaced = crate::files::replace(&part, &path).and_then(|()| std::fs::metadata(&path));
+                let replaced = crate::sys::files::replace(&part, &path).and_then(|()| std::fs::metadata(&path));
                 let bytes = replaced.map_err(|e| failed(&path, &e))?.len();
                 Ok(BackupMade { file, rev: manifest.rev, bytes, documents: manifest.documents, digest })
             });

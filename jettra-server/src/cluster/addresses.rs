@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::sealed;
+use crate::sys::checksummed;
 
 /// `members.json`: the members as this node last knew them.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -39,8 +39,8 @@ impl Addresses {
     /// I/O errors; a damaged file.
     pub fn load(data_dir: &Path) -> io::Result<Option<Addresses>> {
         let path = path(data_dir);
-        let Some(bytes) = sealed::bytes_of(&path)? else { return Ok(None) };
-        sealed::read_json(&bytes).ok_or_else(|| sealed::damaged(&path)).map(Some)
+        let Some(bytes) = checksummed::bytes_of(&path)? else { return Ok(None) };
+        checksummed::read_json(&bytes).ok_or_else(|| checksummed::damaged(&path)).map(Some)
     }
 
     /// The members other than the one with Raft id `own`.

@@ -35,8 +35,8 @@ impl Claim {
     /// The commands by which this node, whose data are in `data_dir`, becomes a member of the other cluster again.
     pub(super) fn way_back(&self, data_dir: &str, is_begun: bool) -> String {
         let empty = if is_begun {
-            let dir = crate::remedy::shell_word(data_dir);
-            let aside = crate::remedy::shell_word(&format!("{data_dir}.second"));
+            let dir = crate::sys::fatal::shell_word(data_dir);
+            let aside = crate::sys::fatal::shell_word(&format!("{data_dir}.second"));
             format!("stop it, set \"Bootstrap\": false, mv {dir} {aside}, start it, and ")
         } else {
             String::new()

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::Cluster;
-use crate::remedy::Fault;
+use crate::sys::fatal::FatalError;
 
 /// A checkpoint takes nine fsyncs in a row. If they average more than this, it would not finish within the time for a shutdown.
 const MAX_FSYNC_FOR_CHECKPOINT: Duration = Duration::from_millis(300);
@@ -39,7 +39,7 @@ impl Cluster {
     }
 
     /// Ends the process because of `fault`.
-    pub(super) fn halt(&self, fault: &Fault) {
+    pub(super) fn halt(&self, fault: &FatalError) {
         self.fail(fault.told(&self.options.data_dir));
     }
 

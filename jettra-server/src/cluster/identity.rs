@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use crate::peers::Secret;
-use crate::remedy::Fault;
+use crate::sys::fatal::FatalError;
 
 /// Version of the file's form.
 const FORMAT: u32 = 2;
@@ -67,10 +67,10 @@ impl Identity {
     pub fn load_or_create(data_dir: &Path, configured: Option<&str>) -> io::Result<Self> {
         let path = path(data_dir);
         let invalid = |what: String| io::Error::new(io::ErrorKind::InvalidInput, what);
-        let stored = match crate::sealed::bytes_of(&path)? {
+        let stored = match crate::sys::checksummed::bytes_of(&path)? {
             Some(bytes) => {
-                let identity: Identity =
-                    crate::sealed::read_json(&bytes).ok_or_else(|| crate::sealed::damaged(&path))?;
+                let identity: Identity = crate::sys::checksummed::read_json(&bytes)
+                    .ok_or_else(|| crate::sys::checksummed::damaged(&path))?;
                 identity.check_version(data_dir).map_err(invalid)?;
                 Some(identity)
             }
@@ -78,8 +78,8 @@ impl Identity {
         };
         let mut identity = stored.clone().unwrap_or_else(|| Identity {
             format: FORMAT,
-            name: configured.map_or_else(|| format!("node-{}", crate::random::hex::<4>()), str::to_owned),
-            incarnation: crate::random::hex::<16>(),
+            name: configured.map_or_else(|| format!("node-{}", crate::sys::random::hex::<4>()), str::to_owned),
+            incarnation: crate::sys::random::hex::<16>(),
             feature_level: first_level(),
             has_promised: false,
             membership: None,
@@ -123,7 +123,7 @@ impl Identity {
     /// # Errors
     /// I/O errors.
     pub fn store(&self, data_dir: &Path) -> io::Result<()> {
-        crate::files::write(&path(data_dir), &crate::sealed::json(self)?)
+        crate::sys::files::write(&path(data_dir), &crate::sys::checksummed::json(self)?)
     }
 }
 
@@ -150,7 +150,7 @@ impl Cluster {
             stored.store(&dir)
         });
         let stored = storing.await.map_err(|e| e.to_string())?;
-        stored.map_err(|e| Fault::io("the membership could not be kept", &e).told(&self.options.data_dir))?;
+        stored.map_err(|e| FatalError::io("the membership could not be kept", &e).told(&self.options.data_dir))?;
         if let Some(secret) = secret {
             *self.secrets.write() = Some(secret.into());
             *self.secret_is_ours.write() = true;
@@ -187,7 +187,7 @@ impl Cluster {
         let (dir, stored) = (self.options.data_dir.clone(), identity.clone());
         let stored = tokio::task::spawn_blocking(move || stored.store(&dir)).await.map_err(|e| e.to_string())?;
         let what = || format!("{} could not be written", path(&self.options.data_dir).display());
-        stored.map_err(|e| Fault::io(what(), &e).told(&self.options.data_dir))?;
+        stored.map_err(|e| FatalError::io(what(), &e).told(&self.options.data_dir))?;
         *self.identity.write() = identity;
         Ok(())
     }

@@ -40,7 +40,7 @@ impl Cluster {
     /// Writes an event into the journal, wherever the leader is. It is written once, however often it has to be sent;
     /// where it cannot be written, only the log line is left of it.
     pub(super) async fn note_event(self: &Arc<Self>, event: NewEvent) {
-        let key = crate::random::hex::<16>();
+        let key = crate::sys::random::hex::<16>();
         if let Err(e) = self.write_event(&Call::internal(LIMIT), key, &event).await {
             tracing::warn!(event = event.message, kind = event.kind.as_str(), error = %e, "an event is not in the journal");
         }

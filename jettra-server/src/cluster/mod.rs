@@ -74,15 +74,15 @@ use tokio::sync::watch;
 use self::identity::Identity;
 use crate::backup::shelf::Shelf;
 use crate::error::{Error, Result};
-use crate::lasting;
-use crate::machine::Machine;
 use crate::peers::{NodeInfo, Peers, RPC_VERSION, Secrets, Sessions};
 use crate::raft::{Consensus, Member, Settings};
-use crate::recent::Recent;
-use crate::remedy::Fault;
-use crate::seldom::Seldom;
 use crate::state::State;
 use crate::storage;
+use crate::sys::fatal::FatalError;
+use crate::sys::host_metrics::HostMetrics;
+use crate::sys::log_limiter::LogLimiter;
+use crate::sys::supervise;
+use crate::sys::window_counter::WindowCounter;
 use crate::tls::Tls;
 
 /// What a cluster's node is configured with.
@@ -129,11 +129,11 @@ pub struct Cluster {
     /// Hosts under which members have reached this node.
     reached: RwLock<Vec<String>>,
     /// Calls that the leader did not let in.
-    distrust: Seldom,
+    distrust: LogLimiter,
     /// Nodes that have asked to be registered, while that is tried.
     asking: Mutex<HashSet<String>>,
     /// Those of them that were not.
-    unregistered: Seldom,
+    unregistered: LogLimiter,
     secrets: RwLock<Option<Secrets>>,
     /// Made by this node and not configured: it may be handed to nodes of the same user.
     secret_is_ours: RwLock<bool>,
@@ -153,7 +153,7 @@ pub struct Cluster {
     /// One queue of membership changes.
     changes: tokio::sync::Mutex<()>,
     stop: watch::Sender<Stop>,
-    machine: Arc<Machine>,
+    machine: Arc<HostMetrics>,
     machines: shown::MachineCache,
     told_by_leader: shown::ToldByLeader,
     stopping: Mutex<duties::roles::Stopping>,
@@ -163,7 +163,7 @@ pub struct Cluster {
     /// When the doctor saw first what it sees now.
     findings: Mutex<doctor::Memory>,
     /// Wrong passwords that were sent to this node.
-    pub wrong_passwords: Arc<Recent>,
+    pub wrong_passwords: Arc<WindowCounter>,
     /// What the cluster did in the last quarter of an hour.
     pub samples: Samples,
     time: time::Time,
@@ -186,7 +186,7 @@ impl Cluster {
         identity: Identity,
         secrets: Option<Secrets>,
         secret_is_ours: bool,
-        machine: Arc<Machine>,
+        machine: Arc<HostMetrics>,
         tls: Arc<Tls>,
     ) -> std::result::Result<Arc<Self>, String> {
         let peers = Arc::new(Peers::new(tls.client()).map_err(|e| e.to_string())?);
@@ -198,14 +198,14 @@ impl Cluster {
             backups: Shelf::new(options.backup_dir.clone(), &identity.name),
             options,
             identity: RwLock::new(identity),
-            instance: crate::random::hex::<8>(),
+            instance: crate::sys::random::hex::<8>(),
             identity_changes: tokio::sync::Mutex::default(),
             peers,
             sessions: Sessions::default(),
             reached: RwLock::default(),
-            distrust: Seldom::default(),
+            distrust: LogLimiter::default(),
             asking: Mutex::default(),
-            unregistered: Seldom::default(),
+            unregistered: LogLimiter::default(),
             secrets: RwLock::new(secrets),
             secret_is_ours: RwLock::new(secret_is_ours),
             consensus: watch::Sender::new(None),
@@ -239,7 +239,7 @@ impl Cluster {
     pub async fn open(self: &Arc<Self>) -> std::result::Result<Arc<Consensus>, String> {
         let identity = self.identity();
         let membership = identity.membership.ok_or("the node is no member yet")?;
-        let told = |fault: Fault| fault.told(&self.options.data_dir);
+        let told = |fault: FatalError| fault.told(&self.options.data_dir);
         self.peers.set_caller(self.secrets(), &membership.cluster_id, membership.raft_id);
         let (log, store) = self.open_stores(&membership, identity.has_promised).await.map_err(told)?;
         let consensus = Consensus::open(
@@ -262,7 +262,7 @@ impl Cluster {
     /// Runs work that the node cannot be without: where it dies, the node ends.
     pub fn keep(self: &Arc<Self>, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
         let node = self.clone();
-        lasting::spawn(name, work, move |why| node.fail(why));
+        supervise::spawn(name, work, move |why| node.fail(why));
     }
 
     /// Says that the node has opened what it is a member of, or waits to be registered.
@@ -379,7 +379,7 @@ impl Cluster {
             raft_id: identity.membership.as_ref().map(|m| m.raft_id),
             distributed: self.options.distributed,
             feature_level: crate::feature::supported(),
-            clock_ms: crate::clock::now_ms(),
+            clock_ms: crate::sys::clock::now_ms(),
         }
     }
 }

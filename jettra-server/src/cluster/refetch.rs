@@ -15,7 +15,7 @@ use super::identity::Membership;
 use super::{Cluster, Stop};
 use crate::peers::Target;
 use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_path};
-use crate::remedy::{Fault, Kind};
+use crate::sys::fatal::{FatalError, Kind};
 
 /// Between two rounds of asking the members.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
@@ -29,16 +29,16 @@ impl Cluster {
         self: &Arc<Self>,
         membership: &Membership,
         has_promised: bool,
-    ) -> Result<(LogStore, Arc<StateStore>), Fault> {
+    ) -> Result<(LogStore, Arc<StateStore>), FatalError> {
         let options = self.options.clone();
         let opening = tokio::task::spawn_blocking(move || {
             if let Some(why) = log_is_gone(&options.data_dir, has_promised) {
-                return Err(Fault::new(Kind::Damage, why));
+                return Err(FatalError::new(Kind::Damage, why));
             }
             let log = options.data_dir.join("log");
             let log = LogStore::open_retaining(&log, options.retain_bytes).map_err(|e| match Kind::of(&e) {
-                Kind::Damage => Fault::new(Kind::Damage, e.to_string()),
-                _ => Fault::io(format_args!("the raft log in {} cannot be opened", log.display()), &e),
+                Kind::Damage => FatalError::new(Kind::Damage, e.to_string()),
+                _ => FatalError::io(format_args!("the raft log in {} cannot be opened", log.display()), &e),
             })?;
             let dir = options.data_dir.join("state");
             let store = StateStore::open(&dir, &options.storage).map_err(|e| e.fault())?;
@@ -46,12 +46,12 @@ impl Cluster {
                 tracing::warn!(error = %e, "going on without the members' addresses: they are written again");
                 None
             });
-            Ok::<_, Fault>((log, Arc::new(store), known.unwrap_or_default()))
+            Ok::<_, FatalError>((log, Arc::new(store), known.unwrap_or_default()))
         });
-        let (log, store, known) = opening.await.map_err(|e| Fault::other(e.to_string()))??;
+        let (log, store, known) = opening.await.map_err(|e| FatalError::other(e.to_string()))??;
         let (first, applied) = (log.bounds().0, store.state().applied().index);
         if log.is_pristine() && (has_promised || applied.is_some()) {
-            return Err(Fault::new(Kind::Damage, log_is_lost(&self.options.data_dir)));
+            return Err(FatalError::new(Kind::Damage, log_is_lost(&self.options.data_dir)));
         }
         let next = applied.map_or(0, |index| index + 1);
         if next < first {
@@ -62,9 +62,9 @@ impl Cluster {
                     "the state in {} ends before index {next} and the log begins at {first}: something in between is lost",
                     store.dir().display()
                 );
-                return Err(Fault::new(Kind::Damage, what));
+                return Err(FatalError::new(Kind::Damage, what));
             }
-            self.fetch_state(membership, &store, &others, first - 1).await.map_err(Fault::other)?;
+            self.fetch_state(membership, &store, &others, first - 1).await.map_err(FatalError::other)?;
         }
         fetch::reconcile(&log, &store).await?;
         Ok((log, store))

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Cluster;
-use crate::clock::now_ms;
 use crate::raft::{Consensus, Envelope, log_alarm_bytes};
 use crate::state::MemberDoc;
+use crate::sys::clock::now_ms;
 use crate::tls;
 
 /// How long a report is used again.

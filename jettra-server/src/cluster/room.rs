@@ -87,7 +87,8 @@ impl Cluster {
     /// Looks how much room there is, each second.
     pub(super) async fn look_at_disk(&self) {
         let dir = self.options.data_dir.clone();
-        let space = tokio::task::spawn_blocking(move || crate::machine::disk_space(&dir)).await.ok().flatten();
+        let space =
+            tokio::task::spawn_blocking(move || crate::sys::host_metrics::disk_space(&dir)).await.ok().flatten();
         // Where the system does not tell there is nothing to go by.
         let free = space.filter(|(total, _)| *total > 0).map_or(u64::MAX, |(_, free)| free);
         let was_full = self.is_disk_full();

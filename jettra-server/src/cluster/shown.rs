@@ -94,7 +94,7 @@ impl Cluster {
     /// `unavailable` while the node is no member.
     pub async fn federated(self: &Arc<Self>) -> Result<FederatedView> {
         let seen = self.seen(&self.consensus()?).await;
-        let now = crate::clock::now_ms();
+        let now = crate::sys::clock::now_ms();
         let leader = seen.leader().map(|leader| (leader.id.clone(), leader.url.clone())).unzip();
         let node = |node: &NodeView| FederatedNode {
             id: node.id.clone(),

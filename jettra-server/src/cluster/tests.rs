@@ -32,7 +32,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         identity,
         None,
         true,
-        Arc::new(Machine::new(dir)),
+        Arc::new(HostMetrics::new(dir)),
         Tls::load(&crate::config::Config::default()).unwrap(),
     )
     .unwrap()

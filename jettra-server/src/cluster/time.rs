@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::Cluster;
-use crate::clock::now_ms;
 use crate::raft::{Consensus, Picture};
+use crate::sys::clock::now_ms;
 
 /// Clocks of machines that are looked after are never so far apart, in milliseconds.
 pub(super) const BOUND: u64 = 10_000;

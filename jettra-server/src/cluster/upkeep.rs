@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::{Cluster, Stop, room};
-use crate::descriptors;
 use crate::raft::{Consensus, LogStore};
-use crate::remedy::Fault;
 use crate::state::{Halt, State};
 use crate::storage::Urgency;
+use crate::sys::fatal::FatalError;
+use crate::sys::fd_limit;
 
 /// Superseded keys deleted each second while nobody writes, at most.
 const RECLAIM_KEYS: usize = 10_000;
@@ -32,7 +32,7 @@ const URGENT_AFTER_LOW: Duration = Duration::from_secs(60);
 
 /// Lowers `LogRetainBytes` to what the limit of open files allows.
 fn retainable_bytes(configured: u64) -> u64 {
-    let (limit, retained) = (descriptors::limit(), LogStore::max_retained_bytes(descriptors::limit()));
+    let (limit, retained) = (fd_limit::limit(), LogStore::max_retained_bytes(fd_limit::limit()));
     if retained < configured {
         tracing::warn!(
             limit,
@@ -114,7 +114,7 @@ impl Cluster {
             let marks = move || log.write_mark().and_then(|()| store.settle(log.first_on_disk()));
             match tokio::task::spawn_blocking(marks).await {
                 Ok(Ok(())) => {}
-                Ok(Err(e)) => return self.halt(&Fault::io("the marks of log and state could not be written", &e)),
+                Ok(Err(e)) => return self.halt(&FatalError::io("the marks of log and state could not be written", &e)),
                 Err(e) => return self.fail(e.to_string()),
             }
             if !consensus.log().is_pristine()

@@ -30,7 +30,7 @@ impl Config {
             let in_file = |key: &&&Key| matches!(loaded.sources.get(key.name), Some(Source::File(_)));
             let secrets = KEYS.iter().filter(|key| matches!(key.kind, Kind::Secret)).filter(in_file);
             let secrets: Vec<&str> = secrets.map(|key| key.name).collect();
-            loaded.warnings.extend(crate::private::warning_about(path, &secrets));
+            loaded.warnings.extend(crate::sys::permissions::warning_about(path, &secrets));
         }
         Ok(loaded)
     }

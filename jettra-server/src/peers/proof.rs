@@ -13,7 +13,7 @@ pub struct Nonce(String);
 impl Nonce {
     /// A fresh one.
     pub fn random() -> Self {
-        Nonce(crate::random::hex::<16>())
+        Nonce(crate::sys::random::hex::<16>())
     }
 
     /// One that came over the wire: hex digits, 16 to 64 of them.
@@ -73,13 +73,13 @@ impl<'a> Handshake<'a> {
 
     /// What the caller shows.
     pub fn caller_proof(&self, secret: &Secret) -> String {
-        crate::random::to_hex(&self.hmac(secret, "jettra caller", &[]))
+        crate::sys::random::to_hex(&self.hmac(secret, "jettra caller", &[]))
     }
 
     /// What the called node shows; it covers what it says of itself, and that the caller was removed.
     pub fn called_proof(&self, secret: &Secret, node: &str, removed: Option<u64>) -> String {
         let removed = removed.map_or_else(Vec::new, |index| index.to_be_bytes().to_vec());
-        crate::random::to_hex(&self.hmac(secret, "jettra called", &[node.as_bytes(), &removed]))
+        crate::sys::random::to_hex(&self.hmac(secret, "jettra called", &[node.as_bytes(), &removed]))
     }
 
     /// The session's key.

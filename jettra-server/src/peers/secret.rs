@@ -18,7 +18,7 @@ impl fmt::Debug for Secret {
 impl Secret {
     /// A fresh one of 256 bits.
     pub fn random() -> Self {
-        Secret(crate::random::hex::<32>())
+        Secret(crate::sys::random::hex::<32>())
     }
 
     /// One that was configured or handed over; not empty.
@@ -39,8 +39,8 @@ impl Secret {
 
     /// Reads the secret kept in `path`, if there is one; an error where the file is damaged.
     pub fn load(path: &Path) -> io::Result<Option<Self>> {
-        let Some(bytes) = crate::sealed::bytes_of(path)? else { return Ok(None) };
-        let text = crate::sealed::read_line(&bytes).ok_or_else(|| crate::sealed::damaged(path))?;
+        let Some(bytes) = crate::sys::checksummed::bytes_of(path)? else { return Ok(None) };
+        let text = crate::sys::checksummed::read_line(&bytes).ok_or_else(|| crate::sys::checksummed::damaged(path))?;
         Ok(Secret::new(text))
     }
 
@@ -50,9 +50,9 @@ impl Secret {
         let mut file =
             std::fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
         file.set_permissions(std::fs::Permissions::from_mode(0o600))?;
-        file.write_all(crate::sealed::line(&self.0).as_bytes())?;
+        file.write_all(crate::sys::checksummed::line(&self.0).as_bytes())?;
         file.sync_all()?;
-        crate::files::replace(&temporary, path)
+        crate::sys::files::replace(&temporary, path)
     }
 }
 

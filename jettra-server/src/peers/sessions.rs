@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::proof::{Handshake, Nonce, same};
 use super::{Key, Pace, ProveRequest, Secret, Secrets};
-use crate::seldom::Seldom;
+use crate::sys::log_limiter::LogLimiter;
 
 /// How long a handshake may take.
 const HANDSHAKE: Duration = Duration::from_secs(10);
@@ -65,9 +65,9 @@ pub struct Sessions {
     members: Pace,
     strangers: Pace,
     /// Calls that were not let in.
-    pub refused: Seldom,
+    pub refused: LogLimiter,
     /// Proofs of another secret.
-    pub guessed: Seldom,
+    pub guessed: LogLimiter,
 }
 
 #[derive(Default)]
@@ -99,8 +99,8 @@ impl Default for Sessions {
             tables: Mutex::default(),
             members: pace(),
             strangers: pace(),
-            refused: Seldom::default(),
-            guessed: Seldom::default(),
+            refused: LogLimiter::default(),
+            guessed: LogLimiter::default(),
         }
     }
 }
@@ -217,19 +217,19 @@ struct Nonces {
 
 impl Nonces {
     fn new() -> Self {
-        Nonces { key: crate::random::bytes(), began: Instant::now() }
+        Nonces { key: crate::sys::random::bytes(), began: Instant::now() }
     }
 
     fn make(&self, caller: &str) -> Nonce {
         let now = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let random = u64::from_be_bytes(crate::random::bytes());
+        let random = u64::from_be_bytes(crate::sys::random::bytes());
         self.with(caller, now, random)
     }
 
     fn with(&self, caller: &str, time: u64, random: u64) -> Nonce {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
         hasher.update(&time.to_be_bytes()).update(&random.to_be_bytes()).update(caller.as_bytes());
-        let mac = crate::random::to_hex(&hasher.finalize().as_bytes()[..16]);
+        let mac = crate::sys::random::to_hex(&hasher.finalize().as_bytes()[..16]);
         // 64 hex digits, as many as a nonce may have.
         Nonce::from_hex(format!("{time:016x}{random:016x}{mac}"))
     }

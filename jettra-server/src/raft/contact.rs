@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::log::{Member, Vote};
-use crate::lasting::Unless;
+use crate::sys::supervise::DropGuard;
 
 /// A leader that was asked to hand over is believed to be the reason of an election for so long.
 const HANDED_OVER: Duration = Duration::from_secs(5);
@@ -84,7 +84,7 @@ impl Contact {
     /// A snapshot is being received, for as long as the answer is kept.
     pub(super) fn receives_from(&self, sender: Sender) -> impl Drop {
         self.senders.lock().push(sender.clone());
-        Unless::new(move || {
+        DropGuard::new(move || {
             let mut senders = self.senders.lock();
             if let Some(place) = senders.iter().position(|one| *one == sender) {
                 senders.remove(place);

@@ -14,8 +14,8 @@ use super::machine::log_id;
 use super::snapshot::{self, Reader};
 use super::store::{Fresh, StateStore};
 use crate::peers::StreamKey;
-use crate::remedy::{Fault, Kind};
 use crate::state::{Importer, Pin, State};
+use crate::sys::fatal::{FatalError, Kind};
 
 /// A side that does nothing for so long is given up.
 const IDLE: Duration = Duration::from_secs(30);
@@ -92,8 +92,8 @@ where
 ///
 /// # Errors
 /// I/O errors; a state that stands where the log has nothing, or something else.
-pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fault> {
-    let unread = |e: std::io::Error| Fault::io("log and state cannot be fitted to each other", &e);
+pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), FatalError> {
+    let unread = |e: std::io::Error| FatalError::io("log and state cannot be fitted to each other", &e);
     let state = store.state();
     if !store.has_arrived() {
         let Some(at) = log_id(&state.applied().position).map_err(unread)? else { return Ok(()) };
@@ -102,7 +102,7 @@ pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fa
         return match contradiction(at, purged, last, there) {
             Some(why) => {
                 let what = format!("what is in {} and the raft log do not go together: {why}", store.dir().display());
-                Err(Fault::new(Kind::Damage, what))
+                Err(FatalError::new(Kind::Damage, what))
             }
             None => Ok(()),
         };
@@ -110,8 +110,8 @@ pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fa
     fit_log(log, &state).await.map_err(unread)?;
     let store = store.clone();
     let settled = tokio::task::spawn_blocking(move || store.settle(u64::MAX)).await;
-    let settled = settled.map_err(|e| Fault::other(e.to_string()))?;
-    settled.map_err(|e| Fault::io("the note of the fetched state cannot be removed", &e))
+    let settled = settled.map_err(|e| FatalError::other(e.to_string()))?;
+    settled.map_err(|e| FatalError::io("the note of the fetched state cannot be removed", &e))
 }
 
 /// Why a state that has applied `at` does not go with a log that was purged up to and ends at these, and has `there` at

@@ -20,9 +20,9 @@ use super::log::{Entry, LogId, LogStore, Member};
 use super::store::{Fresh, StateStore};
 use super::types::{Reply, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::document::NodeName;
-use crate::lasting::panic_text;
 use crate::planted::{self, Bug};
 use crate::state::{Halt, Importer, LogEntry, MemberInfo, Payload, Pin, State, UNMETERED_STEPS};
+use crate::sys::supervise::panic_text;
 
 /// Bytes of entries applied in one batch, about.
 const BATCH_BYTES: usize = 1 << 20;

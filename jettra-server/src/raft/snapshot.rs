@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 
 use super::log::Vote;
 use super::types::SnapshotMeta;
-use crate::machine::disk_space;
 use crate::peers::StreamKey;
 use crate::state::{Halt, Importer, Pin, State};
+use crate::sys::host_metrics::disk_space;
 
 /// Bytes of records in a chunk, about.
 const CHUNK: usize = 256 << 10;

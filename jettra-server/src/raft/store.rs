@@ -17,10 +17,10 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::log::LogStore;
-use crate::remedy::Fault;
-use crate::sealed;
 use crate::state::{Halt, State};
 use crate::storage::{self, EngineKind, Options, StorageError, Store};
+use crate::sys::checksummed;
+use crate::sys::fatal::FatalError;
 
 /// The state in use, and where the next one may grow.
 pub struct StateStore {
@@ -40,7 +40,7 @@ pub struct StateStore {
     /// The log that gives the state its entries, once it is known.
     log: OnceLock<LogStore>,
     /// What has ended the state machine, if anything.
-    fault: OnceLock<Fault>,
+    fault: OnceLock<FatalError>,
     /// Told of it.
     failed: Notify,
 }
@@ -64,7 +64,7 @@ const DAMAGED: &str = "damaged";
 /// # Errors
 /// I/O errors.
 pub fn mark_damaged(dir: &Path, what: &str) -> io::Result<()> {
-    crate::files::write(&dir.join(DAMAGED), what.as_bytes())
+    crate::sys::files::write(&dir.join(DAMAGED), what.as_bytes())
 }
 
 /// Takes that back: all of it was read, and is whole.
@@ -85,7 +85,7 @@ impl StateStore {
     /// # Errors
     /// I/O errors and damage.
     pub fn open(dir: &Path, options: &Options) -> Result<Self, Halt> {
-        std::fs::create_dir_all(dir).and_then(|()| crate::files::keep_name(dir)).map_err(|e| halt(dir, &e))?;
+        std::fs::create_dir_all(dir).and_then(|()| crate::sys::files::keep_name(dir)).map_err(|e| halt(dir, &e))?;
         if let Ok(what) = std::fs::read_to_string(dir.join(DAMAGED)) {
             return Err(Halt::Damage { what: what.trim().to_owned() });
         }
@@ -191,7 +191,7 @@ impl StateStore {
         // Held until all agree: a note of before must not be taken for this one.
         let mut arrived = self.arrived.lock();
         let note = self.dir.join(ARRIVED);
-        crate::files::write(&note, sealed::line(&format!("{generation} {index}")).as_bytes())
+        crate::sys::files::write(&note, checksummed::line(&format!("{generation} {index}")).as_bytes())
             .map_err(|e| halt(&note, &e))?;
         // It may be the one that counts from here on, even where this fails: the next start removes the other one.
         fresh.path = PathBuf::new();
@@ -239,7 +239,7 @@ impl StateStore {
     }
 
     /// What has ended the state machine, if anything.
-    pub fn fault(&self) -> Option<Fault> {
+    pub fn fault(&self) -> Option<FatalError> {
         self.fault.get().cloned()
     }
 
@@ -308,9 +308,9 @@ fn remove_later(path: PathBuf, used: Weak<Store>) {
 /// I/O errors; a damaged file; a number under which nothing lies.
 pub fn in_use(dir: &Path) -> Result<Option<u64>, Halt> {
     let pointer = dir.join("CURRENT");
-    let Some(bytes) = sealed::bytes_of(&pointer).map_err(|e| halt(&pointer, &e))? else { return Ok(None) };
-    let number = sealed::read_line(&bytes).and_then(|text| text.parse().ok());
-    let generation: u64 = number.ok_or_else(|| halt(&pointer, &sealed::damaged(&pointer)))?;
+    let Some(bytes) = checksummed::bytes_of(&pointer).map_err(|e| halt(&pointer, &e))? else { return Ok(None) };
+    let number = checksummed::read_line(&bytes).and_then(|text| text.parse().ok());
+    let generation: u64 = number.ok_or_else(|| halt(&pointer, &checksummed::damaged(&pointer)))?;
     if !dir.join(generation.to_string()).is_dir() {
         return Err(
             StorageError::damage(&pointer, format!("it names {generation}, and there is no such directory")).into()
@@ -328,18 +328,18 @@ pub fn engine_in(dir: &Path) -> Option<EngineKind> {
 /// The index that the note in `dir` tells of `generation`; a note of another one was overtaken.
 fn arrived(dir: &Path, generation: u64) -> Result<Option<u64>, Halt> {
     let note = dir.join(ARRIVED);
-    let Some(bytes) = sealed::bytes_of(&note).map_err(|e| halt(&note, &e))? else { return Ok(None) };
-    let numbers = sealed::read_line(&bytes).and_then(|text| text.split_once(' '));
+    let Some(bytes) = checksummed::bytes_of(&note).map_err(|e| halt(&note, &e))? else { return Ok(None) };
+    let numbers = checksummed::read_line(&bytes).and_then(|text| text.split_once(' '));
     let numbers = numbers.and_then(|(of, index)| Some((of.parse::<u64>().ok()?, index.parse::<u64>().ok()?)));
-    let (of, index) = numbers.ok_or_else(|| halt(&note, &sealed::damaged(&note)))?;
+    let (of, index) = numbers.ok_or_else(|| halt(&note, &checksummed::damaged(&note)))?;
     Ok((of == generation).then_some(index))
 }
 
 /// Makes `generation` the store in use in `dir`, for good.
 pub fn point_to(dir: &Path, generation: u64) -> Result<(), Halt> {
     let pointer = dir.join("CURRENT");
-    let line = sealed::line(&generation.to_string());
-    crate::files::write(&pointer, line.as_bytes()).map_err(|e| halt(&pointer, &e))
+    let line = checksummed::line(&generation.to_string());
+    crate::sys::files::write(&pointer, line.as_bytes()).map_err(|e| halt(&pointer, &e))
 }
 
 /// The number of the store that is to be used in `dir`; `None` where none was made yet.

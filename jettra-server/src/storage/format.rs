@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 use super::{EngineKind, Result, StorageError};
-use crate::remedy::Kind;
+use crate::sys::fatal::Kind;
 
 /// What stands in the mark of each engine's stores; one made otherwise is refused before it is touched.
 const FORMATS: [(EngineKind, &str); 2] = [
@@ -62,7 +62,7 @@ pub fn detect_engine(path: &Path) -> Option<EngineKind> {
 /// I/O errors.
 pub fn record_engine(path: &Path, engine: EngineKind) -> Result<()> {
     check(path, engine)?;
-    crate::files::keep_name(path).map_err(|e| StorageError::io(path, &e))
+    crate::sys::files::keep_name(path).map_err(|e| StorageError::io(path, &e))
 }
 
 /// Whether a version that writes otherwise wrote this mark: only the numbers differ, or it names another format.

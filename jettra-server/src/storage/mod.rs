@@ -44,7 +44,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 
-use crate::remedy::Kind;
+use crate::sys::fatal::Kind;
 pub use ahead::ReadAhead;
 pub use batch::Batch;
 pub use format::{detect_engine, record_engine};

@@ -21,7 +21,7 @@ use parking_lot::{Mutex, RwLock};
 use super::batch::Batch;
 use super::scan::{Scan, as_slice};
 use super::{ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys};
-use crate::lasting::Unless;
+use crate::sys::supervise::DropGuard;
 
 /// What a key in memory takes beside its bytes, about: its place in the map, whose leaves are two thirds full where keys come in no
 /// order.
@@ -191,7 +191,7 @@ impl Store {
         if !frozen.is_empty() {
             let began = Instant::now();
             // Where this dies, what was frozen is nowhere: nothing may be written behind it.
-            let dies = Unless::new(|| {
+            let dies = DropGuard::new(|| {
                 let died = || StorageError::new(self.engine.path(), "writing to it ended by a bug in this program");
                 self.failure.get_or_init(died);
             });

@@ -16,7 +16,7 @@ use rcgen::{
 };
 
 use super::{CA, CERT, KEY};
-use crate::output;
+use crate::sys::stdio;
 
 /// The key of the authority.
 const CA_KEY: &str = "ca-key.pem";
@@ -54,11 +54,11 @@ fn host(text: &str) -> Result<String, String> {
 pub fn run(args: &CertsArgs) -> u8 {
     match make(args) {
         Ok(said) => {
-            output::say!("{said}");
+            stdio::say!("{said}");
             0
         }
         Err(why) => {
-            output::complain(format_args!("jettra-server certs: {why}"));
+            stdio::complain(format_args!("jettra-server certs: {why}"));
             2
         }
     }
@@ -111,7 +111,7 @@ fn authority(dir: &Path) -> Result<(String, Issuer<'static, KeyPair>), String> {
     }
     let made = || {
         // Another authority has another name: who meets a certificate of the wrong one is told so.
-        let name = format!("JettraDB certificate authority {}", crate::random::hex::<4>());
+        let name = format!("JettraDB certificate authority {}", crate::sys::random::hex::<4>());
         let mut params = params(&name, CA_DAYS)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -146,7 +146,7 @@ fn params(name: &str, days: u64) -> Result<CertificateParams, rcgen::Error> {
     Ok(params)
 }
 
-/// Files are for their user only: see [`crate::private`].
+/// Files are for their user only: see [`crate::sys::permissions`].
 fn write(path: &Path, text: &str) -> Result<(), String> {
-    crate::files::write(path, text.as_bytes()).map_err(|e| format!("{}: {e}", path.display()))
+    crate::sys::files::write(path, text.as_bytes()).map_err(|e| format!("{}: {e}", path.display()))
 }

@@ -15,9 +15,9 @@ use crate::error::Result;
 use crate::feature;
 use crate::query::Pinned;
 use crate::query::source::{Entry, Found, Index, Items, Source};
-use crate::random::to_hex;
 use crate::state::CollectionView;
 use crate::storage::Order;
+use crate::sys::random::to_hex;
 
 /// A collection within a transaction.
 pub(super) struct Within {

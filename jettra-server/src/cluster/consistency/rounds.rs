@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::error::Result;
-use crate::lasting::Unless;
+use crate::sys::supervise::DropGuard;
 
 type Answer = Option<Result<u64>>;
 
@@ -78,7 +78,7 @@ impl ReadRounds {
         Fut: Future<Output = Result<u64>>,
     {
         // A round that dies takes those with it who wait for it and for the next one.
-        let ended = Unless::new(|| {
+        let ended = DropGuard::new(|| {
             let mut rounds = self.rounds.lock();
             (rounds.running, rounds.next) = (false, None);
         });

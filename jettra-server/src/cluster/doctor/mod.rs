@@ -31,9 +31,9 @@ use super::Cluster;
 use super::duties::digests::concerns;
 use super::facts::Fact;
 use super::journal::open_alarms;
-use crate::clock::now_ms;
 use crate::error::Result;
 use crate::raft::Envelope;
+use crate::sys::clock::now_ms;
 
 /// How long the leader has to answer.
 const ASK: Duration = Duration::from_secs(2);

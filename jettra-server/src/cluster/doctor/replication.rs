@@ -30,7 +30,7 @@ pub(super) fn digest_alarms(sight: &Sight, found: &mut Vec<Found>) {
         // A whole state is checked against its own digests: only another one mends it.
         let repair = report.map_or_else(
             || "jettra-server repair --data-dir <its DataDir>".to_owned(),
-            |report| crate::remedy::repair_command(std::path::Path::new(&report.data_dir)),
+            |report| crate::sys::fatal::repair_command(std::path::Path::new(&report.data_dir)),
         );
         let certain = alarm.details.get("certain").and_then(Value::as_bool).unwrap_or(true);
         let doubt =

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{Cluster, Due, Duty};
 use crate::cluster::addresses::{Address, Addresses, path};
 use crate::raft::Consensus;
-use crate::sealed;
+use crate::sys::checksummed;
 
 /// How often the members are looked at.
 const EVERY: Duration = Duration::from_secs(1);
@@ -32,8 +32,8 @@ impl Duty for Known {
         if now.members.is_empty() || self.0.as_ref() == Some(&now) {
             return;
         }
-        let (path, content) = (path(&node.options.data_dir), sealed::json(&now));
-        let written = tokio::task::spawn_blocking(move || crate::files::write(&path, &content?)).await;
+        let (path, content) = (path(&node.options.data_dir), checksummed::json(&now));
+        let written = tokio::task::spawn_blocking(move || crate::sys::files::write(&path, &content?)).await;
         match written.map_err(io::Error::other).flatten() {
             Ok(()) => self.0 = Some(now),
             Err(e) => tracing::warn!(error = %e, "the members' addresses could not be written down, trying again"),

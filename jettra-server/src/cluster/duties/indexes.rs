@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use super::{Cluster, Due, Duty};
 use crate::cluster::Call;
-use crate::courtesy::Courtesy;
 use crate::limits;
 use crate::raft::Consensus;
 use crate::state::{Command, Op};
+use crate::sys::throttle::Throttle;
 
 /// Between two looks while there is nothing to build.
 const IDLE: Duration = Duration::from_millis(100);
@@ -42,7 +42,7 @@ impl Duty for Indexes {
         let began = Instant::now();
         self.is_building = true;
         let rev = || consensus.state().applied().rev;
-        let mut courtesy = Courtesy::new(SHARE, rev());
+        let mut courtesy = Throttle::new(SHARE, rev());
         while began.elapsed() < LOOK {
             let step = Instant::now();
             let mut builds = consensus.state().builds();

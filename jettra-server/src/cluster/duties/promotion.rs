@@ -13,7 +13,7 @@ use crate::cluster::plan::{Action, CAUGHT_UP};
 use crate::error::{Error, Result};
 use crate::peers::Target;
 use crate::raft::{Consensus, Member, Picture};
-use crate::seldom::Seldom;
+use crate::sys::log_limiter::LogLimiter;
 
 /// Between two looks at learners.
 const EVERY: Duration = Duration::from_millis(50);
@@ -41,7 +41,7 @@ pub(super) struct Promotion {
 }
 
 /// What is tried again until there is a majority.
-static UNFINISHED: LazyLock<Seldom> = LazyLock::new(Seldom::default);
+static UNFINISHED: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
 
 impl Default for Promotion {
     fn default() -> Self {

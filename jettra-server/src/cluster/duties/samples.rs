@@ -157,7 +157,7 @@ impl Cluster {
     /// Notes the clock of the member that asks for samples after `after`, and gives it those and all clocks.
     pub fn tell_samples(&self, from: u64, after: u64, clock: u64) -> Told<Arc<Sample>> {
         self.peers.clocks.note(from, clock, Instant::now());
-        Told { samples: self.samples.after(after), clock: crate::clock::now_ms(), clocks: self.peers.clocks.now() }
+        Told { samples: self.samples.after(after), clock: crate::sys::clock::now_ms(), clocks: self.peers.clocks.now() }
     }
 }
 
@@ -170,7 +170,7 @@ async fn ask(cluster: &Cluster, consensus: &Consensus, picture: &Picture) -> Opt
         cluster: consensus.cluster().to_owned(),
         from: consensus.id(),
         to: id,
-        body: json!({"after": cluster.samples.newest(), "clock": crate::clock::now_ms()}),
+        body: json!({"after": cluster.samples.newest(), "clock": crate::sys::clock::now_ms()}),
     };
     let asked = Instant::now();
     match peer.call_json::<Told<Sample>>("/raft/rpc/samples", &call, ASK).await {

@@ -25,11 +25,11 @@ use super::{Call, Cluster, ClusterCall, ClusterRequest, Verdict};
 use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::feature;
-use crate::lasting::Unless;
 use crate::limits;
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Member};
 use crate::state::{Answer, MemberDoc, Op};
+use crate::sys::supervise::DropGuard;
 
 /// Nodes that may be registered at once because they asked for it.
 const ASKING: usize = 64;
@@ -88,7 +88,7 @@ impl Cluster {
             let voter = if voter { None } else { Some(false) };
             let call = ClusterCall::Register { url: url.clone(), description: None, asked: None, voter };
             let request = ClusterRequest { call, dry_run: false };
-            let asked = Unless::new(|| {
+            let asked = DropGuard::new(|| {
                 node.asking.lock().remove(&url);
             });
             let registered = node.cluster_call(&Call::internal(limits::JOIN), request).await;

@@ -13,10 +13,10 @@ use super::Consensus;
 use crate::error::{Error, Result};
 use crate::raft::log::Member;
 use crate::raft::types::TypeConfig;
-use crate::seldom::Seldom;
+use crate::sys::log_limiter::LogLimiter;
 
 /// That a paused node stands for election, each half second for as long as nobody leads.
-static TAKES_OVER: LazyLock<Seldom> = LazyLock::new(Seldom::default);
+static TAKES_OVER: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
 
 impl Consensus {
     /// Adds a node that replicates and does not vote. Idempotent.

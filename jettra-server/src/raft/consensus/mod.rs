@@ -39,8 +39,8 @@ use super::succession;
 use super::types::TypeConfig;
 use crate::peers::Peers;
 use crate::planted::{self, Bug};
-use crate::remedy::{Fault, Kind};
 use crate::state::State;
+use crate::sys::fatal::{FatalError, Kind};
 
 /// Raft's timings and bounds.
 #[derive(Debug, Clone)]
@@ -102,8 +102,8 @@ impl Consensus {
         log: LogStore,
         store: Arc<StateStore>,
         peers: Arc<Peers>,
-    ) -> std::result::Result<Arc<Self>, Fault> {
-        let config = Arc::new(raft_config(cluster, settings).validate().map_err(|e| Fault::other(e.to_string()))?);
+    ) -> std::result::Result<Arc<Self>, FatalError> {
+        let config = Arc::new(raft_config(cluster, settings).validate().map_err(|e| FatalError::other(e.to_string()))?);
         let had_state = !log.is_pristine();
         let (applied_tx, applied) = watch::channel(0);
         let machine = Machine::new(store.clone(), Some(log.clone()), applied_tx);
@@ -124,7 +124,7 @@ impl Consensus {
             failed_log
                 .fault()
                 .or_else(|| failed_store.fault())
-                .unwrap_or_else(|| Fault::new(Kind::Damage, e.to_string()))
+                .unwrap_or_else(|| FatalError::new(Kind::Damage, e.to_string()))
         })?;
         *start.lock() = Start::Over;
         // A single voter has promised nothing to anyone.

@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use super::Consensus;
 use crate::raft::log::Member;
 use crate::raft::types::StoredMembership;
-use crate::remedy::Fault;
+use crate::sys::fatal::FatalError;
 
 /// A leader is believed in for so long at least: a busy machine is silent for longer than an election time-out at times.
 const BELIEF: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ pub struct Picture {
     /// On the leader: the time since each peer was last heard.
     pub silence: BTreeMap<u64, Option<Duration>>,
     /// Why Raft has stopped, where it has because of an error.
-    pub halted: Option<Fault>,
+    pub halted: Option<FatalError>,
 }
 
 /// How well a member follows this leader.
@@ -102,17 +102,17 @@ impl Consensus {
     }
 
     /// What has failed below Raft, which ends it.
-    pub fn failure(&self) -> Option<Fault> {
+    pub fn failure(&self) -> Option<FatalError> {
         self.log.fault().or_else(|| self.store.fault())
     }
 
     /// Why Raft has stopped: what failed below it where something has, since openraft's own words are for its makers.
-    pub(super) fn fault(&self, e: &impl std::fmt::Display) -> Fault {
+    pub(super) fn fault(&self, e: &impl std::fmt::Display) -> FatalError {
         self.failure().or_else(|| self.log.unread()).unwrap_or_else(|| {
             // Whoever waits for Raft asks, and there may be thousands.
             static TOLD: Once = Once::new();
             TOLD.call_once(|| tracing::error!(error = %e, "raft has stopped"));
-            Fault::other("raft has stopped, the log says why")
+            FatalError::other("raft has stopped, the log says why")
         })
     }
 

@@ -15,8 +15,8 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::raft::log::{Member, Proposal};
 use crate::raft::types::TypeConfig;
-use crate::remedy::Fault;
 use crate::state::Outcome;
+use crate::sys::fatal::FatalError;
 
 /// A command that was applied.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -157,6 +157,6 @@ impl<R: Future + Send + Unpin + 'static> Drop for UnderWay<R> {
     }
 }
 
-fn halted(why: &Fault) -> Error {
+fn halted(why: &FatalError) -> Error {
     Error::unavailable(format!("this node has stopped ({why}): see its log, and ask another node"))
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use openraft::ServerState;
 
 use super::{Consensus, Picture};
-use crate::descriptors;
 use crate::raft::log::CHUNK_BYTES;
+use crate::sys::fd_limit;
 
 /// Entries that are purged at once, at least.
 const PURGE_BATCH: u64 = 1024;
@@ -69,7 +69,7 @@ impl Consensus {
         let log = Extent { first, entries: next - first, bytes: disk, checkpoint: picture.snapshot };
         let upto = self.purge_point(&log, retain_bytes, &picture);
         // Raft stalls while the log waits for a file descriptor, so a purge can wait for the next call.
-        if upto <= first || descriptors::are_short() {
+        if upto <= first || fd_limit::are_short() {
             return;
         }
         if let Err(e) = self.raft.trigger().purge_log(upto).await {

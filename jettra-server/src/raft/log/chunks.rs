@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use raft_log::{ChunkId, RaftLog, Segment};
 
 use super::LogTypes;
-use crate::descriptors;
+use crate::sys::fd_limit;
 
 /// Files that a new chunk takes while it is made.
 const FILES: usize = 2;
@@ -42,14 +42,14 @@ impl Chunks {
         record: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<Segment>,
     ) -> io::Result<()> {
         let Err(e) = record(log) else { return Ok(()) };
-        if descriptors::shortage(&e).is_none() {
+        if fd_limit::shortage(&e).is_none() {
             return Err(e);
         }
         remove_empty(log)?;
         if !self.awaited.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 error = %e,
-                limit = ?descriptors::PATIENCE,
+                limit = ?fd_limit::PATIENCE,
                 "the log needs a new file and none can be opened: the next write waits for it, and the node ends if none comes in that time"
             );
         }
@@ -73,7 +73,7 @@ impl Chunks {
         // An empty chunk may have been removed. A power cut must not bring it back behind records that are written now:
         // the log would seem to have a gap.
         let dir = dir.to_owned();
-        let synced = tokio::task::spawn_blocking(move || descriptors::patiently(|| File::open(&dir))?.sync_all());
+        let synced = tokio::task::spawn_blocking(move || fd_limit::patiently(|| File::open(&dir))?.sync_all());
         synced.await.map_err(io::Error::other)??;
         self.awaited.store(false, Ordering::Relaxed);
         Ok(())
@@ -90,7 +90,7 @@ impl Chunks {
 }
 
 async fn wait_for(files: usize) -> io::Result<()> {
-    tokio::task::spawn_blocking(move || descriptors::wait_for(files)).await.map_err(io::Error::other)?
+    tokio::task::spawn_blocking(move || fd_limit::wait_for(files)).await.map_err(io::Error::other)?
 }
 
 /// Removes the chunk behind the one in use where one was made and nothing is in it.

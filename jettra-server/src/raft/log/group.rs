@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::entry::LogId;
 use super::{LogTypes, Shared};
-use crate::lasting::Unless;
+use crate::sys::supervise::DropGuard;
 
 /// Told, once, whether what was appended is on disk.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
@@ -158,7 +158,7 @@ impl Asked {
         };
         // Where this dies, the log ends, and with it all who wait for the next flush.
         let left = shared.clone();
-        let ended = Unless::new(move || {
+        let ended = DropGuard::new(move || {
             if let Some(shared) = left.upgrade() {
                 give_up(&shared);
             }

@@ -30,7 +30,7 @@ impl Mark {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let (newest, broken) = newest(&file);
         if broken && newest.is_none() {
-            return Err(crate::sealed::damaged(path));
+            return Err(crate::sys::checksummed::damaged(path));
         }
         if broken {
             tracing::warn!(path = %path.display(), "one of the mark's two slots is damaged: going on with the other one");

@@ -44,7 +44,7 @@ use self::recent::Recent;
 pub use self::survey::{Position, Survey};
 pub(super) use self::survey::{ends_and, entries_from};
 use crate::planted::{self, Bug};
-use crate::remedy::Fault;
+use crate::sys::fatal::FatalError;
 
 /// A chunk is closed at a size between these; purging frees whole chunks. The library holds all of the newest one in memory, and an open
 /// file for each.
@@ -104,9 +104,9 @@ struct Shared {
     chunks: Chunks,
     dir: PathBuf,
     /// The first error of a write, which ends raft.
-    fault: OnceLock<Fault>,
+    fault: OnceLock<FatalError>,
     /// The first error of a read: openraft knows whether it ends by that.
-    unread: OnceLock<Fault>,
+    unread: OnceLock<FatalError>,
     /// Told of it.
     failed: Notify,
     /// The next flush that is done panics.
@@ -118,7 +118,7 @@ impl Shared {
     /// Keeps what failed, for the person who is told why the node has ended.
     fn note<T>(&self, done: io::Result<T>) -> io::Result<T> {
         if let Err(e) = &done {
-            self.fault.get_or_init(|| Fault::io(format_args!("the raft log in {}", self.dir.display()), e));
+            self.fault.get_or_init(|| FatalError::io(format_args!("the raft log in {}", self.dir.display()), e));
             self.failed.notify_one();
         }
         done
@@ -199,9 +199,9 @@ impl LogStore {
         let config = |cut_torn_tail| config(dir, retain_bytes, cut_torn_tail);
         std::fs::create_dir_all(dir)?;
         // The directory's own name: a mark without a log would mean that it was lost. Then that of the mark beside it.
-        crate::files::keep_name(dir)?;
+        crate::sys::files::keep_name(dir)?;
         let mark = Mark::open(&mark_path(dir))?;
-        crate::files::keep_name(dir)?;
+        crate::sys::files::keep_name(dir)?;
         let chunks = check::chunks(dir)?;
         let purged = check::left_by_purge(&chunks)?;
         if !(purged.is_empty() && check::last_begins_whole(&chunks)?)
@@ -287,12 +287,12 @@ impl LogStore {
     }
 
     /// What has ended the log, if anything.
-    pub fn fault(&self) -> Option<Fault> {
+    pub fn fault(&self) -> Option<FatalError> {
         self.shared.fault.get().cloned()
     }
 
     /// What could not be read, if anything.
-    pub fn unread(&self) -> Option<Fault> {
+    pub fn unread(&self) -> Option<FatalError> {
         self.shared.unread.get().cloned()
     }
 
@@ -512,7 +512,7 @@ impl LogStore {
         let read = read.map_err(io::Error::other)?;
         if let Err(e) = &read {
             let what = format_args!("the raft log in {} cannot be read", self.shared.dir.display());
-            self.shared.unread.get_or_init(|| Fault::io(what, e));
+            self.shared.unread.get_or_init(|| FatalError::io(what, e));
         }
         read
     }

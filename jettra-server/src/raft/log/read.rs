@@ -120,7 +120,7 @@ impl LogStore {
 /// The entries from index `first` on that the chunk at `path` appends and does not truncate again. A record at the end may still
 /// be in the middle of being written.
 fn entries_in(path: &Path, first: u64) -> io::Result<BTreeMap<u64, Entry>> {
-    let bytes = crate::descriptors::patiently(|| std::fs::read(path))?;
+    let bytes = crate::sys::fd_limit::patiently(|| std::fs::read(path))?;
     let (mut rest, mut entries) = (&bytes[..], BTreeMap::new());
     while let Ok(record) = Record::decode(&mut rest) {
         match record {

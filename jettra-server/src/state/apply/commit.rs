@@ -215,7 +215,7 @@ impl<'a> Covered<'a> {
                 }
                 // What cannot be in the index is not there.
                 let keys = index.definition.keys_of(body).unwrap_or_default();
-                keys.iter().any(|key| ranges.contains(&crate::random::to_hex(key)))
+                keys.iter().any(|key| ranges.contains(&crate::sys::random::to_hex(key)))
             })
         }))
     }

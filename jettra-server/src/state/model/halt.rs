@@ -1,8 +1,8 @@
 //! What stops a node, as opposed to what answers a request.
 
 use crate::error::Error;
-use crate::remedy::{Fault, Kind};
 use crate::storage::StorageError;
+use crate::sys::fatal::{FatalError, Kind};
 
 /// Going on would serve damage or make replicas differ: the node stops and says why.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -46,14 +46,14 @@ impl Halt {
     }
 
     /// What a person is told.
-    pub fn fault(&self) -> Fault {
+    pub fn fault(&self) -> FatalError {
         let kind = match self {
             Halt::Storage(e) => e.kind,
             Halt::Damage { .. } => Kind::Damage,
             Halt::Command { .. } | Halt::Level { .. } => Kind::OtherVersion,
             Halt::Misuse { .. } => Kind::Other,
         };
-        Fault::new(kind, self.to_string())
+        FatalError::new(kind, self.to_string())
     }
 
     pub(in crate::state) fn damage(what: impl Into<String>) -> Self {

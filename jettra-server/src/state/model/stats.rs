@@ -48,7 +48,7 @@ impl Stats {
 
     /// The stored form as hexadecimal digits: the same where nothing has changed.
     pub fn mark(&self) -> String {
-        crate::random::to_hex(&self.encode())
+        crate::sys::random::to_hex(&self.encode())
     }
 
     /// Reads the stored form.

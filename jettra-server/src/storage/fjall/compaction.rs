@@ -17,9 +17,9 @@ use super::pace::Pace;
 use super::rewrite::{self, Output, free_bytes};
 use super::tree::Tree;
 use super::{MAX_RUNS, guarded, tables};
-use crate::descriptors;
-use crate::remedy::Kind;
 use crate::storage::{Result, StorageError, Urgency};
+use crate::sys::fatal::Kind;
+use crate::sys::fd_limit;
 
 /// With so many runs that are not merged yet each write gives merges some time. If one write waited for all that is due, clients
 /// would wait for longer than their requests may take.
@@ -104,7 +104,7 @@ impl Compaction {
         let writing = self.merger.writing.lock();
         self.merger.works()?;
         if runs() >= MAX_RUNS {
-            let kind = if descriptors::has_room(FILES_BESIDE_RUNS) { Kind::DiskFull } else { Kind::ProcessFiles };
+            let kind = if fd_limit::has_room(FILES_BESIDE_RUNS) { Kind::DiskFull } else { Kind::ProcessFiles };
             let what = format!("{} runs cannot be merged, and no more can be added", runs());
             return Err(StorageError::of_kind(self.merger.tree.path(), kind, what));
         }
@@ -117,7 +117,7 @@ impl Compaction {
         let is_postponed = urgency == Urgency::Idle && !self.pace.is_calm();
         let Some(mut collector) = merger.one.try_lock().filter(|_| !is_postponed) else { return Ok(true) };
         merger.works()?;
-        if !descriptors::has_room(FILES_BESIDE_RUNS) {
+        if !fd_limit::has_room(FILES_BESIDE_RUNS) {
             return Ok(true);
         }
         match collector.step(&merger.tree, urgency)? {
@@ -197,7 +197,7 @@ impl Merger {
         let _one = self.one.lock();
         self.works()?;
         // It can be done later; the next write asks for it again.
-        if !descriptors::has_room(FILES_A_MERGE.max(self.tree.runs() + FILES_BESIDE_RUNS)) || !self.has_room() {
+        if !fd_limit::has_room(FILES_A_MERGE.max(self.tree.runs() + FILES_BESIDE_RUNS)) || !self.has_room() {
             return Ok(false);
         }
         let tree = self.tree.library();
@@ -228,7 +228,7 @@ impl Merger {
         let (tree, tables) = (&self.tree, self.tree.tables());
         let sizes: Vec<u64> = tables.level_zero().chunks(1).map(tables::bytes).collect();
         let chosen = rewrite::choose_runs(&sizes, free_bytes(&tree.dir), is_required);
-        let Some(chosen) = chosen.filter(|_| descriptors::has_room(FILES_BESIDE_RUNS)) else { return Ok(false) };
+        let Some(chosen) = chosen.filter(|_| fd_limit::has_room(FILES_BESIDE_RUNS)) else { return Ok(false) };
         let output = Output { dir: &tree.dir, id: tree.new_table_id()?, pace: &tree.settings.pace };
         let runs = &tables.level_zero()[chosen.clone()];
         let merged = match guarded(tree.path(), "merge", || rewrite::merge_runs(runs, &output)) {

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use lsm_tree::Error;
 
-use crate::lasting::panic_text;
-use crate::remedy::Kind;
 use crate::storage::StorageError;
+use crate::sys::fatal::Kind;
+use crate::sys::supervise::panic_text;
 
 /// What failed while `doing` something in the store at `path`.
 pub(super) fn of(path: &Path, doing: &str, error: &Error) -> StorageError {

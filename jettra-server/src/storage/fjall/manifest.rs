@@ -25,9 +25,9 @@ use bytes::{Buf as _, BufMut as _};
 use lsm_tree::Table;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::descriptors::patiently;
-use crate::sealed;
 use crate::storage::{Result, StorageError, mark_path};
+use crate::sys::checksummed;
+use crate::sys::fd_limit::patiently;
 
 /// What `current` says.
 struct Current {
@@ -69,20 +69,21 @@ pub(super) fn prepare(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> R
         fs::remove_dir_all(&fresh).map_err(failed)?;
     }
     make(&fresh)?;
-    crate::files::keep_all(&fresh).and_then(|()| crate::files::replace(&fresh, &tree)).map_err(failed)?;
+    crate::sys::files::keep_all(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)?;
     Ok(tree)
 }
 
 /// Notes that a checkpoint has written manifest `number`, which must be on disk. Returns when the note is on disk.
 pub(super) fn mark(store: &Path, number: u64) -> Result<()> {
     let mark = mark_path(store);
-    crate::files::write(&mark, sealed::line(&number.to_string()).as_bytes()).map_err(|e| StorageError::io(&mark, &e))
+    crate::sys::files::write(&mark, checksummed::line(&number.to_string()).as_bytes())
+        .map_err(|e| StorageError::io(&mark, &e))
 }
 
 fn marked(mark: &Path) -> io::Result<Option<u64>> {
-    let Some(bytes) = sealed::bytes_of(mark)? else { return Ok(None) };
-    let number = sealed::read_line(&bytes).and_then(|text| text.parse().ok());
-    number.ok_or_else(|| sealed::damaged(mark)).map(Some)
+    let Some(bytes) = checksummed::bytes_of(mark)? else { return Ok(None) };
+    let number = checksummed::read_line(&bytes).and_then(|text| text.parse().ok());
+    number.ok_or_else(|| checksummed::damaged(mark)).map(Some)
 }
 
 /// Fails where the manifest in use is not as it was written, or older than `marked`.
@@ -148,9 +149,9 @@ pub(super) fn replace_tables(tree: &Path, levels: &Levels) -> io::Result<()> {
     }
     let bytes = archive.into_inner().map_err(|e| io::Error::other(format!("{e:?}")))?.into_inner();
     let next = current + 1;
-    crate::files::write(&tree.join(format!("v{next}")), &bytes)?;
+    crate::sys::files::write(&tree.join(format!("v{next}")), &bytes)?;
     let pointer = [&next.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]].concat();
-    crate::files::write(&tree.join("current"), &pointer)
+    crate::sys::files::write(&tree.join("current"), &pointer)
 }
 
 fn encode(levels: &Levels) -> io::Result<Vec<u8>> {

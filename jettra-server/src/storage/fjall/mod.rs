@@ -45,8 +45,8 @@ use lsm_tree::AbstractTree as _;
 use self::compaction::Compaction;
 use self::tree::{Settings, Tree};
 use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range};
-use crate::descriptors;
-use crate::remedy::Kind;
+use crate::sys::fatal::Kind;
+use crate::sys::fd_limit;
 
 /// A write fails rather than add a run to this many in level 0. The library writes an unreadable manifest from 256 on.
 const MAX_RUNS: usize = 200;
@@ -80,10 +80,9 @@ fn retrying<T>(path: &Path, doing: &str, call: impl Fn() -> lsm_tree::Result<T>)
     loop {
         match guarded(path, doing, &call) {
             Err(e)
-                if matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles)
-                    && began.elapsed() < descriptors::PATIENCE =>
+                if matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles) && began.elapsed() < fd_limit::PATIENCE =>
             {
-                std::thread::sleep(descriptors::PAUSE);
+                std::thread::sleep(fd_limit::PAUSE);
             }
             done => return done,
         }
@@ -153,7 +152,7 @@ impl Engine for FjallEngine {
 
     fn write(&self, batch: &Batch) -> Result<()> {
         // So that a write is rarely begun in vain.
-        descriptors::wait_for(FILES_A_WRITE).map_err(|e| StorageError::io(self.path(), &e))?;
+        fd_limit::wait_for(FILES_A_WRITE).map_err(|e| StorageError::io(self.path(), &e))?;
         let _writing = self.compaction.keep_up()?;
         let (tree, pace) = (self.tree.library(), &self.tree.settings.pace);
         retrying(self.path(), "write", || {
@@ -188,6 +187,6 @@ impl Engine for FjallEngine {
     }
 
     fn can_write(&self) -> bool {
-        descriptors::has_room(FILES_A_WRITE)
+        fd_limit::has_room(FILES_A_WRITE)
     }
 }

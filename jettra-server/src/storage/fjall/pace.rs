@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use lsm_tree::compaction::filter::Context;
 use lsm_tree::compaction::{CompactionFilter, Factory, ItemAccessor, Verdict};
 
-use crate::machine::disk_space;
+use crate::sys::host_metrics::disk_space;
 
 /// Bytes that are synced at once on a disk with fast syncs.
 const PART: usize = 2 << 20;

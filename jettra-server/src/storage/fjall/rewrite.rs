@@ -20,9 +20,9 @@ use super::pace::{Pace, SpaceGuard};
 use super::tables::{self, Run};
 use super::tree::{BLOCK, OPEN_TABLES};
 use super::{MAX_RUNS, guarded};
-use crate::machine::disk_space;
-use crate::remedy::Kind;
 use crate::storage::{Result, StorageError};
+use crate::sys::fatal::Kind;
+use crate::sys::host_metrics::disk_space;
 
 /// The maximum number of runs that one step merges.
 const MAX_MERGED_RUNS: usize = 32;

@@ -12,8 +12,8 @@ use proptest::prelude::*;
 use super::compaction::MOST_RUNS;
 use super::tree::Settings;
 use super::{FjallEngine, MAX_RUNS};
-use crate::files::disk_bytes;
 use crate::storage::{Batch, ChunkLimit, Engine as _, Order, Urgency};
+use crate::sys::files::disk_bytes;
 
 const ALL: ChunkLimit = ChunkLimit { pairs: usize::MAX, bytes: usize::MAX };
 
@@ -120,7 +120,7 @@ fn a_write_fails_before_the_manifest_overflows() {
     let mut batch = Batch::default();
     batch.put(vec![0], Bytes::from_static(b"new"));
     let error = engine.write(&batch).unwrap_err();
-    assert!(error.kind == crate::remedy::Kind::DiskFull && error.what.contains("runs cannot be merged"), "{error}");
+    assert!(error.kind == crate::sys::fatal::Kind::DiskFull && error.what.contains("runs cannot be merged"), "{error}");
 
     manifests.iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
     engine.write(&batch).unwrap();

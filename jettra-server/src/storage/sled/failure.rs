@@ -3,9 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use crate::lasting::panic_text;
-use crate::remedy::Kind;
 use crate::storage::StorageError;
+use crate::sys::fatal::Kind;
+use crate::sys::supervise::panic_text;
 
 /// The library wraps what the operating system said, and keeps only its kind and its words.
 pub(super) fn kind_of(error: &io::Error) -> Kind {

@@ -14,9 +14,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::descriptors::patiently;
-use crate::sealed;
 use crate::storage::{StorageError, mark_path};
+use crate::sys::checksummed;
+use crate::sys::fd_limit::patiently;
 
 /// Which metadata log was the last one, and how many bytes it had.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,18 +43,18 @@ impl Mark {
     /// The mark kept for the store at `store`.
     pub fn load(store: &Path) -> io::Result<Option<Mark>> {
         let path = mark_path(store);
-        let Some(bytes) = sealed::bytes_of(&path)? else { return Ok(None) };
-        let numbers = sealed::read_line(&bytes).and_then(|text| text.split_once(' '));
+        let Some(bytes) = checksummed::bytes_of(&path)? else { return Ok(None) };
+        let numbers = checksummed::read_line(&bytes).and_then(|text| text.split_once(' '));
         let mark = numbers.and_then(|(log, bytes)| Some(Mark { log: log.parse().ok()?, bytes: bytes.parse().ok()? }));
-        mark.ok_or_else(|| sealed::damaged(&path)).map(Some)
+        mark.ok_or_else(|| checksummed::damaged(&path)).map(Some)
     }
 
     /// Keeps the mark for the store at `store`, whose sled files are in `tree`. Returns when it is on disk.
     pub fn store(self, store: &Path, tree: &Path) -> io::Result<()> {
         // sled makes a new log's name durable only with the first frame in it.
         patiently(|| fs::File::open(tree.join("metadata")))?.sync_all()?;
-        let line = sealed::line(&format!("{} {}", self.log, self.bytes));
-        crate::files::write(&mark_path(store), line.as_bytes())
+        let line = checksummed::line(&format!("{} {}", self.log, self.bytes));
+        crate::sys::files::write(&mark_path(store), line.as_bytes())
     }
 }
 

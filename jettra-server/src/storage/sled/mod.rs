@@ -52,7 +52,7 @@ use self::large::{Head, Stored};
 use self::values::whole;
 use super::batch::Write;
 use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, mark_path};
-use crate::descriptors;
+use crate::sys::fd_limit;
 
 /// Entries in a leaf. A flush rewrites whole leaves, so small ones suit scattered writes; it is fixed for a store.
 const LEAF_FANOUT: usize = 256;
@@ -177,7 +177,7 @@ impl SledEngine {
 
     fn flush(&self) -> Result<()> {
         // It may begin a new file of its metadata, and does not try again.
-        descriptors::wait_for_one();
+        fd_limit::wait_for_one();
         self.with("flush", |tree| tree.flush().map(drop))
     }
 
@@ -415,7 +415,7 @@ fn make_tree(config: &SledConfig) -> Result<()> {
         fs::remove_dir_all(&fresh).map_err(failed)?;
     }
     drop(open_db(config, "tree.new")?);
-    crate::files::keep_all(&fresh).and_then(|()| crate::files::replace(&fresh, &tree)).map_err(failed)
+    crate::sys::files::keep_all(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)
 }
 
 fn open_db(config: &SledConfig, name: &str) -> Result<Db> {

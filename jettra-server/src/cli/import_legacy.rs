@@ -1,0 +1,501 @@
+//! `jettra-server import-jettradbvm`: a data directory of the old product, written into a running cluster, or into an empty
+//! directory with which a node begins later.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use serde_json::{Map, Value, json};
+
+use crate::auth::UserChange;
+use crate::config::{Config, FileText, Flags};
+use crate::document::rule::Rules;
+use crate::legacy::walk::{self, OldCollection};
+use crate::node;
+use crate::state::RULES;
+
+/// Documents and bytes in one request.
+const BATCH: usize = 500;
+const BATCH_BYTES: usize = 4 << 20;
+/// Between two lines that say how far a collection is.
+const PROGRESS: Duration = Duration::from_secs(2);
+/// The database in which the old product kept its users.
+const SYSTEM: &str = "_system";
+/// The fields of a user that are imported, in addition to the name.
+const USER_FIELDS: [&str; 3] = ["password", "role", "allowed_dbs"];
+
+/// What to bring over, and where to.
+#[derive(Debug, Clone, Args)]
+pub struct ImportArgs {
+    /// The old product's data directory; its server does not run
+    #[arg(value_name = "OLD_DATA_DIR")]
+    pub dir: PathBuf,
+    /// A node of the cluster that takes it
+    #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
+    pub url: String,
+    /// Write it into this empty directory instead, as the data of a node that is started with it later
+    #[arg(long, value_name = "DIR", conflicts_with = "url")]
+    pub data_dir: Option<PathBuf>,
+    /// PEM file of the authority of its certificate, where that is none of the system's
+    #[arg(long, value_name = "FILE")]
+    pub cacert: Option<PathBuf>,
+    /// The administrator's name; the password is in the environment: JETTRA_PASSWORD
+    #[arg(long, value_name = "NAME", default_value = "admin")]
+    pub user: String,
+    /// Only read it all and say what would come over
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+/// What has come over.
+#[derive(Default)]
+struct Report {
+    documents: u64,
+    unchanged: u64,
+    versions: u64,
+    indexes: u64,
+    users: u64,
+    problems: Vec<String>,
+}
+
+impl Report {
+    fn problem(&mut self, place: impl std::fmt::Display, why: impl std::fmt::Display) {
+        self.problems.push(format!("{place}: {why}"));
+    }
+}
+
+struct Importer<'a> {
+    args: &'a ImportArgs,
+    http: reqwest::Client,
+    /// As whom it asks; nobody before there is a password.
+    login: Option<(String, String)>,
+    report: Report,
+}
+
+/// Brings it over; returns the program's exit code: 0 where all came, 1 where something did not, 2 where nothing could be done.
+pub async fn run(args: ImportArgs) -> u8 {
+    let Some(dir) = args.data_dir.clone() else { return bring_over(args).await };
+    into_directory(args, &dir).await.unwrap_or_else(|why| {
+        crate::sys::stdio::complain(format_args!("jettra-server: {why}"));
+        2
+    })
+}
+
+/// Has a node run with the directory for as long as it takes.
+async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
+    if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
+        let dir = dir.display();
+        return Err(format!(
+            "{dir} is not empty: name another directory; or start the node that has it, and give its --url"
+        ));
+    }
+    databases(&args)?;
+    // To try it takes a node too.
+    let tried = std::env::temp_dir().join(format!("jettra-import-{}", crate::sys::random::hex::<8>()));
+    let data = if args.dry_run { &tried } else { dir };
+    let free = std::net::TcpListener::bind(("127.0.0.1", 0)).and_then(|listener| listener.local_addr());
+    let port = free.map_err(|e| format!("there is no free port: {e}"))?.port();
+    let text = json!({ "Host": "127.0.0.1", "Port": port, "DataDir": data }).to_string();
+    let file = FileText { path: data.join("config.json"), text };
+    let config = Config::resolve(Some(&file), &BTreeMap::new(), &Flags::default()).map_err(|e| e.to_string())?.config;
+    let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
+    let mut node = Box::pin(node::run(config, async {
+        stopped.await.ok();
+    }));
+    let (is_dry, args) = (args.dry_run, ImportArgs { url: format!("http://127.0.0.1:{port}"), ..args });
+    let http = reqwest::Client::builder().no_proxy().build().map_err(|e| e.to_string())?;
+    let importing = async {
+        let ready = format!("{}/readyz", args.url);
+        while !http.get(&ready).send().await.is_ok_and(|answer| answer.status().is_success()) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        bring_over(args).await
+    };
+    let code = tokio::select! {
+        ended = &mut node => return Err(ended.err().map_or_else(|| "the node ended".to_owned(), |e| e.to_string())),
+        code = importing => code,
+    };
+    drop(stop);
+    node.await.map_err(|e| e.to_string())?;
+    if is_dry {
+        std::fs::remove_dir_all(&tried).ok();
+    } else if code < 2 {
+        crate::sys::stdio::say!("start the node with it: jettra-server --data-dir {}", dir.display());
+    }
+    Ok(code)
+}
+
+/// What there is to bring over.
+fn databases(args: &ImportArgs) -> Result<BTreeMap<String, BTreeMap<String, OldCollection>>, String> {
+    let databases = walk::databases(&args.dir).map_err(|e| format!("{}: {e}", args.dir.display()))?;
+    if databases.is_empty() {
+        return Err(format!("{} holds no data of JettraDBVM: name its DataDir", args.dir.display()));
+    }
+    Ok(databases)
+}
+
+async fn bring_over(args: ImportArgs) -> u8 {
+    let done = async {
+        let databases = databases(&args)?;
+        let tls = crate::tls::client_of(args.cacert.as_deref())?;
+        let http = reqwest::Client::builder()
+            .tls_backend_preconfigured(tls)
+            .no_proxy()
+            .timeout(Duration::from_secs(120))
+            .build();
+        let mut importer = Importer {
+            args: &args,
+            http: http.map_err(|e| e.to_string())?,
+            login: std::env::var("JETTRA_PASSWORD").ok().map(|password| (args.user.clone(), password)),
+            report: Report::default(),
+        };
+        importer.ask("GET", "/api/whoami", None).await?;
+        for (db, collections) in databases.iter().filter(|(db, _)| *db != SYSTEM) {
+            importer.database(db, collections).await?;
+        }
+        // With the first administrator everybody needs a password: so they come last.
+        if let Some(collections) = databases.get(SYSTEM) {
+            importer.users(collections).await?;
+        }
+        Ok::<_, String>(importer.report)
+    };
+    match done.await {
+        Ok(report) => tell(&args, &report),
+        Err(why) => {
+            crate::sys::stdio::complain(format_args!("jettra-server: {why}"));
+            2
+        }
+    }
+}
+
+fn tell(args: &ImportArgs, report: &Report) -> u8 {
+    let verb = if args.dry_run { "would come over" } else { "came over" };
+    crate::sys::stdio::say!(
+        "{verb}: {} documents ({} were there already), {} older states, {} indexes, {} users",
+        report.documents,
+        report.unchanged,
+        report.versions,
+        report.indexes,
+        report.users
+    );
+    if report.problems.is_empty() {
+        return 0;
+    }
+    crate::sys::stdio::say!("{} things did not:", report.problems.len());
+    report.problems.iter().for_each(|problem| crate::sys::stdio::say!("  {problem}"));
+    1
+}
+
+impl Importer<'_> {
+    /// Sends a request; an error of the cluster is text, with its code in front.
+    async fn ask(&self, method: &str, path: &str, body: Option<Vec<u8>>) -> Result<Value, String> {
+        let method = reqwest::Method::from_bytes(method.as_bytes()).map_err(|e| e.to_string())?;
+        let mut request = self.http.request(method, format!("{}{path}", self.args.url.trim_end_matches('/')));
+        if let Some((user, password)) = &self.login {
+            request = request.basic_auth(user, Some(password));
+        }
+        if let Some(body) = body {
+            request = request.body(body);
+        }
+        let answer = request.send().await.map_err(|e| format!("{}: {e}", self.args.url))?;
+        let is_fine = answer.status().is_success();
+        let body = answer.bytes().await.map_err(|e| e.to_string())?;
+        let told: Value =
+            serde_json::from_slice(&body).map_err(|e| format!("{} is no JettraDB: {e}", self.args.url))?;
+        if is_fine {
+            return Ok(told);
+        }
+        let text = |name: &str| told["error"][name].as_str().unwrap_or_default().to_owned();
+        Err(format!("{}: {}", text("code"), text("message")))
+    }
+
+    /// The same for what changes something: nothing in a dry run.
+    async fn change(&self, method: &str, path: &str, body: Vec<u8>) -> Result<Value, String> {
+        if self.args.dry_run { Ok(Value::Null) } else { self.ask(method, path, Some(body)).await }
+    }
+
+    async fn database(&mut self, db: &str, collections: &BTreeMap<String, OldCollection>) -> Result<(), String> {
+        crate::sys::stdio::say!("{db}");
+        let engine = collections.get("_engine").and_then(|engine| engine.documents.values().next());
+        let engine = engine.and_then(|path| serde_json::from_slice::<Value>(&walk::read(path).ok()?).ok());
+        let engine = engine.and_then(|engine| engine["name"].as_str().map(str::to_owned));
+        let new = json!({ "name": db, "engine": engine });
+        if let Err(why) = self.change("POST", "/api/dbs", new.to_string().into_bytes()).await {
+            self.report.problem(db, why);
+            return Ok(());
+        }
+        // The rules come last: what they refer to is there then.
+        let last = collections.iter().filter(|(col, _)| *col == RULES);
+        for (col, collection) in
+            collections.iter().filter(|(col, _)| !matches!(col.as_str(), "_engine" | RULES)).chain(last)
+        {
+            self.collection(db, col, collection).await;
+        }
+        if collections.contains_key(RULES) && !self.args.dry_run {
+            self.check_rules(db).await;
+        }
+        Ok(())
+    }
+
+    async fn collection(&mut self, db: &str, col: &str, collection: &OldCollection) {
+        if collection.documents.is_empty() {
+            let new = json!({ "database": db, "collection": col });
+            if let Err(why) = self.change("POST", "/api/cols", new.to_string().into_bytes()).await {
+                self.report.problem(format!("{db}/{col}"), why);
+            }
+        }
+        self.indexes(db, col, collection).await;
+        self.documents(db, col, collection).await;
+        collection.unknown.iter().for_each(|path| self.report.problem(path.display(), walk::UNKNOWN));
+        let deleted = collection.versions.keys().filter(|id| !collection.documents.contains_key(*id)).count();
+        if deleted > 0 {
+            let why = format!("the older states of {deleted} documents that were deleted stay behind");
+            self.report.problem(format!("{db}/{col}/_versions"), why);
+        }
+    }
+
+    /// Tells of documents that have come over although they break a rule: their next write will have to mend that.
+    async fn check_rules(&self, db: &str) {
+        let told = match self.ask("POST", &format!("/api/rules/check?db={}", encoded(db)), None).await {
+            Ok(told) => told,
+            Err(why) => return crate::sys::stdio::say!("  its rules were not checked: {why}"),
+        };
+        for broken in told["violations"].as_array().into_iter().flatten() {
+            let [col, id, why] = ["col", "id", "message"].map(|name| broken[name].as_str().unwrap_or_default());
+            crate::sys::stdio::say!("  {col}/{id} breaks a rule, and its next write has to mend that: {why}");
+        }
+        if told["more"] == true {
+            crate::sys::stdio::say!("  and more do: when these are mended, `check rules` in the shell lists the next");
+        }
+    }
+
+    async fn indexes(&mut self, db: &str, col: &str, collection: &OldCollection) {
+        let Some(path) = &collection.indexes else { return };
+        let place = format!("{db}/{col}: index");
+        let defined = match walk::read(path).and_then(|json| walk::indexes(&json)) {
+            Ok(defined) => defined,
+            Err(why) => return self.report.problem(path.display(), why),
+        };
+        for index in defined {
+            let field = index.fields.join(",");
+            let mut body = index.definition();
+            (body["database"], body["collection"]) = (db.into(), col.into());
+            match self.change("POST", "/api/index", body.to_string().into_bytes()).await {
+                Ok(_) => self.report.indexes += 1,
+                Err(why) => self.report.problem(format!("{place} on {field}"), why),
+            }
+        }
+    }
+
+    async fn documents(&mut self, db: &str, col: &str, collection: &OldCollection) {
+        let all: Vec<_> = collection.documents.iter().collect();
+        let mut told = Instant::now();
+        for (n, chunk) in all.chunks(BATCH).enumerate() {
+            if told.elapsed() >= PROGRESS {
+                crate::sys::stdio::say!("  {col}: {} of {} documents", n * BATCH, all.len());
+                told = Instant::now();
+            }
+            let ids: Vec<&str> = chunk.iter().map(|(id, _)| id.as_str()).collect();
+            let known = match self.known(db, col, &ids).await {
+                Ok(known) => known,
+                Err(why) => {
+                    self.report.problem(format!("{db}/{col}: {} documents", ids.len()), why);
+                    continue;
+                }
+            };
+            let mut now = Vec::new();
+            let mut older: Vec<Vec<Vec<u8>>> = Vec::new();
+            for (id, path) in chunk {
+                let document = match read_document(col, id, path) {
+                    Ok(document) => document,
+                    Err(why) => {
+                        self.report.problem(path.display(), why);
+                        continue;
+                    }
+                };
+                let versions: Vec<_> = collection.versions.get(*id).into_iter().flatten().collect();
+                let missing = match known.get(*id) {
+                    // So that it can be repeated: what is there as it was is not written again.
+                    Some(there) if same(there, &document) => {
+                        self.report.unchanged += 1;
+                        continue;
+                    }
+                    // What a run that broke off has left is an older state of it; else somebody has changed it here.
+                    Some(there) => {
+                        let is_there =
+                            |path: &&PathBuf| read_document(col, id, path).is_ok_and(|version| same(there, &version));
+                        let same: Vec<usize> = (0..versions.len()).filter(|n| is_there(&versions[*n])).collect();
+                        // Where it was so more than once, the states that are there already say which it is.
+                        let written = if same.len() > 1 { self.states(db, col, id).await } else { 0 };
+                        let Some(place) = same.iter().find(|place| **place >= written).or(same.last()) else {
+                            self.report.problem(
+                                format!("{db}/{col}/{id}"),
+                                "is there already and is another one: it stays as it is",
+                            );
+                            continue;
+                        };
+                        &versions[place + 1..]
+                    }
+                    None => &versions[..],
+                };
+                for (n, path) in missing.iter().enumerate() {
+                    match read_document(col, id, path) {
+                        Ok(version) => {
+                            older.resize_with(older.len().max(n + 1), Vec::new);
+                            older[n].push(version);
+                        }
+                        Err(why) => self.report.problem(path.display(), why),
+                    }
+                }
+                now.push(document);
+            }
+            for states in older {
+                self.report.versions += self.write(db, col, states).await;
+            }
+            self.report.documents += self.write(db, col, now).await;
+        }
+    }
+
+    /// How many older states of a document are there.
+    async fn states(&self, db: &str, col: &str, id: &str) -> usize {
+        let path = format!("/api/versions?db={}&col={}&id={}", encoded(db), encoded(col), encoded(id));
+        self.ask("GET", &path, None).await.ok().and_then(|states| Some(states.as_array()?.len())).unwrap_or(0)
+    }
+
+    /// What is there of these documents.
+    async fn known(&self, db: &str, col: &str, ids: &[&str]) -> Result<BTreeMap<String, Value>, String> {
+        let body = json!({ "db": db, "col": col, "filter": { "_id": { "$in": ids } }, "limit": 0 });
+        let found = self.ask("POST", "/api/query", Some(body.to_string().into_bytes())).await?;
+        let found = found.as_array().cloned().unwrap_or_default().into_iter();
+        Ok(found.filter_map(|document| Some((document["_id"].as_str()?.to_owned(), document))).collect())
+    }
+
+    /// Writes documents together; where that is refused, one by one, so that only those that are wrong stay behind.
+    /// Says how many were written.
+    async fn write(&mut self, db: &str, col: &str, documents: Vec<Vec<u8>>) -> u64 {
+        let path = format!("/api/docs?db={}&col={}", encoded(db), encoded(col));
+        let mut batches: Vec<Vec<Vec<u8>>> = vec![Vec::new()];
+        let mut bytes = 0;
+        for document in documents {
+            bytes += document.len();
+            if bytes > BATCH_BYTES {
+                bytes = document.len();
+                batches.push(Vec::new());
+            }
+            batches.last_mut().into_iter().for_each(|batch| batch.push(document.clone()));
+        }
+        let mut written = 0;
+        for batch in batches.into_iter().filter(|batch| !batch.is_empty()) {
+            if self.change("POST", &path, batch.join(&b'\n')).await.is_ok() {
+                written += batch.len() as u64;
+                continue;
+            }
+            for document in batch {
+                match self.change("POST", &path, document.clone()).await {
+                    Ok(_) => written += 1,
+                    Err(why) => {
+                        let document: Value = serde_json::from_slice(&document).unwrap_or_default();
+                        let id = document["_id"].as_str().unwrap_or_default();
+                        self.report.problem(format!("{db}/{col}/{id}"), why);
+                    }
+                }
+            }
+        }
+        written
+    }
+
+    async fn users(&mut self, collections: &BTreeMap<String, OldCollection>) -> Result<(), String> {
+        let known = self.ask("GET", "/api/users", None).await?;
+        let is_known = |name: &str| known.as_array().is_some_and(|all| all.iter().any(|user| user["_id"] == name));
+        let mut users = Vec::new();
+        for path in collections.get("_users").into_iter().flat_map(|users| users.documents.values()) {
+            let read =
+                walk::read(path).and_then(|json| serde_json::from_slice::<Value>(&json).map_err(|e| e.to_string()));
+            match read {
+                Ok(user) => users.push((user, path)),
+                Err(why) => self.report.problem(path.display(), why),
+            }
+        }
+        let mut users = without_duplicates(users);
+        users.sort_by_key(|user| user["role"] == "admin");
+        for user in users {
+            let name = user_name(&user);
+            if is_known(name) {
+                continue;
+            }
+            let change = UserChange {
+                role: user["role"].as_str().map(str::to_owned),
+                databases: serde_json::from_value(user["allowed_dbs"].clone()).ok(),
+                password: user["password"].as_str().map(str::to_owned),
+            };
+            // Checked here too, so that a dry run finds what the node would reject.
+            if let Err(e) = change.check_new(name) {
+                self.report.problem(format!("user {name}"), e.message());
+                continue;
+            }
+            let mut body = Map::from_iter([("username".to_owned(), name.into())]);
+            for field in USER_FIELDS {
+                if let Some(value) = user.get(field).filter(|value| !value.is_null()) {
+                    body.insert(field.to_owned(), value.clone());
+                }
+            }
+            match self.change("POST", "/api/users", Value::Object(body).to_string().into_bytes()).await {
+                Ok(_) => {
+                    self.report.users += 1;
+                    if user["role"] == "admin" && !self.args.dry_run && self.login.is_none() {
+                        let password = user["password"].as_str().unwrap_or_default();
+                        self.login = Some((name.to_owned(), password.to_owned()));
+                    }
+                }
+                Err(why) => self.report.problem(format!("user {name}"), why),
+            }
+        }
+        Ok(())
+    }
+}
+
+fn user_name(user: &Value) -> &str {
+    user["username"].as_str().or_else(|| user["_id"].as_str()).unwrap_or_default()
+}
+
+/// One document for each user name. A follower of JettraDBVM holds its own `admin` and a copy of the leader's. The file
+/// that was written last wins, since it has the current password.
+fn without_duplicates(mut users: Vec<(Value, &PathBuf)>) -> Vec<Value> {
+    users.sort_by_cached_key(|(_, path)| std::cmp::Reverse(path.metadata().and_then(|file| file.modified()).ok()));
+    let mut unique: BTreeMap<String, (Value, &PathBuf)> = BTreeMap::new();
+    for (user, path) in users {
+        let name = user_name(&user).to_owned();
+        match unique.get(&name) {
+            None => drop(unique.insert(name, (user, path))),
+            Some((newer, _)) if USER_FIELDS.iter().all(|field| newer[field] == user[field]) => {}
+            Some((_, newer)) => {
+                crate::sys::stdio::say!(
+                    "user {name} is stored twice: using {}, not {}",
+                    newer.display(),
+                    path.display()
+                );
+            }
+        }
+    }
+    unique.into_values().map(|(user, _)| user).collect()
+}
+
+/// The document in a file. Rules are looked at here, so that a dry run finds what is wrong with them too.
+fn read_document(col: &str, id: &str, path: &Path) -> Result<Vec<u8>, String> {
+    let document = walk::document(id, walk::read(path)?).and_then(|document| {
+        if col == RULES {
+            Rules::parse(&document.json)?;
+        }
+        Ok(document.json.to_vec())
+    });
+    document.map_err(|e| e.message().to_owned())
+}
+
+fn same(there: &Value, document: &[u8]) -> bool {
+    serde_json::from_slice::<Value>(document).is_ok_and(|document| document == *there)
+}
+
+fn encoded(name: &str) -> String {
+    percent_encoding::utf8_percent_encode(name, percent_encoding::NON_ALPHANUMERIC).to_string()
+}

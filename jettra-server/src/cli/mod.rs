@@ -1,0 +1,7 @@
+//! The `jettra-server` program: its command line, logging and subcommands.
+
+mod args;
+mod demo;
+mod import_legacy;
+pub mod run;
+mod telemetry;

@@ -1,0 +1,213 @@
+//! The program `jettra-server` from its arguments to its exit code. Exit codes: 0 stopped as asked, 1 failed while running, 2 could not
+//! start as told, 130 stopped at once by a second signal.
+
+use std::io::Read;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use crate::cli::args::{Cli, RunArgs, Task};
+use crate::cli::demo;
+use crate::cli::telemetry;
+use crate::cluster::identity;
+use crate::config::{Config, ConfigError, Loaded};
+use crate::legacy;
+use crate::limits;
+use crate::offline::{recover, repair};
+use crate::sys::signals::Signals;
+use crate::sys::{fd_limit, permissions, stdio};
+use crate::{node, planted, tls};
+use clap::{CommandFactory, Parser};
+use tokio::sync::oneshot;
+
+/// How long the end waits for standard error to take the last lines.
+const LAST_LINES: Duration = Duration::from_millis(200);
+
+/// The exit code of programs that an interrupt ended: 128 + SIGINT.
+const INTERRUPTED: u8 = 130;
+
+/// Runs the program with this process's arguments; it ends the process itself.
+pub fn main() -> ExitCode {
+    permissions::from_now_on();
+    stdio::tell_of_panics();
+    // Huge pages make 34 MiB more of an idle node and nothing faster.
+    if let Err(error) = nix::sys::prctl::set_thp_disable(true) {
+        stdio::complain(format_args!("jettra-server: warning: huge pages stay on: {error}"));
+    }
+    if let Err(error) = fd_limit::raise() {
+        stdio::complain(format_args!("jettra-server: warning: the limit of open files stays as it is: {error}"));
+    }
+    let task = Cli::parse().into_task();
+    // Where a command writes for a node that does not run.
+    let dir = match &task {
+        Task::Repair(args) => Some(args.data_dir.clone()),
+        Task::Recover(args) => args.apply.clone(),
+        Task::ImportOld(args) => args.data_dir.clone(),
+        Task::Restore(args) => Some(args.data_dir.clone()),
+        _ => None,
+    };
+    let code = match task {
+        Task::Run(args) => run(args),
+        Task::Demo(args) => on_runtime(demo::run(args)).unwrap_or_else(|failed| failed),
+        Task::Repair(args) => repair::run(&args),
+        Task::Recover(args) => recover::run(&args),
+        Task::ImportOld(args) => on_runtime(legacy::import::run(args)).unwrap_or_else(|failed| failed),
+        Task::Backup(task) => recover::backup::run(&task),
+        Task::Completions { shell } => {
+            let mut text = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "jettra-server", &mut text);
+            told(&text)
+        }
+        Task::Man => {
+            let mut text = Vec::new();
+            // Writing to memory cannot fail.
+            clap_mangen::Man::new(Cli::command()).render(&mut text).unwrap_or_default();
+            told(&text)
+        }
+        Task::Certs(args) => tls::certs::run(&args),
+        Task::Restore(args) => recover::backup::restore(&args),
+    };
+    // What was refused has written nothing, and may have been somebody else's directory.
+    if let Some(dir) = dir.filter(|dir| code != 2 && identity::path(dir).exists())
+        && let Err(e) = permissions::keep_owner(&dir)
+    {
+        let dir = dir.display();
+        stdio::complain(format_args!("jettra-server: warning: {dir} has files that its owner cannot open: {e}"));
+    }
+    // Not a return: that would wait for threads that still block, such as one reading standard input.
+    exit_now(code)
+}
+
+fn told(text: &[u8]) -> u8 {
+    stdio::say!("{}", String::from_utf8_lossy(text).trim_end());
+    0
+}
+
+fn run(args: RunArgs) -> u8 {
+    let loaded = match Config::load(args.config.as_ref().or(args.config_file.as_ref()).map(AsRef::as_ref), &args.flags)
+    {
+        Ok(loaded) => loaded,
+        Err(error) => return refuse(&error),
+    };
+    if args.print_config {
+        let complain = |text: &String| stdio::complain(format_args!("jettra-server: warning: {text}"));
+        loaded.warnings.iter().for_each(complain);
+        return match stdio::print(loaded.config.masked_json_pretty()) {
+            Ok(()) => 0,
+            Err(error) => {
+                stdio::complain(format_args!("jettra-server: the configuration could not be written: {error}"));
+                1
+            }
+        };
+    }
+    let Loaded { config, warnings, note, file, .. } = loaded;
+    if let Some(document) = legacy::example_in(&config.data_dir)
+        && !args.new
+        && !identity::path(&config.data_dir).exists()
+    {
+        return refuse(&format!(
+            "{0} holds data of JettraDBVM ({1}), which is not read in place; nothing was touched: see \
+             docs/from-jettradbvm.md for the way to bring it over; choose another directory with --data-dir, or begin an \
+             empty database in this one, beside that data, with --new",
+            config.data_dir.display(),
+            document.display()
+        ));
+    }
+    if let Err(error) = telemetry::start(config.log_format, &config.log_level) {
+        return refuse(&ConfigError::Surroundings(format!("cannot write log lines: {error}")));
+    }
+    match file {
+        Some(path) => tracing::info!(path = %path.display(), "configuration read"),
+        None => tracing::info!("no config.json found: using the defaults, the environment and the flags"),
+    }
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    if let Some(warning) = planted::warning() {
+        tracing::warn!("{warning}");
+    }
+    note.iter().for_each(|note| tracing::info!("{note}"));
+    on_runtime(serve(config, args.exit_with_stdin)).unwrap_or_else(|failed| failed)
+}
+
+/// Runs the node until it ends by itself or is asked to stop.
+async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
+    let mut signals = match Signals::listen() {
+        Ok(signals) => signals,
+        Err(error) => return refuse(&format!("cannot listen for signals: {error}")),
+    };
+    let stdin_ended = exit_with_stdin.then(stdin_ended);
+    let (stop, stopped) = oneshot::channel::<()>();
+    let node = node::run(config, async {
+        // Stopped by a message or by this function's end: both mean stop.
+        stopped.await.ok();
+    });
+    tokio::pin!(node);
+
+    tokio::select! {
+        outcome = &mut node => return exit_code(outcome),
+        signal = signals.next() => tracing::info!(signal, "stopping; a second signal stops at once"),
+        () = forever_unless(stdin_ended) => tracing::info!("stopping: standard input has ended"),
+    }
+    drop(stop);
+    tokio::select! {
+        outcome = &mut node => exit_code(outcome),
+        () = tokio::time::sleep(limits::EXIT) => {
+            // Acknowledged writes are on disk, so this end is as good as any; only answers are missing.
+            tracing::warn!(after = ?limits::EXIT, "stopped without finishing every request");
+            exit_now(0)
+        }
+        signal = signals.next() => {
+            tracing::warn!(signal, "stopped at once by a second signal");
+            exit_now(INTERRUPTED)
+        }
+    }
+}
+
+/// Ends the process without dropping the node, whose stores would take their time over it. A store
+/// that is not closed is opened again as after a crash.
+fn exit_now(code: u8) -> ! {
+    stdio::flush(LAST_LINES);
+    std::process::exit(code.into())
+}
+
+fn exit_code(outcome: Result<(), node::StartError>) -> u8 {
+    match outcome {
+        Ok(()) => 0,
+        Err(error) => {
+            stdio::complain(format_args!("jettra-server: {error}"));
+            error.exit_code()
+        }
+    }
+}
+
+fn refuse(error: &dyn std::fmt::Display) -> u8 {
+    stdio::complain(format_args!("jettra-server: {error}"));
+    2
+}
+
+fn on_runtime(task: impl Future<Output = u8>) -> Result<u8, u8> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| refuse(&format!("cannot start threads: {error}: raise the limits")))?;
+    let code = runtime.block_on(task);
+    // What still runs has had its time.
+    runtime.shutdown_background();
+    Ok(code)
+}
+
+/// Ends when standard input does. The thread that reads it is left behind at the exit.
+fn stdin_ended() -> oneshot::Receiver<()> {
+    let (sender, receiver) = oneshot::channel();
+    std::thread::spawn(move || {
+        let mut buffer = [0; 256];
+        while matches!(std::io::stdin().read(&mut buffer), Ok(1..)) {}
+        drop(sender);
+    });
+    receiver
+}
+
+async fn forever_unless(ended: Option<oneshot::Receiver<()>>) {
+    match ended {
+        Some(ended) => {
+            ended.await.ok();
+        }
+        None => std::future::pending().await,
+    }
+}

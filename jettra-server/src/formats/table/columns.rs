@@ -1,0 +1,159 @@
+//! Converts a cell to JSON according to the type of its column.
+
+use jettra_client::spreadsheet;
+
+use super::cell::{self, Decimal, Shape};
+use crate::document::json::{compact, push_string};
+use crate::document::names::shown;
+
+/// The type of a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::formats) enum Type {
+    String,
+    Number,
+    Boolean,
+    /// Each cell is a JSON value.
+    Json,
+    /// A date with the day first, stored as ISO 8601 text.
+    DayFirst,
+    /// A date with the month first, stored as ISO 8601 text.
+    MonthFirst,
+    /// A cell that is a JSON number, `true`, `false` or `null` is that value; any other cell is a string.
+    Any,
+}
+
+impl Type {
+    pub fn parse(name: &str) -> Option<Type> {
+        Some(match name {
+            "string" | "text" => Type::String,
+            "number" => Type::Number,
+            "boolean" | "bool" => Type::Boolean,
+            "json" => Type::Json,
+            "dmy" => Type::DayFirst,
+            "mdy" => Type::MonthFirst,
+            "any" => Type::Any,
+            _ => return None,
+        })
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Type::String => "string",
+            Type::Number => "number",
+            Type::Boolean => "boolean",
+            Type::Json => "json",
+            Type::DayFirst => "dmy",
+            Type::MonthFirst => "mdy",
+            Type::Any => "any",
+        }
+    }
+}
+
+/// The numbers that a column accepts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Notation {
+    Known(Decimal),
+    /// The decimal separator is unknown, and a point is likely: only JSON numbers.
+    Json,
+    /// The decimal separator is unknown: only numbers that can be read in one way.
+    Unambiguous,
+}
+
+/// A column of an imported file.
+pub(super) struct Column {
+    pub name: String,
+    /// `None` until the column has a value.
+    pub kind: Option<Type>,
+    /// A cell that contradicts a declared type is an error. One that contradicts a detected type is read as [`Type::Any`].
+    pub is_declared: bool,
+    pub notation: Notation,
+    /// Whether escaped formulas keep their apostrophe.
+    pub is_raw: bool,
+    /// The cells that contradicted the detected type: their number, and the line and text of the first.
+    pub mismatches: Option<(u64, u64, String)>,
+}
+
+impl Column {
+    /// Appends a non-empty cell to `out` as JSON.
+    pub fn push(&mut self, cell: &str, line: u64, out: &mut Vec<u8>) -> Result<(), String> {
+        if self.kind.is_none() {
+            self.kind = match Shape::of(cell) {
+                Shape::Placeholder => None,
+                Shape::Boolean => Some(Type::Boolean),
+                shape if shape.is_number() => Some(Type::Number),
+                _ => Some(Type::String),
+            };
+        }
+        let kind = self.kind.unwrap_or(Type::Any);
+        if cell == "null" && !(self.is_declared && kind == Type::String) {
+            out.extend_from_slice(b"null");
+        } else if self.push_as(kind, cell, out).is_none() {
+            if self.is_declared {
+                return Err(self.type_error(kind, cell));
+            }
+            self.mismatches.get_or_insert_with(|| (0, line, shown(cell))).0 += 1;
+            self.push_as(Type::Any, cell, out);
+        }
+        Ok(())
+    }
+
+    /// Returns `None`, and appends nothing, if the cell is not of this type.
+    fn push_as(&self, kind: Type, cell: &str, out: &mut Vec<u8>) -> Option<()> {
+        match kind {
+            Type::Any if matches!(cell, "true" | "false") || cell::is_json_number(cell) => {
+                out.extend_from_slice(cell.as_bytes());
+            }
+            Type::String | Type::Any => push_string(out, if self.is_raw { cell } else { spreadsheet::unescape(cell) }),
+            Type::Number => return self.push_number(cell.trim_ascii(), out),
+            Type::Boolean => out.extend_from_slice(if cell::boolean(cell.trim_ascii())? { b"true" } else { b"false" }),
+            Type::Json => out.extend_from_slice(&compact(cell.as_bytes()).ok()?),
+            Type::DayFirst | Type::MonthFirst => {
+                push_string(out, &cell::date(cell.trim_ascii(), kind == Type::DayFirst)?)
+            }
+        }
+        Some(())
+    }
+
+    fn push_number(&self, cell: &str, out: &mut Vec<u8>) -> Option<()> {
+        let has_decimal_point = matches!(self.notation, Notation::Json | Notation::Known(Decimal::Point));
+        if cell::is_json_number(cell) && (has_decimal_point || !cell.contains('.')) {
+            out.extend_from_slice(cell.as_bytes());
+            return Some(());
+        }
+        let decimal = match self.notation {
+            Notation::Known(decimal) => decimal,
+            Notation::Json => return None,
+            Notation::Unambiguous => match Shape::of(cell) {
+                Shape::Integer | Shape::PointFraction | Shape::PointGroups => Decimal::Point,
+                Shape::CommaFraction | Shape::CommaGroups => Decimal::Comma,
+                _ => return None,
+            },
+        };
+        out.extend_from_slice(cell::number(cell, decimal)?.as_bytes());
+        Some(())
+    }
+
+    fn type_error(&self, kind: Type, cell: &str) -> String {
+        let expected = match kind {
+            Type::Number if Shape::of(cell).is_number() => {
+                "a number in this column's notation: set decimal=point or decimal=comma"
+            }
+            Type::Number => "a number",
+            Type::Boolean => "a boolean",
+            Type::DayFirst => "a date such as 31.01.2024",
+            Type::MonthFirst => "a date such as 1/31/2024",
+            Type::Json | Type::String | Type::Any => "JSON",
+        };
+        format!("{}: {} is not {expected}", shown(&self.name), shown(cell))
+    }
+
+    pub fn mismatch_warning(&self) -> Option<String> {
+        let ((count, line, cell), kind) = (self.mismatches.as_ref()?, self.kind?.name());
+        let cells = if *count == 1 { "1 cell does".to_owned() } else { format!("{count} cells do") };
+        Some(format!(
+            "column {}: {cells} not match the detected type {kind} and kept the type that the text suggests (first in line \
+             {line}: {cell}); types= sets one type for the column",
+            shown(&self.name)
+        ))
+    }
+}

@@ -1,0 +1,5 @@
+//! Tools that work on the data directory of a stopped node: repair, quorum recovery and restore.
+
+mod data_dir;
+pub mod recover;
+pub mod repair;

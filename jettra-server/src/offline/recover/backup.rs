@@ -1,0 +1,214 @@
+//! `jettra-server backup` and `jettra-server restore`: what can be done with a backup without a node.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::{Args, Subcommand};
+use comfy_table::Table;
+
+use super::switch::NAMES;
+use super::{NewCluster, begin_in};
+use crate::backup::file::{Backup, Manifest, moment};
+use crate::cluster::identity::Identity;
+use crate::raft::Position;
+use crate::state::{Importer, State};
+use crate::storage::{Options, Store};
+
+/// Where a state is restored, in the data directory that it is for.
+const WORKSHOP: &str = ".restoring";
+/// What an empty directory may have: the rest of a restore that was cut off, what a node has left that did not start on it,
+/// and what a file system makes itself.
+const PASSED_OVER: [&str; 3] = [WORKSHOP, "lock", "lost+found"];
+
+/// Memory for writing a state, in bytes.
+const CACHE_BYTES: usize = 64 << 20;
+
+/// What to do with a backup.
+#[derive(Debug, Clone, Subcommand)]
+pub enum BackupTask {
+    /// Read a backup to its end and check every byte of it
+    Verify {
+        /// The backup
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+    },
+    /// Make a key for the users in backups: the file stays with you, the setting backupUsers gets the public half
+    Key {
+        /// The new file; whoever has it can read the users
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+    },
+    /// Show what a backup holds
+    Inspect {
+        /// The backup
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+    },
+}
+
+/// What to restore, and where.
+#[derive(Debug, Clone, Args)]
+pub struct RestoreArgs {
+    /// A backup of all databases
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+    /// Where the new node's data go; it must be empty, or not be there
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: PathBuf,
+    /// The new node's NodeID
+    #[arg(long, value_name = "TEXT")]
+    pub node_id: Option<String>,
+    /// The key of the backup's users, who are restored with it; see `jettra-server backup key`
+    #[arg(long, value_name = "FILE")]
+    pub users_key: Option<PathBuf>,
+}
+
+/// Verifies or shows a backup; returns the program's exit code.
+pub fn run(task: &BackupTask) -> u8 {
+    done(match task {
+        BackupTask::Verify { file } => verify(file),
+        BackupTask::Key { file } => make_key(file),
+        BackupTask::Inspect { file } => Backup::open(file).map(|backup| show(&backup.manifest)),
+    })
+}
+
+/// Makes a new cluster of a backup; returns the program's exit code.
+pub fn restore(args: &RestoreArgs) -> u8 {
+    done(restored(args))
+}
+
+fn done(result: Result<(), String>) -> u8 {
+    match result {
+        Ok(()) => 0,
+        Err(why) => {
+            crate::sys::stdio::complain(format_args!("jettra-server: {why}"));
+            2
+        }
+    }
+}
+
+fn verify(file: &Path) -> Result<(), String> {
+    let mut backup = Backup::open(file)?;
+    backup.verify()?;
+    let Manifest { documents, rev, .. } = backup.manifest;
+    crate::sys::stdio::say!("{} is whole: {documents} documents as they were at revision {rev}", file.display());
+    Ok(())
+}
+
+fn make_key(file: &Path) -> Result<(), String> {
+    let public = crate::backup::users::make_key(file).map_err(|e| format!("{}: {e}", file.display()))?;
+    crate::sys::stdio::say!(
+        "{} holds the key: keep it where the backups are not\n\
+         next: have all backups of all databases hold the users: jettra-shell -c \"cluster settings backupUsers=$(cat {})\"",
+        file.display(),
+        crate::sys::fatal::shell_word(&public.display().to_string())
+    );
+    Ok(())
+}
+
+fn show(manifest: &Manifest) {
+    crate::sys::stdio::say!(
+        "{} of cluster {}, as it was at revision {} ({})",
+        manifest.database.as_ref().map_or_else(|| "all databases".to_owned(), |name| format!("database {name}")),
+        manifest.cluster,
+        manifest.rev,
+        moment(manifest.time)
+    );
+    let mut table = Table::new();
+    table.load_style(comfy_table::presets::UTF8_FULL_CONDENSED);
+    table.set_header(["database", "collection", "documents", "bytes"]);
+    for one in &manifest.collections {
+        table.add_row([&one.db, &one.col, &one.documents.to_string(), &one.bytes.to_string()]);
+    }
+    crate::sys::stdio::say!("{table}");
+}
+
+/// Why no node may start on `dir`: a restore into it was begun and is not finished.
+pub fn unfinished(dir: &Path) -> Option<String> {
+    (dir.join(WORKSHOP).exists() && !dir.join("node.json").exists()).then(|| {
+        let dir = dir.display();
+        format!("a restore into {dir} is not finished: run jettra-server restore again; to begin without it, empty that directory")
+    })
+}
+
+/// Removes what the last run had moved to its place when it was cut off there.
+fn move_back(workshop: &Path, dir: &Path) -> std::io::Result<()> {
+    let was_moving = workshop.join("node.json").exists() && !dir.join("node.json").exists();
+    for path in NAMES.iter().map(|name| dir.join(name)).filter(|path| was_moving && path.exists()) {
+        if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) }?;
+    }
+    Ok(())
+}
+
+/// Moves what was made to its place, who the node is last: without that no node starts on the rest.
+fn move_in(workshop: &Path, dir: &Path) -> std::io::Result<()> {
+    let names = std::fs::read_dir(workshop)?.map(|entry| Ok(entry?.file_name()));
+    let mut names = names.collect::<std::io::Result<Vec<_>>>()?;
+    names.sort_by_key(|name| name == "node.json");
+    names.iter().try_for_each(|name| crate::sys::files::replace(&workshop.join(name), &dir.join(name)))?;
+    std::fs::remove_dir(workshop)
+}
+
+fn restored(args: &RestoreArgs) -> Result<(), String> {
+    let dir = &args.data_dir;
+    // Apart until it is whole, and in the directory, which may be a disk of its own.
+    let workshop = dir.join(WORKSHOP);
+    move_back(&workshop, dir).map_err(|e| format!("{}: {e}", dir.display()))?;
+    let is_other = |entry: std::io::Result<std::fs::DirEntry>| {
+        entry.is_ok_and(|entry| !PASSED_OVER.iter().any(|name| entry.file_name() == **name))
+    };
+    let is_empty = |dir: &Path| std::fs::read_dir(dir).map(|mut entries| !entries.any(is_other));
+    if dir.exists() && !is_empty(dir).map_err(|e| format!("{}: {e}", dir.display()))? {
+        return Err(format!("{} is not empty: name a directory that is, or that is not there yet", dir.display()));
+    }
+    let mut backup = Backup::open(&args.file)?;
+    if let Some(name) = &backup.manifest.database {
+        return Err(format!(
+            "{} holds only the database {name}: restore it into a running cluster: curl -X POST \
+             'http://<node>/api/restore/upload?db={name}' --data-binary @{}",
+            args.file.display(),
+            crate::sys::fatal::shell_word(&args.file.display().to_string())
+        ));
+    }
+    let users = match &args.users_key {
+        Some(key) => {
+            let none = || format!("{} holds no users: leave --users-key out", args.file.display());
+            Some(backup.users(key)?.ok_or_else(none)?)
+        }
+        None => None,
+    };
+    let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
+    if workshop.exists() {
+        std::fs::remove_dir_all(&workshop).map_err(failed)?;
+    }
+    crate::sys::permissions::directory(dir)?;
+    crate::sys::permissions::directory(&workshop)?;
+    let options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
+    let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
+    let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;
+    backup.read_verified(|key, value| importer.put(key, value).map_err(|e| e.to_string()))?;
+    importer.finish().map_err(|e| e.to_string())?;
+    let state = State::open(store).map_err(|e| e.to_string())?;
+    let known = users.map(|users| state.take_users(&users)).transpose().map_err(|e| e.to_string())?;
+    let mut identity = Identity::load_or_create(&workshop, args.node_id.as_deref()).map_err(failed)?;
+    identity.feature_level = state.feature_level();
+    let last = state.applied().index.unwrap_or(0);
+    let at = Position { term: 1, index: crate::offline::recover::behind(last)? };
+    begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;
+    crate::sys::files::keep_all(&workshop).and_then(|()| move_in(&workshop, dir)).map_err(failed)?;
+    crate::sys::stdio::say!(
+        "{} holds a new cluster with one member: {} documents as they were at revision {}\n\
+         next: start the node with --data-dir {}, {}; for a cluster also with --distributed, and register other nodes on empty data directories",
+        dir.display(),
+        backup.manifest.documents,
+        backup.manifest.rev,
+        crate::sys::fatal::shell_word(&dir.display().to_string()),
+        match (known, backup.manifest.users) {
+            (Some(true), Some(count)) => format!("log in as before: it has {count} users"),
+            (Some(false), _) => "set a password for admin: no user of the backup is one".to_owned(),
+            (None, Some(count)) => format!("set a password for admin (the {count} users come with --users-key)"),
+            (_, None) => "set a password for admin".to_owned(),
+        }
+    );
+    Ok(())
+}

@@ -1,0 +1,425 @@
+//! `jettra-server repair`: says what of a data directory is damaged, and mends it where that is safe.
+//!
+//! Safe is: putting back a single flipped bit of a small file, which its checksum proves; and setting aside a damaged
+//! state whose log is whole, since the log and the other members give it again. Entries that this node has
+//! acknowledged and its votes are promises: where these are damaged nothing is changed, and the commands are named that
+//! let the node come back as a new member.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::Args;
+
+use crate::cluster::addresses::{self, Addresses};
+use crate::cluster::identity::{self, Identity};
+use crate::offline::data_dir::DataDir;
+use crate::offline::recover::RESTORE_ADVICE;
+use crate::peers::Secret;
+use crate::raft::{LogStore, StateStore, Survey, mark_is_whole, mark_path, offline, state_engine, state_in_use};
+use crate::storage::{self, EngineKind, Options};
+use crate::sys::checksummed;
+use crate::sys::fatal::{self, Kind};
+
+/// What to repair.
+#[derive(Debug, Clone, Args)]
+pub struct RepairArgs {
+    /// The data directory of a node that does not run
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: PathBuf,
+    /// Set the state aside though it is whole, so that the node gets it anew: for a member that holds something else
+    /// than the others
+    #[arg(long)]
+    pub refetch: bool,
+}
+
+/// Memory for reading a state, in bytes.
+const CACHE_BYTES: usize = 64 << 20;
+
+/// A line of the report.
+struct Row {
+    what: String,
+    found: String,
+    done: &'static str,
+}
+
+/// What was looked at, and what is left to do.
+#[derive(Default)]
+struct Report {
+    rows: Vec<Row>,
+    /// What a person has to do; nothing where the node can be started.
+    left: Vec<String>,
+    /// Whether the node's identity, votes or acknowledged entries are lost.
+    promises_are_lost: bool,
+    /// Whether the state is intact and the log continues it.
+    state_is_usable: bool,
+}
+
+impl Report {
+    fn whole(&mut self, what: impl Into<String>, found: impl Into<String>) {
+        self.rows.push(Row { what: what.into(), found: found.into(), done: "" });
+    }
+
+    /// Sets `name`, whose row is the last one, aside: a node goes on without it.
+    fn set_aside(&mut self, dir: &DataDir, name: &str) -> Result<(), String> {
+        dir.set_aside(name, "damaged").map_err(|e| format!("{name} could not be set aside: {e}"))?;
+        if let Some(row) = self.rows.last_mut() {
+            row.done = "set aside";
+        }
+        Ok(())
+    }
+
+    fn damaged(&mut self, what: impl Into<String>, found: impl Into<String>, done: &'static str) {
+        self.rows.push(Row { what: what.into(), found: format!("DAMAGED: {}", found.into()), done });
+    }
+}
+
+/// Checks the directory, mends what can be, prints what it found. Returns the program's exit code: 0 when the node can
+/// be started, 1 when something is left to do, 2 when the directory cannot be looked at.
+pub fn run(args: &RepairArgs) -> u8 {
+    let taken = DataDir::take(&args.data_dir);
+    let closed = taken.and_then(|dir| crate::sys::permissions::directory(dir.path()).map(|()| dir));
+    let checked = closed.and_then(|dir| {
+        let report = check(&dir, args.refetch);
+        let restored = restore_ownership(dir.path());
+        let report = report?;
+        restored
+            .map_err(|e| format!("the new files in {} could not be given to its owner: {e}", dir.path().display()))?;
+        Ok(report)
+    });
+    let report = match checked {
+        Ok(report) => report,
+        Err(why) => {
+            crate::sys::stdio::complain(format_args!("jettra-server: {why}"));
+            return 2;
+        }
+    };
+    let mut table = comfy_table::Table::new();
+    table.load_style(comfy_table::presets::UTF8_FULL_CONDENSED).set_header(["file", "found", "done"]);
+    for Row { what, found, done } in &report.rows {
+        table.add_row([what.as_str(), found.as_str(), done]);
+    }
+    crate::sys::stdio::say!("{table}");
+    if report.left.is_empty() {
+        crate::sys::stdio::say!("the node can be started");
+        return 0;
+    }
+    for left in &report.left {
+        crate::sys::stdio::say!("{left}");
+    }
+    1
+}
+
+fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
+    let mut report = Report::default();
+    if let Some(why) = crate::offline::recover::unfinished(dir.path()) {
+        return Err(why);
+    }
+    let of = |name: &str| dir.join(name);
+    let is_identity = |bytes: &[u8]| checksummed::read_json::<Identity>(bytes).is_some();
+    let is_line = |bytes: &[u8]| checksummed::read_line(bytes).is_some();
+    let is_addresses = |bytes: &[u8]| checksummed::read_json::<Addresses>(bytes).is_some();
+    let mut identity_is_lost = small_file(&mut report, &identity::path(dir.path()), &is_identity) == Small::Lost;
+    // A node makes it at its first start, before anything else.
+    identity_is_lost |= !identity::path(dir.path()).exists();
+    let identity = checksummed::bytes_of(&identity::path(dir.path())).ok().flatten();
+    let identity = identity.and_then(|bytes| checksummed::read_json::<Identity>(&bytes));
+    if let Some(identity) = &identity {
+        identity.check_version(dir.path())?;
+    }
+    if small_file(&mut report, &of("secret"), &is_line) == Small::Lost {
+        report.left.push(format!(
+            "copy the file from another member: scp <another member's data directory>/secret {}",
+            fatal::shell_word(&of("secret").display().to_string())
+        ));
+    }
+    if small_file(&mut report, &addresses::path(dir.path()), &is_addresses) == Small::Lost {
+        report.set_aside(dir, "members.json")?;
+    }
+    let raft_id = identity.as_ref().and_then(|identity| identity.membership.as_ref()).map(|m| m.raft_id);
+    let known = Addresses::load(dir.path()).ok().flatten().unwrap_or_default();
+    let who = Who {
+        url: raft_id.and_then(|id| known.url_of(id)).map(str::to_owned),
+        other: raft_id.and_then(|id| known.others(id).next()).map(|other| other.url.clone()),
+        members: known.members.len(),
+    };
+
+    let log = of("log");
+    let mark = small_file(&mut report, &mark_path(&log), &mark_is_whole);
+    let survey = Survey::of(&log, false).map_err(|e| format!("{} cannot be read: {e}", log.display()))?;
+    let mut log_is_whole = true;
+    if mark == Small::Lost
+        && survey.lost_mark.is_none()
+        && let Some(row) = report.rows.last_mut()
+    {
+        row.found = "DAMAGED: one of its two slots cannot be read".to_owned();
+        row.done = "the next start goes on with the other one";
+    }
+    let has_held = survey.acknowledged.is_some()
+        || identity.as_ref().is_some_and(|identity| identity.has_promised)
+        || of("state").join("CURRENT").exists();
+    if let Some(damage) = survey.damage() {
+        log_is_whole = false;
+        report.damaged("log", damage, "nothing");
+    } else if raft_id.is_some() && survey.is_pristine && (has_held || !log.is_dir()) {
+        log_is_whole = false;
+        report.damaged("log", "it is gone, and this node is a member of a cluster", "nothing");
+    } else if !log.is_dir() {
+        report.whole("log", "there is none");
+    } else if let Some(damage) = opening_damage(&log, &survey)? {
+        log_is_whole = false;
+        report.damaged("log", damage, "nothing");
+    } else {
+        let last = survey.last_position().map_or_else(|| "no entry".to_owned(), |last| last.to_string());
+        report.whole("log", format!("{} records, from index {} to {last}", survey.records, survey.first_index()));
+    }
+    report.promises_are_lost = identity_is_lost || !log_is_whole;
+
+    let state = of("state");
+    let is_kept = !report.promises_are_lost;
+    let first = survey.first_index();
+    if refetch && !(is_kept && who.other.is_some()) {
+        report.left.push(
+            "the state was not set aside: that needs a whole log, and another member that this node knows of"
+                .to_owned(),
+        );
+    } else if refetch && state.is_dir() {
+        report.whole("state", "not looked at");
+        set_aside(&mut report, dir, first, &who)?;
+    } else {
+        check_state(&mut report, dir, first, &who)?;
+    }
+    if report.promises_are_lost {
+        let has_entire_log = first == 0 && !survey.is_pristine;
+        let is_recoverable = !identity_is_lost && (report.state_is_usable || has_entire_log);
+        report.left.push(who.promises_lost(dir.path(), is_recoverable));
+    }
+    Ok(report)
+}
+
+/// Why a node could not open and read the log in `dir`, although every record in it is intact.
+fn opening_damage(dir: &Path, survey: &Survey) -> Result<Option<String>, String> {
+    if survey.records == 0 {
+        return Ok(None);
+    }
+    match LogStore::verify(dir) {
+        Ok(()) => Ok(None),
+        Err(e) if Kind::of(&e) == Kind::Damage => Ok(Some(e.to_string())),
+        Err(e) => {
+            Err(format!("the log in {} was not checked: {e}: remove the cause, and run the same again", dir.display()))
+        }
+    }
+}
+
+/// Who the node is, as far as that can be read.
+struct Who {
+    url: Option<String>,
+    other: Option<String>,
+    /// How many members there were; 0 where that is not known.
+    members: usize,
+}
+
+impl Who {
+    /// What to do where what this node promised is lost. `is_recoverable` says whether `recover --accept-loss` can use the directory.
+    fn promises_lost(&self, dir: &Path, is_recoverable: bool) -> String {
+        if self.members == 1 && !is_recoverable {
+            return format!(
+                "what this node promised cannot be read, and too little is left to continue with: {RESTORE_ADVICE}"
+            );
+        }
+        if self.members == 1 {
+            return format!(
+                "what this node promised cannot be read: restore the data directory from a copy, or go on with what can be read of \
+                 it: jettra-server recover --accept-loss --apply {}",
+                fatal::shell_word(&dir.display().to_string())
+            );
+        }
+        format!(
+            "what this node promised to the others cannot be read, so it has to come back as a new member: {}",
+            fatal::register_anew(dir, self.url.as_deref(), self.other.as_deref(), self.members == 2)
+        )
+    }
+}
+
+/// How a small file is after it was looked at.
+#[derive(Debug, PartialEq, Eq)]
+enum Small {
+    /// Whole, or whole again, or never written.
+    Whole,
+    /// Not to be read.
+    Lost,
+}
+
+/// Looks at a sealed file and puts back a single flipped bit.
+fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool) -> Small {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let bytes = match checksummed::bytes_of(path) {
+        Ok(Some(bytes)) => bytes,
+        Ok(None) => {
+            report.whole(name, "there is none");
+            return Small::Whole;
+        }
+        Err(e) => {
+            report.damaged(name, e.to_string(), "nothing");
+            return Small::Lost;
+        }
+    };
+    if is_whole(&bytes) {
+        report.whole(name, "whole");
+        return Small::Whole;
+    }
+    match checksummed::with_one_bit_mended(&bytes, is_whole).map(|mended| write_as_before(path, &mended)) {
+        Some(Ok(())) => {
+            report.damaged(name, "one bit had changed", "put back");
+            Small::Whole
+        }
+        Some(Err(e)) => {
+            report.damaged(name, format!("one bit has changed, and it cannot be written: {e}"), "nothing");
+            Small::Lost
+        }
+        None => {
+            report.damaged(name, "it does not fit its checksum", "nothing");
+            Small::Lost
+        }
+    }
+}
+
+/// Writes the secret readable by its user only, and all else as any file.
+fn write_as_before(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    match checksummed::read_line(bytes).and_then(Secret::new) {
+        Some(secret) if path.file_name().is_some_and(|name| name == "secret") => secret.store(path),
+        _ => crate::sys::files::write(path, bytes),
+    }
+}
+
+/// Looks at all of the state. `first` is the first index of the log.
+fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
+    let state = &dir.join("state");
+    if !state.is_dir() {
+        report.whole("state", "there is none");
+        can_be_rebuilt(report, first, who);
+        return Ok(());
+    }
+    let pointer = state.join("CURRENT");
+    let is_number = |bytes: &[u8]| checksummed::read_line(bytes).is_some_and(|text| text.parse::<u64>().is_ok());
+    small_file(report, &pointer, &is_number);
+    let mut contradiction = Ok(None);
+    let verified = state_in_use(state).and_then(|generation| {
+        if let Some(generation) = generation {
+            small_file(report, &storage::mark_path(&state.join(generation.to_string())), &|bytes| {
+                checksummed::read_line(bytes).is_some()
+            });
+        }
+        // Everything is read below; a collection with all its documents is a long read, and the only certain one.
+        let Some(store) = StateStore::look(state, &Options { cache_bytes: CACHE_BYTES, ..Options::default() })? else {
+            return Ok(None);
+        };
+        let store = Arc::new(store);
+        let (applied, verified) = (store.state().applied(), store.state().verify());
+        if !store.has_arrived() {
+            contradiction = offline::contradiction(&store.state(), &dir.join("log"));
+        }
+        if verified.is_err() {
+            // An engine may hang on its way out after it has failed; this process ends soon.
+            std::mem::forget(store);
+        }
+        verified.map(|found| Some((applied.index, found)))
+    });
+    match verified {
+        Ok(None | Some((None, _))) => {
+            report.whole("state", "there is none yet");
+            can_be_rebuilt(report, first, who);
+        }
+        Ok(Some((Some(applied), found))) => {
+            let next = applied + 1;
+            report.state_is_usable = next >= first;
+            match contradiction?.filter(|_| !report.promises_are_lost) {
+                _ if next < first => {
+                    report.damaged("state", format!("it ends before index {next} and the log begins at {first}"), "");
+                    set_aside(report, dir, first, who)?;
+                }
+                // What the log lost, or has in another place, was promised.
+                Some(why) => {
+                    report.damaged("log", why, "nothing");
+                    report.promises_are_lost = true;
+                }
+                None => {
+                    let unmarked = crate::raft::unmark_damaged(state);
+                    unmarked.map_err(|e| format!("{}: {e}", state.display()))?;
+                    let records = format!("{} documents, {} records", found.documents, found.records);
+                    report.whole("state", format!("{records}, up to index {applied}"));
+                }
+            }
+        }
+        Err(why) if !why.is_damage() => {
+            return Err(format!(
+                "the state in {} was not checked: {why}. Nothing was set aside: remove the cause, and run the same again",
+                state.display()
+            ));
+        }
+        Err(why) => {
+            report.damaged("state", why.to_string(), "");
+            set_aside(report, dir, first, who)?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a node without a state gets one at its next start. If not, adds the advice to the report.
+fn can_be_rebuilt(report: &mut Report, first: u64, who: &Who) -> bool {
+    if report.promises_are_lost {
+        return false;
+    }
+    if first > 0 && who.members == 1 {
+        report.left.push(format!("the log alone does not give the state again: {RESTORE_ADVICE}"));
+        return false;
+    }
+    report.promises_are_lost = first > 0 && who.other.is_none();
+    !report.promises_are_lost
+}
+
+/// Sets the state aside where it can be had again. The next state gets the same engine.
+fn set_aside(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
+    if !can_be_rebuilt(report, first, who) {
+        return Ok(());
+    }
+    let engine = state_engine(&dir.join("state"));
+    let aside = dir.set_aside("state", "damaged").map_err(|e| format!("the state could not be set aside: {e}"))?;
+    if let Some(engine) = engine {
+        record_engine(dir, engine)
+            .map_err(|e| format!("the state was set aside, but its engine was not recorded: {e}"))?;
+    }
+    let source = if first == 0 { "builds it again from its log" } else { "fetches it from another member" };
+    if let Some(row) = report.rows.last_mut() {
+        row.done = "set aside";
+    }
+    crate::sys::stdio::say!("the state that was there is {} now; at its next start the node {source}", aside.display());
+    Ok(())
+}
+
+/// Creates a state directory that holds only the format marker of `engine`.
+fn record_engine(dir: &DataDir, engine: EngineKind) -> std::io::Result<()> {
+    storage::record_engine(&dir.join("state/1"), engine).map_err(std::io::Error::other)?;
+    crate::sys::files::keep_name(&dir.join("state"))
+}
+
+/// Gives the files that root has created below `dir` to the owner of `dir`, so that the node can open them.
+fn restore_ownership(dir: &Path) -> std::io::Result<()> {
+    let owner = std::fs::metadata(dir)?;
+    if owner.uid() == 0 || !nix::unistd::geteuid().is_root() {
+        return Ok(());
+    }
+    for entry in std::fs::read_dir(dir)? {
+        let entry = entry?;
+        // Does not follow links, which could lead to files of root elsewhere.
+        let found = entry.metadata()?;
+        let is_ours = found.is_dir() && entry.file_name() != "lost+found" || found.is_file() && found.nlink() == 1;
+        if is_ours && found.uid() == 0 {
+            std::os::unix::fs::lchown(entry.path(), Some(owner.uid()), Some(owner.gid()))?;
+        }
+        if is_ours && found.is_dir() {
+            restore_ownership(&entry.path())?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,16 @@
+//! Operating system services and small utilities with no knowledge of the database.
+
+pub mod checksummed;
+pub mod clock;
+pub mod fatal;
+pub mod fd_limit;
+pub mod files;
+pub mod host_metrics;
+pub mod log_limiter;
+pub mod permissions;
+pub mod random;
+pub mod signals;
+pub mod stdio;
+pub mod supervise;
+pub mod throttle;
+pub mod window_counter;
