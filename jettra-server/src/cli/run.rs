@@ -6,15 +6,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use crate::cli::args::{Cli, RunArgs, Task};
-use crate::cli::demo;
-use crate::cli::telemetry;
+use crate::cli::{demo, import_legacy, telemetry};
 use crate::cluster::identity;
 use crate::config::{Config, ConfigError, Loaded};
-use crate::legacy;
-use crate::limits;
 use crate::offline::{recover, repair};
 use crate::sys::signals::Signals;
 use crate::sys::{fd_limit, permissions, stdio};
+use crate::{legacy, limits};
 use crate::{node, planted, tls};
 use clap::{CommandFactory, Parser};
 use tokio::sync::oneshot;
@@ -50,7 +48,7 @@ pub fn main() -> ExitCode {
         Task::Demo(args) => on_runtime(demo::run(args)).unwrap_or_else(|failed| failed),
         Task::Repair(args) => repair::run(&args),
         Task::Recover(args) => recover::run(&args),
-        Task::ImportOld(args) => on_runtime(legacy::import::run(args)).unwrap_or_else(|failed| failed),
+        Task::ImportOld(args) => on_runtime(import_legacy::run(args)).unwrap_or_else(|failed| failed),
         Task::Backup(task) => recover::backup::run(&task),
         Task::Completions { shell } => {
             let mut text = Vec::new();
