@@ -1,179 +1,95 @@
-//! The cluster as one node sees it: who it is, how a request reaches the leader, who belongs.
+//! The cluster as one node sees it.
 //!
-//! - `admission`: whom it lets open a session
-//! - `ending`: whether the process is to end, and its end
-//! - [`identity`]: who this node is, on disk; [`addresses`]: where the other members were last
-//! - `refetch`: a member without its state fetches it from another one
-//! - `route`: writes, here or at the leader
-//! - `consistency`: how new a read must be, and how a node gets as far
-//! - `claim`: another cluster that counts this node as its member
-//! - `holds`: a collection is kept from other writes while documents are changed together
-//! - `room`: whether the disk has room for a write
-//! - `membership`: deregister, stop, pause, resume, transfer: gather → compute → act
-//! - `register`: the leader's side of a join, and of a member's move to another URL
-//! - `replicas`: read replicas become voters, and voters read replicas
-//! - `facts`, `plan`: what is gathered, and the computing in the middle; `facts` is what all that is shown goes by
-//! - `join`: the joining node's side
-//! - `duties`: what a node does by itself again and again, most of it where it leads: roles, promotion, digests, scrub, …
-//! - `upkeep`: marks, durable points, and what is reclaimed
-//! - `time`: cluster time, which most voters' clocks bear out
-//! - `upgrade`: how the feature level is raised
-//! - `audit`: who asked to change what
-//! - `journal`: what only the leader knows, written into the journal; and the journal read
-//! - `report`, `doctor`: how each node is, and what is wrong with the cluster
-//! - `shown`: what `GET /api/cluster` and `/api/federated` show
+//! [`Cluster`] is the only entry point for the layers above. It assembles the components and delegates to them (`facade`). Each
+//! component owns its state and holds the components that it uses; none refers back to `Cluster`.
+//!
+//! From the lowest layer to the highest; a module imports only those listed before it:
+//!
+//! - `local`: this node's identity, lifecycle, disk and clock
+//! - `routing`: how reads and writes reach the leader
+//! - `status`: the membership view, reports, the event log and the audit log
+//! - `membership`: joins, removals, roles, leadership transfer and upgrades
+//! - `doctor`: health checks
+//! - `tasks`: periodic tasks
 
-pub mod addresses;
-mod admission;
-mod audit;
-mod claim;
-mod consistency;
 mod doctor;
-mod duties;
-mod ending;
-mod facts;
-mod holds;
-pub mod identity;
-mod join;
-mod journal;
+mod facade;
+mod local;
 mod membership;
-mod plan;
-mod refetch;
-mod register;
-mod replicas;
-mod report;
-mod room;
-mod route;
-mod shown;
-mod submit;
+mod routing;
+mod status;
+mod tasks;
 #[cfg(test)]
 mod tests;
-mod time;
-mod upgrade;
-mod upkeep;
 
-pub use consistency::Consistency;
-pub use duties::digests::DigestRequest;
-pub use duties::samples::Samples;
-pub use ending::Stop;
-pub use join::JoinRequest;
-pub use journal::EventQuery;
-pub use membership::{ClusterCall, ClusterRequest};
-pub use plan::Verdict;
-pub use route::{Call, Forward};
+pub use self::local::lifecycle::Stop;
+pub use self::local::options::Options;
+pub use self::local::{addresses, identity};
+pub use self::membership::join::JoinRequest;
+pub use self::routing::call::Call;
+pub use self::routing::cluster_call::{ClusterCall, ClusterRequest};
+pub use self::routing::consistency::Consistency;
+pub use self::routing::messages::Forward;
+pub use self::status::events::EventQuery;
+pub use self::status::samples::Samples;
+pub use self::tasks::digests::DigestRequest;
 
-use std::collections::HashSet;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
-use tokio::sync::watch;
+use serde_json::Value;
+use tracing::Instrument as _;
 
-use self::identity::Identity;
+use self::doctor::Doctor;
+use self::local::clock::ClusterClock;
+use self::local::disk_guard::DiskGuard;
+use self::local::identity::Identity;
+use self::local::identity_store::IdentityStore;
+use self::local::maintenance::Maintenance;
+use self::local::node::LocalNode;
+use self::local::split_brain::SplitBrainGuard;
+use self::local::startup::open_stores;
+use self::membership::Members;
+use self::membership::join::accept_membership;
+use self::membership::leadership::transfer_leadership;
+use self::routing::Routing;
+use self::routing::call::Requester;
+use self::routing::forward::not_leader;
+use self::routing::messages::{Forwarded, Work};
+use self::status::Monitoring;
+use self::tasks::context::TaskContext;
 use crate::backup::shelf::Shelf;
 use crate::error::{Error, Result};
-use crate::peers::{NodeInfo, Peers, RPC_VERSION, Secrets, Sessions};
-use crate::raft::{Consensus, Member, Settings};
-use crate::state::State;
-use crate::storage;
+use crate::peers::{Peers, Secrets, Sessions};
+use crate::raft::{Consensus, Envelope};
 use crate::sys::fatal::FatalError;
 use crate::sys::host_metrics::HostMetrics;
-use crate::sys::log_limiter::LogLimiter;
-use crate::sys::supervise;
 use crate::sys::window_counter::WindowCounter;
 use crate::tls::Tls;
 
-/// What a cluster's node is configured with.
-#[derive(Debug, Clone)]
-pub struct Options {
-    /// Where everything lies.
-    pub data_dir: PathBuf,
-    /// Where its backups are.
-    pub backup_dir: PathBuf,
-    /// The URL at which other nodes and clients reach this one.
-    pub url: String,
-    /// The port that it listens on.
-    pub port: u16,
-    /// Further names under which it is reached, as name or name:port.
-    pub allowed_hosts: Vec<String>,
-    /// Whether membership calls are open.
-    pub distributed: bool,
-    /// The silence after which a member counts as INACTIVE.
-    pub inactive_after: Duration,
-    /// Raft's timings and bounds.
-    pub raft: Settings,
-    /// How the state is stored.
-    pub storage: storage::Options,
-    /// Bytes of disk that must stay free for writes to be taken.
-    pub disk_reserve_bytes: u64,
-    /// Bytes of log kept behind the newest durable point before the next one is made.
-    pub retain_bytes: u64,
-    /// URLs of nodes that are asked where nobody else is known, or answers.
-    pub peers: Vec<String>,
-}
-
-/// A node's place in its cluster.
+/// A node's handle on its cluster.
 pub struct Cluster {
-    options: Options,
-    identity: RwLock<Identity>,
-    /// Which process this is: see [`NodeInfo::instance`].
-    instance: String,
-    /// Held while what is kept of the identity changes.
-    identity_changes: tokio::sync::Mutex<()>,
-    /// Clients of the other nodes.
+    local: Arc<LocalNode>,
+    disk: Arc<DiskGuard>,
+    clock: Arc<ClusterClock>,
+    split_brain: Arc<SplitBrainGuard>,
+    routing: Routing,
+    status: Monitoring,
+    membership: Members,
+    doctor: Arc<Doctor>,
+    tasks: Arc<TaskContext>,
+    /// Clients for the other nodes.
     pub peers: Arc<Peers>,
-    /// Sessions that other nodes opened with this one.
+    /// Sessions that other nodes have opened with this one.
     pub sessions: Sessions,
-    /// Hosts under which members have reached this node.
-    reached: RwLock<Vec<String>>,
-    /// Calls that the leader did not let in.
-    distrust: LogLimiter,
-    /// Nodes that have asked to be registered, while that is tried.
-    asking: Mutex<HashSet<String>>,
-    /// Those of them that were not.
-    unregistered: LogLimiter,
-    secrets: RwLock<Option<Secrets>>,
-    /// Made by this node and not configured: it may be handed to nodes of the same user.
-    secret_is_ours: RwLock<bool>,
-    consensus: watch::Sender<Option<Arc<Consensus>>>,
-    /// False until the node has opened what it is a member of, or knows that it waits to be registered.
-    started: watch::Sender<bool>,
-    /// Whether this node has once caught up with the leader since its start.
-    caught_up: AtomicBool,
-    /// When it opened what it is a member of.
-    opened: OnceLock<Instant>,
-    /// Bytes that are free on the disk, as last seen.
-    disk_free: AtomicU64,
-    /// Bytes that the store needs there to put together what was written.
-    merge_bytes: AtomicU64,
-    /// Another cluster that counts this node as its member.
-    claim: watch::Sender<Option<claim::Claim>>,
-    /// One queue of membership changes.
-    changes: tokio::sync::Mutex<()>,
-    stop: watch::Sender<Stop>,
-    machine: Arc<HostMetrics>,
-    machines: shown::MachineCache,
-    told_by_leader: shown::ToldByLeader,
-    stopping: Mutex<duties::roles::Stopping>,
-    reports: report::Reports,
-    /// Why this node has no state yet, while it fetches one.
-    fetching: Mutex<Option<String>>,
-    /// When the doctor saw first what it sees now.
-    findings: Mutex<doctor::Memory>,
-    /// Wrong passwords that were sent to this node.
+    /// Counts the wrong passwords sent to this node.
     pub wrong_passwords: Arc<WindowCounter>,
-    /// What the cluster did in the last quarter of an hour.
+    /// The cluster's statistics for the last 15 minutes.
     pub samples: Samples,
-    time: time::Time,
-    reads: consistency::Reads,
-    /// The backups that this node has.
+    /// This node's backup directory.
     pub backups: Arc<Shelf>,
-    /// What it shows, and whom it believes, where TLS is spoken.
+    /// This node's certificate and trusted authorities.
     pub tls: Arc<Tls>,
-    /// Collections that other writes are kept from, where this node leads.
-    holds: holds::Holds,
 }
 
 impl Cluster {
@@ -190,45 +106,48 @@ impl Cluster {
         tls: Arc<Tls>,
     ) -> std::result::Result<Arc<Self>, String> {
         let peers = Arc::new(Peers::new(tls.client()).map_err(|e| e.to_string())?);
-        report::started();
         let (cluster, id) = identity.membership.as_ref().map_or(("", 0), |m| (m.cluster_id.as_str(), m.raft_id));
         peers.set_caller(secrets.clone(), cluster, id);
+        let backups = Shelf::new(options.backup_dir.clone(), &identity.name);
+        let (samples, wrong_passwords) = (Samples::default(), Arc::default());
+        let identity = IdentityStore::new(options.data_dir.clone(), identity, secrets, secret_is_ours);
+        let local = LocalNode::new(options, identity, peers.clone(), tls.clone());
+        let (disk, clock, split_brain) =
+            (DiskGuard::new(&local), ClusterClock::new(&local), SplitBrainGuard::new(&local));
+        let routing = Routing::new(&local, &disk, &clock, &split_brain);
+        let status = Monitoring::new(&local, &disk, &routing.writer, machine, &samples, &wrong_passwords);
+        let membership = Members::new(&local, &split_brain, &routing, &status);
+        let doctor = Doctor::new(&local, &split_brain, &status.reports);
+        let tasks = Arc::new(TaskContext {
+            local: local.clone(),
+            disk: disk.clone(),
+            clock: clock.clone(),
+            reads: routing.reads.clone(),
+            writer: routing.writer.clone(),
+            reports: status.reports.clone(),
+            events: status.events.clone(),
+            changes: membership.changes.clone(),
+            doctor: doctor.clone(),
+            samples: samples.clone(),
+            backups: backups.clone(),
+        });
+        let sessions = Sessions::default();
         Ok(Arc::new(Cluster {
-            tls,
-            backups: Shelf::new(options.backup_dir.clone(), &identity.name),
-            options,
-            identity: RwLock::new(identity),
-            instance: crate::sys::random::hex::<8>(),
-            identity_changes: tokio::sync::Mutex::default(),
+            local,
+            disk,
+            clock,
+            split_brain,
+            routing,
+            status,
+            membership,
+            doctor,
+            tasks,
             peers,
-            sessions: Sessions::default(),
-            reached: RwLock::default(),
-            distrust: LogLimiter::default(),
-            asking: Mutex::default(),
-            unregistered: LogLimiter::default(),
-            secrets: RwLock::new(secrets),
-            secret_is_ours: RwLock::new(secret_is_ours),
-            consensus: watch::Sender::new(None),
-            started: watch::Sender::new(false),
-            caught_up: AtomicBool::new(false),
-            opened: OnceLock::new(),
-            disk_free: AtomicU64::new(u64::MAX),
-            merge_bytes: AtomicU64::new(0),
-            claim: watch::Sender::new(None),
-            changes: tokio::sync::Mutex::new(()),
-            stop: watch::Sender::new(Stop::Running),
-            machine,
-            machines: shown::MachineCache::default(),
-            told_by_leader: shown::ToldByLeader::default(),
-            stopping: Mutex::default(),
-            reports: report::Reports::default(),
-            fetching: Mutex::default(),
-            findings: Mutex::default(),
-            wrong_passwords: Arc::default(),
-            samples: Samples::default(),
-            time: time::Time::default(),
-            reads: consistency::Reads::default(),
-            holds: holds::Holds::default(),
+            sessions,
+            wrong_passwords,
+            samples,
+            backups,
+            tls,
         }))
     }
 
@@ -237,149 +156,79 @@ impl Cluster {
     /// # Errors
     /// I/O errors and damage, as one line.
     pub async fn open(self: &Arc<Self>) -> std::result::Result<Arc<Consensus>, String> {
-        let identity = self.identity();
+        let identity = self.local.identity.get();
         let membership = identity.membership.ok_or("the node is no member yet")?;
-        let told = |fault: FatalError| fault.told(&self.options.data_dir);
-        self.peers.set_caller(self.secrets(), &membership.cluster_id, membership.raft_id);
-        let (log, store) = self.open_stores(&membership, identity.has_promised).await.map_err(told)?;
+        let told = |fault: FatalError| fault.told(&self.local.options().data_dir);
+        self.local.peers.set_caller(self.local.identity.secrets(), &membership.cluster_id, membership.raft_id);
+        let (log, store) = open_stores(&self.local, &membership, identity.has_promised).await.map_err(told)?;
         let consensus = Consensus::open(
             membership.raft_id,
             &membership.cluster_id,
-            &self.options.raft,
+            &self.local.options().raft,
             log,
             store,
             self.peers.clone(),
         )
         .await
         .map_err(told)?;
-        self.opened.get_or_init(Instant::now);
-        self.consensus.send_replace(Some(consensus.clone()));
-        self.keep("what watches over the log and the store", self.clone().keep_house(consensus.clone()));
-        self.take_up_duties(&consensus);
+        self.local.lifecycle.set_running(&consensus);
+        Maintenance::new(&self.local, &self.disk).start(&consensus);
+        tasks::start(&self.tasks, &consensus);
         Ok(consensus)
     }
 
-    /// Runs work that the node cannot be without: where it dies, the node ends.
-    pub fn keep(self: &Arc<Self>, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+    /// Takes the membership that a leader hands over. The caller has checked who calls: a session,
+    /// or, while this node has no secret, a process of the same user.
+    ///
+    /// # Errors
+    /// `conflict` when this node is a member already, of this cluster or another.
+    pub async fn join(self: &Arc<Self>, call: Envelope<JoinRequest>) -> Result<Value> {
+        self.local.wait_for_membership(Duration::from_secs(5)).await;
+        if self.local.identity.get().membership.is_none() && !self.local.lifecycle.has_started() {
+            return Err(Error::unavailable("this node is starting: try again in a moment"));
+        }
+        // A task of its own: a caller that goes away must not leave the node half open.
         let node = self.clone();
-        supervise::spawn(name, work, move |why| node.fail(why));
+        let joining = tokio::spawn(async move {
+            accept_membership(&node.membership.changes, call, async { node.open().await.map(drop) }).await
+        });
+        joining.await.map_err(|e| Error::internal(e.to_string()))?
     }
 
-    /// Says that the node has opened what it is a member of, or waits to be registered.
-    pub fn set_started(&self) {
-        self.started.send_replace(true);
-    }
-
-    /// Waits until the node has started, at most for `limit`.
-    pub async fn wait_started(&self, limit: Duration) {
-        if !*self.started.borrow() {
-            // Not started in time: the request itself says so.
-            tokio::time::timeout(limit, self.started.subscribe().wait_for(|s| *s)).await.ok();
+    /// Hands over leadership where this node leads and someone can take it.
+    pub async fn hand_over_before_stop(&self) {
+        if let Some(consensus) = self.local.lifecycle.running() {
+            transfer_leadership(&self.local, &consensus, Duration::from_secs(2)).await;
         }
     }
 
-    /// Waits until the node knows whether it belongs to a cluster, at most for `limit`.
-    pub async fn wait_whose(&self, limit: Duration) {
-        if self.identity.read().membership.is_none() {
-            self.wait_started(limit).await;
-        }
-    }
-
-    /// Who this node is.
-    pub fn identity(&self) -> Identity {
-        self.identity.read().clone()
-    }
-
-    /// This node's `NodeID`.
-    pub fn name(&self) -> String {
-        self.identity.read().name.clone()
-    }
-
-    /// What the node was configured with.
-    pub fn options(&self) -> &Options {
-        &self.options
-    }
-
-    /// This node's URL.
-    pub fn url(&self) -> &str {
-        &self.options.url
-    }
-
-    /// The running Raft.
+    /// Does work that another node forwarded: here, or not at all.
     ///
     /// # Errors
-    /// `unavailable` while the node waits to be registered or starts: the message says what to do.
-    pub fn consensus(&self) -> Result<Arc<Consensus>> {
-        if *self.stop.borrow() == Stop::Asked {
-            return Err(Error::unavailable("this node is stopping: ask another node"));
-        }
-        if let Some(index) = self.peers.removed_at() {
-            return Err(Error::unavailable(format!(
-                "this node was removed from the cluster, at index {index} at the latest: to use it again, stop it, \
-                 remove its data directory, start it with \"Bootstrap\": false and register it; else stop it"
-            ))
-            .with("removed", index));
-        }
-        self.running().ok_or_else(|| {
-            if self.identity.read().membership.is_some() {
-                return match &*self.fetching.lock() {
-                    Some(why) => Error::unavailable(format!(
-                        "this node has lost its state and fetches it from another member, and has not got it yet: {why}"
-                    )),
-                    None => Error::unavailable("this node is starting: try again in a moment"),
-                };
+    /// `not_leader`, with the leader's id where known, and what the work says.
+    pub async fn do_forwarded(self: &Arc<Self>, forward: Forward) -> Result<Forwarded> {
+        let span = match &forward.work {
+            Work::ReadIndex(_) => tracing::debug_span!("forwarded", id = forward.id, user = forward.principal),
+            _ => tracing::info_span!("forwarded", id = forward.id, user = forward.principal),
+        };
+        self.work(forward).instrument(span).await
+    }
+
+    async fn work(self: &Arc<Self>, forward: Forward) -> Result<Forwarded> {
+        let consensus = self.local.consensus()?;
+        let limit = Duration::from_millis(forward.limit_ms.min(600_000));
+        let who = Requester { principal: forward.principal, by: forward.by };
+        let done = match forward.work {
+            Work::Command(raw) => {
+                self.routing.writer.propose_forwarded(&consensus, &raw, &who, limit).await?.map(Forwarded::Committed)
             }
-            Error::unavailable(format!(
-                "this node waits to be registered: curl -X POST http://<a member>/api/cluster/register -d '{{\"url\":\"{}\"}}'",
-                self.options.url
-            ))
-        })
-    }
-
-    /// The running Raft, if there is one, also while the node stops.
-    pub fn running(&self) -> Option<Arc<Consensus>> {
-        self.consensus.borrow().clone()
-    }
-
-    /// The state in use.
-    ///
-    /// # Errors
-    /// As [`Cluster::consensus`].
-    pub fn state(&self) -> Result<State> {
-        Ok(self.consensus()?.state())
-    }
-
-    /// The cluster secret, where there is one, and the one before while it is changed.
-    pub fn secrets(&self) -> Option<Secrets> {
-        self.secrets.read().clone()
-    }
-
-    /// Whether the secret was made by the cluster, so that it may go to nodes of the same user.
-    pub fn hands_out_secret(&self) -> bool {
-        *self.secret_is_ours.read()
-    }
-
-    /// This node as Raft's membership carries it.
-    pub fn member(&self) -> Member {
-        let identity = self.identity.read();
-        Member { name: identity.name.clone(), url: self.options.url.clone(), incarnation: identity.incarnation.clone() }
-    }
-
-    /// What this node tells of itself after the proof.
-    pub fn info(&self) -> NodeInfo {
-        let identity = self.identity.read();
-        NodeInfo {
-            rpc_version: RPC_VERSION,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            name: identity.name.clone(),
-            incarnation: identity.incarnation.clone(),
-            instance: self.instance.clone(),
-            url: self.options.url.clone(),
-            cluster_id: identity.membership.as_ref().map(|m| m.cluster_id.clone()),
-            raft_id: identity.membership.as_ref().map(|m| m.raft_id),
-            distributed: self.options.distributed,
-            feature_level: crate::feature::supported(),
-            clock_ms: crate::sys::clock::now_ms(),
-        }
+            Work::Cluster(request) => {
+                let done = self.membership.dispatcher.run_on_leader(consensus, request, &who, limit).await?;
+                done.map(Forwarded::Answer)
+            }
+            Work::Hold(place) => self.routing.fences.acquire_here(consensus, place).await?.map(Forwarded::ReadIndex),
+            Work::ReadIndex(lease) => consensus.read_index(lease).await?.map(Forwarded::ReadIndex),
+        };
+        done.map_err(|not| not_leader(&not))
     }
 }

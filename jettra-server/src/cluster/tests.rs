@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
+use crate::raft::Settings;
 
 /// A node that belongs to nothing and has opened nothing.
 fn alone(dir: &std::path::Path) -> Arc<Cluster> {

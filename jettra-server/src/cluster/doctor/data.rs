@@ -3,16 +3,17 @@
 use jettra_client::wire::ClusterEvent;
 use serde_json::Value;
 
-use super::diagnose::{Sight, shell};
-use super::memory::Found;
-use crate::cluster::duties;
+use super::finding::Found;
+use super::input::HealthInput;
+use super::text::shell;
+use crate::cluster::status::alarms::{BACKUP_MISSING, RULE_NOT_ENFORCED};
 
-fn alarms<'a>(sight: &'a Sight, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {
-    sight.alarms.iter().filter(move |alarm| alarm.details.get("alarm").is_some_and(|own| own == name))
+fn alarms<'a>(input: &'a HealthInput, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {
+    input.alarms.iter().filter(move |alarm| alarm.details.get("alarm").is_some_and(|own| own == name))
 }
 
-pub(super) fn missing_backups(sight: &Sight, found: &mut Vec<Found>) {
-    found.extend(alarms(sight, duties::missing_backups::ALARM).map(|alarm| Found {
+pub(super) fn missing_backups(input: &HealthInput, found: &mut Vec<Found>) {
+    found.extend(alarms(input, BACKUP_MISSING).map(|alarm| Found {
         key: format!("missing backups of {}", alarm.node.as_deref().unwrap_or_default()),
         since: Some(alarm.time),
         what: alarm.message.clone(),
@@ -20,13 +21,13 @@ pub(super) fn missing_backups(sight: &Sight, found: &mut Vec<Found>) {
         at_risk: "that backup cannot be restored from the cluster".to_owned(),
         next: format!(
             "put the file back into BackupDir, or find out what removed it and back up all databases now: {}",
-            shell(sight, "backup")
+            shell(input, "backup")
         ),
     }));
 }
 
-pub(super) fn unenforced_rules(sight: &Sight, found: &mut Vec<Found>) {
-    found.extend(alarms(sight, duties::rules::ALARM).map(|alarm| Found {
+pub(super) fn unenforced_rules(input: &HealthInput, found: &mut Vec<Found>) {
+    found.extend(alarms(input, RULE_NOT_ENFORCED).map(|alarm| Found {
         key: format!("rules of {}", alarm.details.get("collection").and_then(Value::as_str).unwrap_or_default()),
         since: Some(alarm.time),
         what: alarm.message.clone(),

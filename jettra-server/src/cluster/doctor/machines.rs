@@ -1,11 +1,13 @@
-//! What the machines have to do with it: disks, clocks, versions.
+//! Checks of the hosts: disks, clocks, versions, backups and certificates.
 
 use jettra_client::wire::ClusterEvent;
 
-use super::diagnose::{Patient, Sight, gib, said, shell};
-use super::memory::Found;
-use crate::cluster::report::Report;
-use crate::cluster::{duties, time};
+use super::finding::Found;
+use super::input::{HealthInput, MemberHealth};
+use super::text::{gib, said, shell};
+use crate::cluster::local::clock::MAX_SKEW_MS;
+use crate::cluster::status::alarms::{BACKUP_FAILED, BACKUP_NOT_COPIED};
+use crate::cluster::status::report::Report;
 
 /// Clocks may differ by so many milliseconds.
 const CLOCKS_MS: i64 = 500;
@@ -22,18 +24,18 @@ const ALMOST: u64 = 4;
 /// More unmerged runs than this mean that compactions do not fit on the disk or cannot open their files.
 const MAX_UNMERGED_RUNS: usize = 32;
 
-pub(super) fn disks(sight: &Sight, found: &mut Vec<Found>) {
-    for member in &sight.members {
+pub(super) fn disks(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in &input.members {
         let Some(report) = member.report.as_ref().filter(|report| report.disk_total > 0) else { continue };
         let (free, reserve) = (report.disk_free, report.disk_reserve);
-        let leads = Some(&member.id) == sight.leader.as_ref();
+        let leads = Some(&member.id) == input.leader.as_ref();
         let key = format!("disk {}", member.id);
         let next = format!(
             "free or add space where {} keeps {} (df -h {}); LogRetainBytes bounds its log, maxVersions the versions: {}",
             member.id,
             report.data_dir,
             report.data_dir,
-            shell(sight, "cluster settings")
+            shell(input, "cluster settings")
         );
         if free < reserve {
             found.push(Found {
@@ -77,8 +79,8 @@ pub(super) fn disks(sight: &Sight, found: &mut Vec<Found>) {
     }
 }
 
-pub(super) fn unmerged_runs(sight: &Sight, found: &mut Vec<Found>) {
-    for member in &sight.members {
+pub(super) fn unmerged_runs(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in &input.members {
         let Some(report) = member.report.as_ref().filter(|report| report.unmerged_runs > MAX_UNMERGED_RUNS) else {
             continue;
         };
@@ -97,12 +99,12 @@ pub(super) fn unmerged_runs(sight: &Sight, found: &mut Vec<Found>) {
     }
 }
 
-pub(super) fn fsyncs(sight: &Sight, found: &mut Vec<Found>) {
-    for member in &sight.members {
+pub(super) fn fsyncs(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in &input.members {
         let Some(report) = member.report.as_ref() else { continue };
         // Few say little, unless they took most of the time that there was for them.
-        let is_told = report.fsyncs >= FSYNCS || report.fsync_all_us >= BUSY_US;
-        if !is_told || report.fsync_p99_us <= SLOW_FSYNC_US {
+        let is_significant = report.fsyncs >= FSYNCS || report.fsync_all_us >= BUSY_US;
+        if !is_significant || report.fsync_p99_us <= SLOW_FSYNC_US {
             continue;
         }
         found.push(Found {
@@ -115,14 +117,14 @@ pub(super) fn fsyncs(sight: &Sight, found: &mut Vec<Found>) {
                 "see what else uses the disk of {} (iostat -x 1), or move {} to a faster one; if it leads, hand over: {}",
                 report.data_dir,
                 report.data_dir,
-                shell(sight, "cluster transfer <another node>")
+                shell(input, "cluster transfer <another node>")
             ),
         });
     }
 }
 
-pub(super) fn clocks(sight: &Sight, found: &mut Vec<Found>) {
-    let told: Vec<&Patient> = sight.members.iter().filter(|m| m.report.is_some()).collect();
+pub(super) fn clocks(input: &HealthInput, found: &mut Vec<Found>) {
+    let told: Vec<&MemberHealth> = input.members.iter().filter(|m| m.report.is_some()).collect();
     if told.is_empty() {
         return;
     }
@@ -130,7 +132,7 @@ pub(super) fn clocks(sight: &Sight, found: &mut Vec<Found>) {
     clocks.sort_unstable();
     let most = clocks[(clocks.len() - 1) / 2];
     // Of two nobody knows which is right.
-    let wrong = |m: &&&Patient| told.len() > 2 && m.clock_ahead_ms.abs_diff(most) > time::BOUND;
+    let wrong = |m: &&&MemberHealth| told.len() > 2 && m.clock_ahead_ms.abs_diff(most) > MAX_SKEW_MS;
     for member in told.iter().filter(wrong) {
         let by = member.clock_ahead_ms.abs_diff(most) / 1000;
         let way = if member.clock_ahead_ms > most { "ahead of" } else { "behind" };
@@ -168,8 +170,8 @@ pub(super) fn clocks(sight: &Sight, found: &mut Vec<Found>) {
     });
 }
 
-pub(super) fn versions(sight: &Sight, found: &mut Vec<Found>) {
-    let told = || sight.members.iter().filter_map(|m| Some((m, m.report.as_ref()?)));
+pub(super) fn versions(input: &HealthInput, found: &mut Vec<Found>) {
+    let told = || input.members.iter().filter_map(|m| Some((m, m.report.as_ref()?)));
     let version = |report: &Report| (report.version.clone(), report.feature_level);
     let Some((_, first)) = told().next() else { return };
     if told().all(|(_, report)| version(report) == version(first)) {
@@ -185,14 +187,14 @@ pub(super) fn versions(sight: &Sight, found: &mut Vec<Found>) {
         at_risk: "nothing new can be used, and a rolling upgrade that is not finished is forgotten easily".to_owned(),
         next: format!(
             "start the newer version on the remaining nodes, one after the other, then: {}",
-            shell(sight, "cluster upgrade")
+            shell(input, "cluster upgrade")
         ),
     });
 }
 
-pub(super) fn backups(sight: &Sight, found: &mut Vec<Found>) {
+pub(super) fn backups(input: &HealthInput, found: &mut Vec<Found>) {
     let is = |alarm: &ClusterEvent, name: &str| alarm.details.get("alarm").is_some_and(|own| own == name);
-    found.extend(sight.alarms.iter().filter(|alarm| is(alarm, duties::copies::ALARM)).map(|alarm| Found {
+    found.extend(input.alarms.iter().filter(|alarm| is(alarm, BACKUP_NOT_COPIED)).map(|alarm| Found {
         key: format!("copies of backups of {}", alarm.node.as_deref().unwrap_or_default()),
         since: Some(alarm.time),
         what: alarm.message.clone(),
@@ -200,21 +202,21 @@ pub(super) fn backups(sight: &Sight, found: &mut Vec<Found>) {
         at_risk: "the newest backups are on the disks of the cluster alone".to_owned(),
         next: format!(
             "see to it that the node may write into the bucket, or name another one: {}",
-            shell(sight, "schedule backups")
+            shell(input, "schedule backups")
         ),
     }));
-    found.extend(sight.alarms.iter().find(|alarm| is(alarm, duties::backups::ALARM)).map(|alarm| Found {
+    found.extend(input.alarms.iter().find(|alarm| is(alarm, BACKUP_FAILED)).map(|alarm| Found {
         key: "backups".to_owned(),
         since: Some(alarm.time),
         what: alarm.message.clone(),
         works: "everything else; it is tried again every ten minutes".to_owned(),
         at_risk: "what was written since the last backup has no copy outside the cluster".to_owned(),
-        next: format!("mend that, then see whether one can be made: {}", shell(sight, "backup")),
+        next: format!("mend that, then see whether one can be made: {}", shell(input, "backup")),
     }));
 }
 
-pub(super) fn certificates(sight: &Sight, found: &mut Vec<Found>) {
-    for member in &sight.members {
+pub(super) fn certificates(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in &input.members {
         let Some(tls) = member.report.as_ref().and_then(|report| report.tls.as_ref()) else { continue };
         let renew = format!(
             "make new ones where the key of the authority is (ca-key.pem), and put them in place of its TlsCert and TlsKey, no \
@@ -230,9 +232,9 @@ pub(super) fn certificates(sight: &Sight, found: &mut Vec<Found>) {
                 at_risk: format!("{} does not start with these files", member.id),
                 next: renew,
             });
-        } else if tls.good_until < sight.now_ms + CERTIFICATE_MS {
-            let is_over = tls.good_until <= sight.now_ms;
-            let days = tls.good_until.saturating_sub(sight.now_ms) / 86_400_000;
+        } else if tls.good_until < input.now_ms + CERTIFICATE_MS {
+            let is_over = tls.good_until <= input.now_ms;
+            let days = tls.good_until.saturating_sub(input.now_ms) / 86_400_000;
             let what = match is_over {
                 true => format!("the certificate of {} has expired", member.id),
                 false => format!("the certificate of {} expires in {days} days", member.id),
@@ -251,8 +253,8 @@ pub(super) fn certificates(sight: &Sight, found: &mut Vec<Found>) {
         }
     }
     let open: Vec<String> =
-        sight.members.iter().filter(|m| m.url.starts_with("http:")).map(|m| format!("{} ({})", m.id, m.url)).collect();
-    if !open.is_empty() && open.len() < sight.members.len() {
+        input.members.iter().filter(|m| m.url.starts_with("http:")).map(|m| format!("{} ({})", m.id, m.url)).collect();
+    if !open.is_empty() && open.len() < input.members.len() {
         found.push(Found {
             key: "in the clear".to_owned(),
             since: None,

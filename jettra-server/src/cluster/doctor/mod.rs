@@ -1,36 +1,41 @@
-//! The doctor: says in plain sentences what is wrong with the cluster, what works in spite of it, what could happen next
-//! and what to do.
+//! The doctor reports what is wrong with the cluster, what still works, what is at risk and what to do.
 //!
-//! - `mod`: gathers a [`Sight`]: here, or at the leader, who sees more
-//! - `diagnose`: computes the findings, a pure function: one function a kind, one file a family: `own`, `votes`,
-//!   `replication`, `machines`, `timing`, `second`, `guesses`
-//! - `memory`: since when each of them is so
+//! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
+//! - `diagnose`: the list of checks, a pure function of the input
+//! - `votes`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `non_member`: the checks
+//! - `text`: formatting shared by the checks
+//! - `finding`: a finding, and when it was first seen
 
 mod data;
 mod diagnose;
-mod guesses;
+mod finding;
+mod input;
 mod machines;
-mod memory;
-mod own;
+mod non_member;
+mod passwords;
 mod replication;
-mod second;
+mod split_brain;
+mod text;
 mod timing;
 mod votes;
-
-pub(super) use memory::Memory;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use jettra_client::wire::{ClusterEvent, Diagnosis, EventKind, Status};
+use parking_lot::Mutex;
 use serde_json::json;
 
-use self::diagnose::{Patient, Sight, Standing, diagnose};
-use super::Cluster;
-use super::duties::digests::concerns;
-use super::facts::Fact;
-use super::journal::open_alarms;
+use self::diagnose::diagnose;
+use self::finding::FirstSeen;
+use self::input::{HealthInput, MemberHealth, Standing};
+use super::local::node::LocalNode;
+use super::local::split_brain::SplitBrainGuard;
+use super::status::alarms::{concerns, open_alarms};
+use super::status::events::recent_events;
+use super::status::report::Reports;
+use super::status::view::{MemberState, observe};
 use crate::error::Result;
 use crate::raft::Envelope;
 use crate::sys::clock::now_ms;
@@ -38,18 +43,35 @@ use crate::sys::clock::now_ms;
 /// How long the leader has to answer.
 const ASK: Duration = Duration::from_secs(2);
 
-impl Cluster {
+/// Runs the health checks.
+pub struct Doctor {
+    local: Arc<LocalNode>,
+    split_brain: Arc<SplitBrainGuard>,
+    reports: Arc<Reports>,
+    first_seen: Mutex<FirstSeen>,
+}
+
+impl Doctor {
+    pub fn new(local: &Arc<LocalNode>, split_brain: &Arc<SplitBrainGuard>, reports: &Arc<Reports>) -> Arc<Self> {
+        Arc::new(Doctor {
+            local: local.clone(),
+            split_brain: split_brain.clone(),
+            reports: reports.clone(),
+            first_seen: Mutex::default(),
+        })
+    }
+
     /// What `GET /api/cluster/doctor` answers: the leader's view, or this node's own where the leader is not in reach.
-    pub async fn doctor(self: &Arc<Self>) -> Diagnosis {
-        if let Some(consensus) = self.running() {
+    pub async fn diagnosis(&self) -> Diagnosis {
+        if let Some(consensus) = self.local.lifecycle.running() {
             let picture = consensus.picture();
-            let leader = picture.believed.filter(|id| *id != consensus.id() && self.consensus().is_ok());
+            let leader = picture.believed.filter(|id| *id != consensus.id() && self.local.consensus().is_ok());
             if let Some((id, member)) = leader.and_then(|id| Some((id, picture.member(id)?))) {
-                let peer = self.peers.member(id, &member.url);
+                let peer = self.local.peers.member(id, &member.url);
                 let (cluster, from) = (consensus.cluster().to_owned(), consensus.id());
                 let call = Envelope { cluster, from, to: id, body: json!({}) };
                 match peer
-                    .call_json::<Diagnosis>("/raft/rpc/doctor", &call, self.peers.round_trips.timeout(id, ASK))
+                    .call_json::<Diagnosis>("/raft/rpc/doctor", &call, self.local.peers.round_trips.timeout(id, ASK))
                     .await
                 {
                     Ok(diagnosis) => return diagnosis,
@@ -61,17 +83,17 @@ impl Cluster {
     }
 
     /// What this node itself sees.
-    pub async fn examine(self: &Arc<Self>) -> Diagnosis {
-        let sight = self.sight().await;
-        let findings = diagnose(&sight);
+    pub async fn examine(&self) -> Diagnosis {
+        let input = self.gather().await;
+        let findings = diagnose(&input);
         metrics::gauge!("jettra_doctor_findings").set(findings.len() as f64);
-        self.findings.lock().settle(sight.now_ms, findings)
+        self.first_seen.lock().settle(input.now_ms, findings)
     }
 
-    async fn sight(self: &Arc<Self>) -> Sight {
+    async fn gather(&self) -> HealthInput {
         let now_ms = now_ms();
-        let identity = self.identity();
-        let mut sight = Sight {
+        let identity = self.local.identity.get();
+        let mut input = HealthInput {
             now_ms,
             asked: identity.name.clone(),
             standing: Standing::Member,
@@ -80,42 +102,42 @@ impl Cluster {
             leaderless_since: None,
             members: Vec::new(),
             alarms: Vec::new(),
-            claim: self.claim(),
-            data_dir: self.full_data_dir(),
+            claim: self.split_brain.claim(),
+            data_dir: self.local.full_data_dir(),
         };
-        let Some(consensus) = self.running() else {
-            sight.standing = if identity.membership.is_none() {
-                Standing::Waits { url: self.url().to_owned() }
+        let Some(consensus) = self.local.lifecycle.running() else {
+            input.standing = if identity.membership.is_none() {
+                Standing::Waits { url: self.local.url().to_owned() }
             } else {
                 Standing::Starts
             };
-            return sight;
+            return input;
         };
-        if let Some(index) = self.peers.removed_at() {
-            sight.standing = Standing::Removed { index, data_dir: self.full_data_dir() };
-            return sight;
+        if let Some(index) = self.local.peers.removed_at() {
+            input.standing = Standing::Removed { index, data_dir: self.local.full_data_dir() };
+            return input;
         }
-        if !self.options().distributed {
-            sight.standing = Standing::Alone;
+        if !self.local.options().distributed {
+            input.standing = Standing::Alone;
         }
-        let (picture, docs, facts) = self.facts(&consensus);
-        sight.leads = picture.believed == Some(picture.id);
-        sight.leader = facts.leader().map(|leader| leader.id.clone());
-        if sight.leader.is_none() {
+        let (picture, docs, view) = observe(&self.local, &consensus);
+        input.leads = picture.believed == Some(picture.id);
+        input.leader = view.leader().map(|leader| leader.id.clone());
+        if input.leader.is_none() {
             let silence = picture.quorum_silence.or(consensus.contact().silence());
-            sight.leaderless_since = silence.map(|silence| now_ms.saturating_sub(millis(silence)));
+            input.leaderless_since = silence.map(|silence| now_ms.saturating_sub(millis(silence)));
         }
-        let reports = self.reports(&consensus, &docs).await;
-        let events = self.recent_events(&consensus).await;
+        let reports = self.reports.all(&consensus, &docs).await;
+        let events = recent_events(&consensus).await;
         let joined = joined(&events);
         for doc in docs {
             let told = reports.get(&doc.raft_id);
-            let fact = facts.member(doc.raft_id);
-            let heard = fact.is_some_and(Fact::active);
-            let silence = fact.and_then(|fact| fact.silence).or(self.peers.hearing.silence(doc.raft_id));
+            let fact = view.member(doc.raft_id);
+            let heard = fact.is_some_and(MemberState::active);
+            let silence = fact.and_then(|fact| fact.silence).or(self.local.peers.hearing.silence(doc.raft_id));
             let silent_since = silence.map(|silence| now_ms.saturating_sub(millis(silence)));
             let silent_since = silent_since.or(told.and_then(|told| told.silent_since));
-            sight.members.push(Patient {
+            input.members.push(MemberHealth {
                 voter: fact.is_some_and(|f| f.voter),
                 replica: doc.replica,
                 is_member: doc.voter.is_some(),
@@ -123,11 +145,11 @@ impl Cluster {
                 heard,
                 silent_since: silent_since.filter(|_| !heard),
                 paused: doc.paused,
-                lag: fact.and_then(|f| f.lag).filter(|_| sight.leads),
+                lag: fact.and_then(|f| f.lag).filter(|_| input.leads),
                 joined_at: joined.get(&doc.id).copied(),
                 report: told.and_then(|t| t.report.clone()),
-                other: self.peers.hearing.other(doc.raft_id),
-                incompatible: self.peers.hearing.is_incompatible(doc.raft_id),
+                other: self.local.peers.hearing.other(doc.raft_id),
+                incompatible: self.local.peers.hearing.is_incompatible(doc.raft_id),
                 clock_ahead_ms: told.map_or(0, |t| t.clock_ahead_ms),
                 last: picture.last,
                 replication: consensus.replication(&picture, doc.raft_id),
@@ -136,18 +158,18 @@ impl Cluster {
             });
         }
         let present: BTreeSet<String> =
-            sight.members.iter().filter(|member| member.is_member).map(|member| member.id.clone()).collect();
+            input.members.iter().filter(|member| member.is_member).map(|member| member.id.clone()).collect();
         let open = open_alarms(&events).into_iter().filter(|(key, _)| concerns(key, &present));
-        sight.alarms = open.map(|(_, event)| event).collect();
-        sight
+        input.alarms = open.map(|(_, event)| event).collect();
+        input
     }
 
     /// What the leader's doctor tells another node.
     ///
     /// # Errors
     /// `unavailable` while the node is no member.
-    pub async fn doctor_here(self: &Arc<Self>) -> Result<Diagnosis> {
-        self.consensus()?;
+    pub async fn examine_for_peer(&self) -> Result<Diagnosis> {
+        self.local.consensus()?;
         Ok(self.examine().await)
     }
 }

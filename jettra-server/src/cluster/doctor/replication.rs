@@ -1,13 +1,14 @@
-//! Who is behind, and who holds something else.
+//! Checks for members that lag or whose data differs.
 
 use std::time::Duration;
 
 use serde_json::Value;
 
-use super::diagnose::{Sight, gib, lasting, shell};
-use super::memory::{Found, OF_COLLECTION};
-use crate::cluster::duties::digests;
-use crate::cluster::plan::CAUGHT_UP;
+use super::finding::{Found, OF_COLLECTION};
+use super::input::HealthInput;
+use super::text::{gib, lasting, shell};
+use crate::cluster::membership::plan::CAUGHT_UP;
+use crate::cluster::status::alarms::DIGEST_MISMATCH;
 
 /// A voter so many entries behind would need long to take over.
 const LAGS: u64 = 10_000;
@@ -18,15 +19,15 @@ const REVERSION_REPORTED: Duration = Duration::from_secs(600);
 /// A learner has so long to catch up before anybody is told.
 const CATCHES_UP_MS: u64 = 60_000;
 
-pub(super) fn digest_alarms(sight: &Sight, found: &mut Vec<Found>) {
-    for alarm in &sight.alarms {
+pub(super) fn digest_alarms(input: &HealthInput, found: &mut Vec<Found>) {
+    for alarm in &input.alarms {
         let text = |name: &str| alarm.details.get(name).and_then(Value::as_str);
-        if text("alarm") != Some(digests::ALARM) {
+        if text("alarm") != Some(DIGEST_MISMATCH) {
             continue;
         }
         let (node, collection) =
             (alarm.node.as_deref().unwrap_or("a member"), text("collection").unwrap_or("a collection"));
-        let report = sight.members.iter().find(|m| m.id == node).and_then(|m| m.report.as_ref());
+        let report = input.members.iter().find(|m| m.id == node).and_then(|m| m.report.as_ref());
         // A whole state is checked against its own digests: only another one mends it.
         let repair = report.map_or_else(
             || "jettra-server repair --data-dir <its DataDir>".to_owned(),
@@ -43,16 +44,16 @@ pub(super) fn digest_alarms(sight: &Sight, found: &mut Vec<Found>) {
             at_risk: format!("reads on {node} may be wrong, and everything if it becomes the leader"),
             next: format!(
                 "keep it from leading: {}; then stop it, give it another state: {repair} --refetch, and start it",
-                shell(sight, &format!("cluster pause {node}"))
+                shell(input, &format!("cluster pause {node}"))
             ),
         });
     }
 }
 
-pub(super) fn lagging(sight: &Sight, found: &mut Vec<Found>) {
-    for member in sight.members.iter().filter(|m| m.heard && (m.voter || m.replica)) {
+pub(super) fn lagging(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in input.members.iter().filter(|m| m.heard && (m.voter || m.replica)) {
         let applied = member.report.as_ref().map(|report| member.last.saturating_sub(report.applied));
-        let behind = member.lag.max(applied.filter(|_| sight.leads)).unwrap_or(0);
+        let behind = member.lag.max(applied.filter(|_| input.leads)).unwrap_or(0);
         let delay = member.replication.delay;
         if behind <= LAGS && delay < MAX_DELAY {
             continue;
@@ -74,15 +75,15 @@ pub(super) fn lagging(sight: &Sight, found: &mut Vec<Found>) {
             .to_owned(),
             next: format!(
                 "check its load, its disk and the bandwidth to it: {}; if it cannot keep up with the writes, remove it: {}",
-                shell(sight, "cluster status"),
-                shell(sight, &format!("cluster deregister {}", member.id))
+                shell(input, "cluster status"),
+                shell(input, &format!("cluster deregister {}", member.id))
             ),
         });
     }
 }
 
-pub(super) fn reverted(sight: &Sight, found: &mut Vec<Found>) {
-    for member in &sight.members {
+pub(super) fn reverted(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in &input.members {
         let Some(age) = member.replication.reverted.filter(|age| *age < REVERSION_REPORTED) else { continue };
         let progress = match member.lag {
             Some(lag) if lag <= CAUGHT_UP => "it has received them again",
@@ -90,7 +91,7 @@ pub(super) fn reverted(sight: &Sight, found: &mut Vec<Found>) {
         };
         found.push(Found {
             key: format!("reverted {}", member.id),
-            since: Some(sight.now_ms.saturating_sub(age.as_secs() * 1000)),
+            since: Some(input.now_ms.saturating_sub(age.as_secs() * 1000)),
             what: format!("{} lost log entries that it had acknowledged; {progress}", member.id),
             works: "everything".to_owned(),
             at_risk: "acknowledged writes, if this happens while another member is down".to_owned(),
@@ -98,15 +99,15 @@ pub(super) fn reverted(sight: &Sight, found: &mut Vec<Found>) {
                 "do not start a member from an older copy or snapshot of its data directory; if that was not the cause, its disk \
                  loses synced data: deregister it ({}) and register it again with an empty directory on another disk. This \
                  finding clears after {} min",
-                shell(sight, &format!("cluster deregister {}", member.id)),
+                shell(input, &format!("cluster deregister {}", member.id)),
                 REVERSION_REPORTED.as_secs() / 60
             ),
         });
     }
 }
 
-pub(super) fn failed_snapshots(sight: &Sight, found: &mut Vec<Found>) {
-    for member in &sight.members {
+pub(super) fn failed_snapshots(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in &input.members {
         let Some(report) = &member.report else { continue };
         let Some(error) = report.raft.as_ref().and_then(|raft| raft.snapshot_error.as_ref()) else { continue };
         found.push(Found {
@@ -120,8 +121,8 @@ pub(super) fn failed_snapshots(sight: &Sight, found: &mut Vec<Found>) {
     }
 }
 
-pub(super) fn oversized_logs(sight: &Sight, found: &mut Vec<Found>) {
-    for member in &sight.members {
+pub(super) fn oversized_logs(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in &input.members {
         let Some(report) = &member.report else { continue };
         let Some(raft) = report.raft.as_ref().filter(|raft| raft.log_bytes > raft.log_alarm_bytes) else { continue };
         found.push(Found {
@@ -144,10 +145,10 @@ pub(super) fn oversized_logs(sight: &Sight, found: &mut Vec<Found>) {
     }
 }
 
-pub(super) fn learners(sight: &Sight, found: &mut Vec<Found>) {
-    let Some(_) = sight.leader.as_ref().filter(|_| sight.leads) else { return };
-    for member in sight.members.iter().filter(|m| m.heard && m.is_member && !m.voter && !m.replica) {
-        let joined_for = member.joined_at.map_or(0, |at| sight.now_ms.saturating_sub(at));
+pub(super) fn learners(input: &HealthInput, found: &mut Vec<Found>) {
+    let Some(_) = input.leader.as_ref().filter(|_| input.leads) else { return };
+    for member in input.members.iter().filter(|m| m.heard && m.is_member && !m.voter && !m.replica) {
+        let joined_for = member.joined_at.map_or(0, |at| input.now_ms.saturating_sub(at));
         if joined_for < CATCHES_UP_MS || member.lag.is_some_and(|lag| lag <= CAUGHT_UP) {
             continue;
         }
@@ -159,14 +160,14 @@ pub(super) fn learners(sight: &Sight, found: &mut Vec<Found>) {
             what: format!(
                 "{} has been joining{} and does not vote yet: {behind}",
                 member.id,
-                lasting(sight, member.joined_at)
+                lasting(input, member.joined_at)
             ),
             works: "everything; it is not counted on".to_owned(),
             at_risk: "it adds no safety until it votes".to_owned(),
             next: format!(
                 "watch whether it gains: {}; if not, look at its log and disk, or take it out: {}",
-                shell(sight, "cluster status"),
-                shell(sight, &format!("cluster deregister {}", member.id))
+                shell(input, "cluster status"),
+                shell(input, &format!("cluster deregister {}", member.id))
             ),
         });
     }

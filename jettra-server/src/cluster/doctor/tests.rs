@@ -6,13 +6,16 @@ use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::json;
 
 use super::*;
-use crate::cluster::claim::Claim;
-use crate::cluster::report::{Link, RaftReport};
+use crate::cluster::doctor::input::MemberHealth;
+use crate::cluster::doctor::text::lasting;
+use crate::cluster::local::split_brain::Claim;
+use crate::cluster::status::report::{Link, RaftReport, Report};
+use crate::raft::Replication;
 
 const NOW: u64 = 1_700_000_000_000;
 const MIB: u64 = 1 << 20;
 
-fn patient(n: u64) -> Patient {
+fn member(n: u64) -> MemberHealth {
     let report = Report {
         tls: None,
         raft: Some(RaftReport {
@@ -37,7 +40,7 @@ fn patient(n: u64) -> Patient {
         wrong_passwords: 0,
         data_dir: format!("/data/node{n}"),
     };
-    Patient {
+    MemberHealth {
         id: format!("node{n}"),
         url: format!("http://n{n}:8080"),
         voter: true,
@@ -58,15 +61,15 @@ fn patient(n: u64) -> Patient {
     }
 }
 
-fn healthy(voters: u64) -> Sight {
-    Sight {
+fn healthy(voters: u64) -> HealthInput {
+    HealthInput {
         now_ms: NOW,
         asked: "node1".to_owned(),
         standing: Standing::Member,
         leads: true,
         leader: Some("node1".to_owned()),
         leaderless_since: None,
-        members: (1..=voters).map(patient).collect(),
+        members: (1..=voters).map(member).collect(),
         alarms: Vec::new(),
         claim: None,
         data_dir: "/var/lib/jettra".to_owned(),
@@ -77,21 +80,21 @@ fn claim() -> Claim {
     Claim { cluster: "c-1".to_owned(), raft_id: 1, url: "http://localhost:8080".to_owned() }
 }
 
-fn silence(member: &mut Patient) {
+fn silence(member: &mut MemberHealth) {
     (member.heard, member.silent_since, member.report) = (false, Some(NOW - 12_000), None);
 }
 
-fn leaderless(sight: &mut Sight) {
-    (sight.leads, sight.leader, sight.leaderless_since) = (false, None, Some(NOW - 30_000));
-    sight.members.iter_mut().for_each(|m| m.lag = None);
+fn leaderless(input: &mut HealthInput) {
+    (input.leads, input.leader, input.leaderless_since) = (false, None, Some(NOW - 30_000));
+    input.members.iter_mut().for_each(|m| m.lag = None);
 }
 
-fn report(sight: &mut Sight, n: usize) -> &mut Report {
-    sight.members[n].report.as_mut().unwrap()
+fn report(input: &mut HealthInput, n: usize) -> &mut Report {
+    input.members[n].report.as_mut().unwrap()
 }
 
-fn raft(sight: &mut Sight, n: usize) -> &mut RaftReport {
-    report(sight, n).raft.as_mut().unwrap()
+fn raft(input: &mut HealthInput, n: usize) -> &mut RaftReport {
+    report(input, n).raft.as_mut().unwrap()
 }
 
 #[test]
@@ -99,20 +102,20 @@ fn where_all_is_well_nothing_is_found() {
     for voters in [1, 3, 5] {
         assert_eq!(diagnose(&healthy(voters)), []);
     }
-    assert_eq!(diagnose(&Sight { standing: Standing::Alone, ..healthy(1) }), []);
+    assert_eq!(diagnose(&HealthInput { standing: Standing::Alone, ..healthy(1) }), []);
     // What is not worth a word.
-    let mut sight = healthy(3);
-    sight.members[1].lag = Some(9_000);
-    sight.members[1].clock_ahead_ms = -490;
-    sight.members.push(Patient { voter: false, lag: None, joined_at: Some(NOW - 59_000), ..patient(4) });
-    sight.members.push(Patient { voter: false, is_member: false, heard: false, ..patient(5) });
-    (report(&mut sight, 1).fsyncs, report(&mut sight, 1).fsync_p99_us) = (10, 900_000);
-    assert_eq!(diagnose(&sight), []);
+    let mut input = healthy(3);
+    input.members[1].lag = Some(9_000);
+    input.members[1].clock_ahead_ms = -490;
+    input.members.push(MemberHealth { voter: false, lag: None, joined_at: Some(NOW - 59_000), ..member(4) });
+    input.members.push(MemberHealth { voter: false, is_member: false, heard: false, ..member(5) });
+    (report(&mut input, 1).fsyncs, report(&mut input, 1).fsync_p99_us) = (10, 900_000);
+    assert_eq!(diagnose(&input), []);
 }
 
 #[test]
 fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
-    type Case = (&'static str, fn(&mut Sight), &'static [(&'static str, &'static str)]);
+    type Case = (&'static str, fn(&mut HealthInput), &'static [(&'static str, &'static str)]);
     let cases: &[Case] = &[
         (
             "a silent voter, and so no tolerance",
@@ -133,7 +136,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         (
             "a silent learner",
             |s| {
-                s.members.push(Patient { voter: false, ..patient(4) });
+                s.members.push(MemberHealth { voter: false, ..member(4) });
                 silence(&mut s.members[3]);
             },
             &[("node4, which does not vote", "cluster deregister node4")],
@@ -141,7 +144,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         (
             "a registration that nobody came for",
             |s| {
-                s.members.push(Patient { voter: false, is_member: false, inactive: true, lag: None, ..patient(4) });
+                s.members.push(MemberHealth { voter: false, is_member: false, inactive: true, lag: None, ..member(4) });
                 silence(&mut s.members[3]);
             },
             &[("node4 at http://n4:8080 is registered and never came", "cluster deregister node4")],
@@ -171,7 +174,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         ("a paused member", |s| s.members[1].paused = true, &[("node2 is paused", "cluster resume node2")]),
         (
             "a learner that does not gain",
-            |s| s.members.push(Patient { voter: false, lag: Some(70_000), ..patient(4) }),
+            |s| s.members.push(MemberHealth { voter: false, lag: Some(70_000), ..member(4) }),
             &[("node4 has been joining for 60 min and does not vote yet: 70000 entries are missing", "cluster status")],
         ),
         (
@@ -342,9 +345,9 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         ("a node that starts", |s| s.standing = Standing::Starts, &[("is opening its stores", "/readyz")]),
     ];
     for (name, change, wanted) in cases {
-        let mut sight = healthy(3);
-        change(&mut sight);
-        let found = diagnose(&sight);
+        let mut input = healthy(3);
+        change(&mut input);
+        let found = diagnose(&input);
         assert_eq!(found.len(), wanted.len(), "{name}: {found:#?}");
         for (found, (what, next)) in found.iter().zip(*wanted) {
             assert!(found.what.contains(what), "{name}: {}", found.what);
@@ -356,17 +359,17 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
 
 #[test]
 fn since_is_when_it_began_where_that_is_known() {
-    let mut sight = healthy(3);
-    silence(&mut sight.members[2]);
-    let since: Vec<Option<u64>> = diagnose(&sight).iter().map(|found| found.since).collect();
+    let mut input = healthy(3);
+    silence(&mut input.members[2]);
+    let since: Vec<Option<u64>> = diagnose(&input).iter().map(|found| found.since).collect();
     assert_eq!(since, [Some(NOW - 12_000), Some(NOW - 12_000)]);
-    leaderless(&mut sight);
-    assert_eq!(diagnose(&sight)[0].since, Some(NOW - 30_000));
+    leaderless(&mut input);
+    assert_eq!(diagnose(&input)[0].since, Some(NOW - 30_000));
 }
 
 #[test]
 fn times_are_told_in_units_that_people_use() {
-    let sight = healthy(3);
+    let input = healthy(3);
     for (ms, said) in [
         (300, " since just now"),
         (119_000, " for 119 s"),
@@ -374,7 +377,7 @@ fn times_are_told_in_units_that_people_use() {
         (7_200_000, " for 2 h"),
         (1_000_000_000, " for 11 days"),
     ] {
-        assert_eq!(lasting(&sight, Some(NOW - ms)), said);
+        assert_eq!(lasting(&input, Some(NOW - ms)), said);
     }
-    assert_eq!(lasting(&sight, None), "");
+    assert_eq!(lasting(&input, None), "");
 }

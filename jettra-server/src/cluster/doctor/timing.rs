@@ -1,16 +1,16 @@
 //! Round trips and fsyncs that are too slow for the configured timeouts.
 
-use super::diagnose::{Patient, Sight};
-use super::memory::Found;
-use crate::cluster::report::{RaftReport, Report};
+use super::finding::Found;
+use super::input::{HealthInput, MemberHealth};
+use crate::cluster::status::report::{RaftReport, Report};
 
 /// A time is too close to its timeout above this percentage.
 const MAX_PERCENT: u64 = 80;
 /// The fewest fsyncs whose mean is meaningful.
 const MIN_FSYNCS: u64 = 3;
 
-fn reports(sight: &Sight) -> impl Iterator<Item = (&Patient, &Report, &RaftReport)> {
-    sight.members.iter().filter_map(|member| {
+fn reports(input: &HealthInput) -> impl Iterator<Item = (&MemberHealth, &Report, &RaftReport)> {
+    input.members.iter().filter_map(|member| {
         let report = member.report.as_ref()?;
         Some((member, report, report.raft.as_ref()?))
     })
@@ -22,8 +22,8 @@ fn suggestion(ms: u64) -> u64 {
 }
 
 /// Heartbeats are sent one at a time, and count only if they are answered within two intervals.
-pub(super) fn round_trips(sight: &Sight, found: &mut Vec<Found>) {
-    let links = reports(sight).filter_map(|(member, _, raft)| Some((member, raft, raft.slowest_link.as_ref()?)));
+pub(super) fn round_trips(input: &HealthInput, found: &mut Vec<Found>) {
+    let links = reports(input).filter_map(|(member, _, raft)| Some((member, raft, raft.slowest_link.as_ref()?)));
     let too_slow = links.filter(|(_, raft, link)| link.round_trip_ms * 100 > raft.heartbeat_ms * MAX_PERCENT);
     let Some((member, raft, link)) = too_slow.max_by_key(|(_, _, link)| link.round_trip_ms) else { return };
     found.push(Found {
@@ -44,12 +44,12 @@ pub(super) fn round_trips(sight: &Sight, found: &mut Vec<Found>) {
 }
 
 /// A vote counts only if it is saved and answered within the shortest election timeout.
-pub(super) fn votes(sight: &Sight, found: &mut Vec<Found>) {
-    if sight.members.iter().filter(|member| member.voter).count() < 2 {
+pub(super) fn votes(input: &HealthInput, found: &mut Vec<Found>) {
+    if input.members.iter().filter(|member| member.voter).count() < 2 {
         return;
     }
     for (member, report, raft) in
-        reports(sight).filter(|(member, report, _)| member.voter && report.fsyncs >= MIN_FSYNCS)
+        reports(input).filter(|(member, report, _)| member.voter && report.fsyncs >= MIN_FSYNCS)
     {
         let fsync_ms = report.fsync_all_us / report.fsyncs / 1000;
         let vote_ms = fsync_ms + raft.slowest_link.as_ref().map_or(0, |link| link.round_trip_ms);

@@ -1,19 +1,20 @@
-//! Who leads, who is silent, and how many more may be.
+//! Checks of leadership, reachability and failure tolerance.
 
-use super::diagnose::{Patient, Sight, is_headless, lasting, quorum, said, shell};
-use super::memory::Found;
-use super::second;
-use crate::cluster::upgrade::FULL_STOP;
+use super::finding::Found;
+use super::input::{HealthInput, MemberHealth, is_headless, quorum};
+use super::split_brain;
+use super::text::{lasting, said, shell};
+use crate::cluster::membership::upgrade::FULL_STOP;
 use crate::peers::Other;
 
 /// Members that run, but with another RPC version. They must not be mistaken for lost ones, which calls for a recovery.
-pub(super) fn incompatible(sight: &Sight, found: &mut Vec<Found>) {
-    let members = sight.members.iter().filter(|m| m.incompatible);
+pub(super) fn incompatible(input: &HealthInput, found: &mut Vec<Found>) {
+    let members = input.members.iter().filter(|m| m.incompatible);
     let names: Vec<String> = members.map(|m| format!("{} at {}", m.id, m.url)).collect();
     if names.is_empty() {
         return;
     }
-    let (works, at_risk) = if is_headless(sight) {
+    let (works, at_risk) = if is_headless(input) {
         ("reads with consistency=local", "writes and linearizable reads on this node are rejected")
     } else {
         ("writes and reads on the nodes of this version", "the other version receives no writes and does not vote")
@@ -21,29 +22,29 @@ pub(super) fn incompatible(sight: &Sight, found: &mut Vec<Found>) {
     found.push(Found {
         key: "incompatible".to_owned(),
         since: None,
-        what: format!("{} cannot communicate with the version on {}", sight.asked, said(&names)),
+        what: format!("{} cannot communicate with the version on {}", input.asked, said(&names)),
         works: works.to_owned(),
         at_risk: at_risk.to_owned(),
         next: FULL_STOP.to_owned(),
     });
 }
 
-pub(super) fn leaderless(sight: &Sight, found: &mut Vec<Found>) {
-    let quorum = quorum(sight);
-    if !is_headless(sight) || sight.members.iter().any(|m| m.incompatible) {
+pub(super) fn leaderless(input: &HealthInput, found: &mut Vec<Found>) {
+    let quorum = quorum(input);
+    if !is_headless(input) || input.members.iter().any(|m| m.incompatible) {
         return;
     }
-    let silent: Vec<&Patient> = sight.members.iter().filter(|m| m.voter && !m.heard).collect();
+    let silent: Vec<&MemberHealth> = input.members.iter().filter(|m| m.voter && !m.heard).collect();
     let who: Vec<String> =
-        silent.iter().map(|m| format!("{} at {}{}", m.id, m.url, lasting(sight, m.silent_since))).collect();
-    let since = sight.leaderless_since.or_else(|| silent.iter().filter_map(|m| m.silent_since).max());
-    let lasts = lasting(sight, since);
+        silent.iter().map(|m| format!("{} at {}{}", m.id, m.url, lasting(input, m.silent_since))).collect();
+    let since = input.leaderless_since.or_else(|| silent.iter().filter_map(|m| m.silent_since).max());
+    let lasts = lasting(input, since);
     let reads = "reads with consistency=local, on each node from its own state".to_owned();
     found.push(if quorum.holds() {
         Found {
             key: "leader".to_owned(),
             since,
-            what: format!("there is no leader{lasts}, though {} of {} voters answer {}", quorum.active, quorum.voters, sight.asked),
+            what: format!("there is no leader{lasts}, though {} of {} voters answer {}", quorum.active, quorum.voters, input.asked),
             works: reads,
             at_risk: "writes and linearizable reads wait; an election takes a few seconds at most".to_owned(),
             next: "wait two seconds and ask again: jettra-shell -c \"cluster doctor\"; if it stays so, look whether the voters reach one another".to_owned(),
@@ -54,7 +55,7 @@ pub(super) fn leaderless(sight: &Sight, found: &mut Vec<Found>) {
             since,
             what: format!(
                 "there is no majority{lasts}: {} hears {} of {} voters and {} are needed; silent: {}",
-                sight.asked,
+                input.asked,
                 quorum.active,
                 quorum.voters,
                 quorum.majority,
@@ -70,13 +71,13 @@ pub(super) fn leaderless(sight: &Sight, found: &mut Vec<Found>) {
     });
 }
 
-pub(super) fn silent(sight: &Sight, found: &mut Vec<Found>) {
+pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
     // They are part of that finding then.
-    if is_headless(sight) {
+    if is_headless(input) {
         return;
     }
-    let quorum = quorum(sight);
-    for member in sight.members.iter().filter(|m| m.is_member && !m.heard && !m.incompatible) {
+    let quorum = quorum(input);
+    for member in input.members.iter().filter(|m| m.is_member && !m.heard && !m.incompatible) {
         let what = match (member.voter, member.replica) {
             (true, _) => "a voter",
             (false, true) => "a read replica",
@@ -84,11 +85,11 @@ pub(super) fn silent(sight: &Sight, found: &mut Vec<Found>) {
         };
         let answers = member.other.map_or("", Other::said);
         let next = match member.other {
-            Some(_) => second::of_other(sight, &member.url),
+            Some(_) => split_brain::of_other(input, &member.url),
             None => format!(
                 "start {} again on its machine: jettra-server --config config.json; if it is gone for good: {}",
                 member.id,
-                shell(sight, &format!("cluster deregister {}", member.id))
+                shell(input, &format!("cluster deregister {}", member.id))
             ),
         };
         found.push(Found {
@@ -98,7 +99,7 @@ pub(super) fn silent(sight: &Sight, found: &mut Vec<Found>) {
                 "{}, {what}, at {} is silent{}{answers}",
                 member.id,
                 member.url,
-                lasting(sight, member.silent_since)
+                lasting(input, member.silent_since)
             ),
             works: "writes and reads go on".to_owned(),
             at_risk: if member.voter && quorum.failure_tolerance == 0 {
@@ -116,8 +117,8 @@ pub(super) fn silent(sight: &Sight, found: &mut Vec<Found>) {
 }
 
 /// Registered, and never in the Raft membership: neither silent nor a learner.
-pub(super) fn absent(sight: &Sight, found: &mut Vec<Found>) {
-    for member in sight.members.iter().filter(|m| !m.is_member && m.inactive && !m.heard) {
+pub(super) fn absent(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in input.members.iter().filter(|m| !m.is_member && m.inactive && !m.heard) {
         found.push(Found {
             key: format!("absent {}", member.id),
             since: None,
@@ -127,26 +128,26 @@ pub(super) fn absent(sight: &Sight, found: &mut Vec<Found>) {
             next: format!(
                 "start it on its machine: jettra-server --config config.json, and look whether the leader reaches {}; if it is not to come: {}",
                 member.url,
-                shell(sight, &format!("cluster deregister {}", member.id))
+                shell(input, &format!("cluster deregister {}", member.id))
             ),
         });
     }
 }
 
-pub(super) fn tolerance(sight: &Sight, found: &mut Vec<Found>) {
-    let quorum = quorum(sight);
+pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
+    let quorum = quorum(input);
     // One voter is a choice; two are a trap.
-    if is_headless(sight) || quorum.voters < 2 || quorum.failure_tolerance > 0 {
+    if is_headless(input) || quorum.voters < 2 || quorum.failure_tolerance > 0 {
         return;
     }
-    let silent: Vec<&Patient> = sight.members.iter().filter(|m| m.voter && !m.heard).collect();
+    let silent: Vec<&MemberHealth> = input.members.iter().filter(|m| m.voter && !m.heard).collect();
     let since = silent.iter().filter_map(|m| m.silent_since).max();
     let next = match silent.first() {
         Some(member) if member.incompatible => FULL_STOP.to_owned(),
         Some(member) => {
             format!("bring {} back: start it on its machine with jettra-server --config config.json", member.id)
         }
-        None => format!("register one more node: {}", shell(sight, "cluster register http://<its host>:8080")),
+        None => format!("register one more node: {}", shell(input, "cluster register http://<its host>:8080")),
     };
     found.push(Found {
         key: "tolerance".to_owned(),
@@ -161,8 +162,8 @@ pub(super) fn tolerance(sight: &Sight, found: &mut Vec<Found>) {
     });
 }
 
-pub(super) fn paused(sight: &Sight, found: &mut Vec<Found>) {
-    for member in sight.members.iter().filter(|m| m.paused) {
+pub(super) fn paused(input: &HealthInput, found: &mut Vec<Found>) {
+    for member in input.members.iter().filter(|m| m.paused) {
         found.push(Found {
             key: format!("paused {}", member.id),
             since: None,
@@ -174,7 +175,7 @@ pub(super) fn paused(sight: &Sight, found: &mut Vec<Found>) {
             works: "everything".to_owned(),
             at_risk: if member.voter { "one node less that can take over" } else { "nothing: it does not vote" }
                 .to_owned(),
-            next: format!("when its maintenance is done: {}", shell(sight, &format!("cluster resume {}", member.id))),
+            next: format!("when its maintenance is done: {}", shell(input, &format!("cluster resume {}", member.id))),
         });
     }
 }

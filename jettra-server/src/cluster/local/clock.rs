@@ -1,0 +1,167 @@
+//! Cluster time, with which commands are stamped.
+//!
+//! Request outcomes, sessions, tokens and tombstones expire by cluster time, which never goes back, so one leader with a wrong clock
+//! could expire them all. The leader's clock therefore counts only while it is within [`MAX_SKEW_MS`] of the median of the voters'
+//! clocks. Otherwise the median counts and the leader transfers leadership. Nodes exchange clocks when they open a session, which a
+//! candidate does before it gets a vote, and every two seconds with the samples.
+//!
+//! With two voters the earlier clock counts, because expiring late does no harm.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use super::node::LocalNode;
+use crate::raft::Picture;
+use crate::sys::clock::now_ms;
+
+/// Clocks of machines that are looked after are never so far apart, in milliseconds.
+pub const MAX_SKEW_MS: u64 = 10_000;
+
+/// How long a look at the others' clocks counts.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// Readings that bound the cluster time.
+#[derive(Debug, Default)]
+struct Readings {
+    /// A cluster time that was seen, and when.
+    seen: Mutex<Option<(u64, Instant)>>,
+    /// What the middle one of the voters' clocks said when it was last looked at, if most of them are known.
+    looked: Mutex<Option<(u64, Instant)>>,
+}
+
+impl Readings {
+    /// The latest that the time can be, as far as it is known from cluster time, which is at `newest`: what was seen
+    /// first, the time since, and the bound. What this node stamps within that does not move it.
+    fn at_most(&self, newest: u64) -> u64 {
+        let mut seen = self.seen.lock();
+        let (time, at) = *seen.get_or_insert((newest, Instant::now()));
+        let latest = time.saturating_add(millis(at.elapsed())).saturating_add(MAX_SKEW_MS);
+        if newest <= latest {
+            return latest;
+        }
+        *seen = Some((newest, Instant::now()));
+        newest.saturating_add(MAX_SKEW_MS)
+    }
+
+    /// What the middle clock says now, where it was looked at lately.
+    fn middle(&self) -> Option<u64> {
+        let (middle, at) = (*self.looked.lock())?;
+        (at.elapsed() < LOOK).then(|| middle.saturating_add(millis(at.elapsed())))
+    }
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// The middle one of the clocks, the earlier of two.
+fn middle(mut clocks: Vec<u64>) -> Option<u64> {
+    clocks.sort_unstable();
+    clocks.get(clocks.len().checked_sub(1)? / 2).copied()
+}
+
+/// The middle one of all voters' clocks, where this node's says `own` and those of the `others` that are known this; of
+/// fewer than a majority it says nothing.
+fn middle_of(own: u64, others: &[u64], voters: usize) -> Option<u64> {
+    let is_known = (others.len() + 1) * 2 > voters;
+    is_known.then(|| middle(others.iter().copied().chain([own]).collect())).flatten()
+}
+
+/// What the time is where this node's clock says `own` and the middle one says so; before that is known it is `at_most`
+/// something.
+fn time(own: u64, middle: Option<u64>, at_most: impl FnOnce() -> u64) -> u64 {
+    match middle {
+        Some(middle) if own.abs_diff(middle) > MAX_SKEW_MS => middle,
+        Some(_) => own,
+        None => own.min(at_most()),
+    }
+}
+
+/// Derives cluster time from the voters' clocks.
+pub struct ClusterClock {
+    local: Arc<LocalNode>,
+    readings: Readings,
+}
+
+impl ClusterClock {
+    pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
+        Arc::new(ClusterClock { local: local.clone(), readings: Readings::default() })
+    }
+
+    /// What the other voters' clocks say now, by Raft id.
+    pub fn other_clocks(&self, picture: &Picture) -> Vec<(u64, u64)> {
+        let voters = picture.voters();
+        let told = self.local.peers.clocks.now();
+        told.into_iter().filter(|(id, _)| *id != picture.id && voters.contains(id)).collect()
+    }
+
+    /// Computes and caches the median of the voters' clocks, if a majority of them is known.
+    pub fn refresh(&self, picture: &Picture) -> Option<u64> {
+        let others: Vec<u64> = self.other_clocks(picture).into_iter().map(|(_, clock)| clock).collect();
+        let own = now_ms();
+        let middle = middle_of(own, &others, picture.voters().len());
+        let apart = middle.map_or(0.0, |middle| own.abs_diff(middle) as f64 / 1000.0);
+        metrics::gauge!("jettra_clock_ahead_seconds").set(if middle > Some(own) { -apart } else { apart });
+        *self.readings.looked.lock() = middle.map(|middle| (middle, Instant::now()));
+        middle
+    }
+
+    /// The time in milliseconds since 1970, as most voters' clocks have it.
+    pub fn time_ms(&self) -> u64 {
+        let Some(consensus) = self.local.lifecycle.running() else { return now_ms() };
+        let middle = self.readings.middle().or_else(|| self.refresh(&consensus.picture()));
+        time(now_ms(), middle, || match consensus.state().time_ms() {
+            0 => u64::MAX,
+            newest => self.readings.at_most(newest),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: u64 = 1_700_000_000_000;
+    const DAY: u64 = 86_400_000;
+
+    fn of(own: u64, others: &[u64], voters: usize) -> u64 {
+        time(own, middle_of(own, others, voters), || NOW + 3_000 + MAX_SKEW_MS)
+    }
+
+    #[test]
+    fn a_clock_counts_that_most_others_bear_out() {
+        assert_eq!(of(NOW, &[NOW - 300, NOW + 400], 3), NOW);
+        assert_eq!(of(NOW + 2 * DAY, &[NOW, NOW + 20], 3), NOW + 20);
+        assert_eq!(of(NOW - 2 * DAY, &[NOW, NOW + 20], 3), NOW);
+        // One of the others is wrong.
+        assert_eq!(of(NOW, &[NOW + 2 * DAY, NOW + 20], 3), NOW);
+        // Of three one does not answer, of five one is wrong and one does not.
+        assert_eq!(of(NOW + DAY, &[NOW], 3), NOW);
+        assert_eq!(of(NOW, &[NOW + DAY], 3), NOW);
+        assert_eq!(of(NOW + DAY, &[NOW, NOW + 1, NOW + 2], 5), NOW + 1);
+        // Most of them say so: then it is so.
+        assert_eq!(of(NOW + DAY, &[NOW, NOW + DAY + 5], 3), NOW + DAY);
+    }
+
+    #[test]
+    fn who_is_alone_has_his_own_and_who_knows_no_majority_goes_on_from_what_was() {
+        assert_eq!(of(NOW + DAY, &[], 1), NOW + DAY);
+        assert_eq!(of(NOW + DAY, &[], 3), NOW + 3_000 + MAX_SKEW_MS);
+        assert_eq!(of(NOW + 2_000, &[], 3), NOW + 2_000);
+    }
+
+    #[test]
+    fn what_a_node_stamps_itself_does_not_move_the_bound() {
+        let known = Readings::default();
+        let first = known.at_most(NOW);
+        assert_eq!(first, NOW + MAX_SKEW_MS);
+        for _ in 0..10 {
+            let latest = known.at_most(known.at_most(NOW));
+            assert!(latest < first + 1_000, "{}", latest - first);
+        }
+        // Another leader knew better.
+        assert_eq!(known.at_most(NOW + DAY), NOW + DAY + MAX_SKEW_MS);
+    }
+}

@@ -1,0 +1,154 @@
+//! Rejects writes when the leader's disk is nearly full.
+//!
+//! There are two reserves. Below `DiskReserveBytes`, writes that add data are rejected; deletes, drops, settings, passwords and the
+//! cluster's own writes continue. These still grow the log, so below a second, smaller reserve only the cluster's own writes do.
+//!
+//! Slightly above the first reserve the disk counts as low on any node, which then shortens its log and frees the space of deleted
+//! data as fast as it can (see `maintenance`).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use jettra_client::wire::ErrorCode;
+
+use super::node::LocalNode;
+use crate::error::{Error, Result};
+use crate::raft::{Consensus, ServerState};
+
+/// What is kept for making room, at most, in bytes: some hundred thousand deletes.
+const LAST: u64 = 32 << 20;
+
+/// What is kept for making room, of a reserve of `reserve` bytes.
+fn last_of(reserve: u64) -> u64 {
+    (reserve / 4).min(LAST)
+}
+
+/// Bytes of the log that stay however low the disk is, so that a follower that is briefly behind needs no snapshot.
+const MIN_LOG_BYTES: u64 = 8 << 20;
+
+/// The bytes to keep of a log that takes `log_bytes` and may take `retain_bytes`, if `missing_bytes` have to be freed.
+pub fn log_limit(retain_bytes: u64, log_bytes: u64, missing_bytes: u64) -> u64 {
+    match missing_bytes {
+        0 => retain_bytes,
+        _ => log_bytes.saturating_sub(missing_bytes).max(MIN_LOG_BYTES).min(retain_bytes),
+    }
+}
+
+/// Tracks the free disk space.
+pub struct DiskGuard {
+    local: Arc<LocalNode>,
+    /// Free bytes at the last refresh.
+    disk_free: AtomicU64,
+    /// Bytes that the store needs for compaction.
+    merge_bytes: AtomicU64,
+}
+
+impl DiskGuard {
+    pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
+        Arc::new(DiskGuard {
+            local: local.clone(),
+            disk_free: AtomicU64::new(u64::MAX),
+            merge_bytes: AtomicU64::new(0),
+        })
+    }
+
+    /// Applies [`Self::check_space`] if this node leads. A follower forwards the command whatever its own disk holds.
+    pub fn check_leader_space(&self, consensus: &Consensus, brings_in: bool) -> Result<()> {
+        self.check_space(brings_in)
+            .or_else(|e| if consensus.standing().0 == ServerState::Leader { Err(e) } else { Ok(()) })
+    }
+
+    /// Refuses a client's command while the disk is nearly full; `brings_in` says whether it brings something in
+    /// ([`Op::brings_in`](crate::state::Op::brings_in)).
+    ///
+    /// # Errors
+    /// `storage_full`, with the place and the bytes.
+    fn check_space(&self, brings_in: bool) -> Result<()> {
+        let (free, reserve) = (self.disk_free.load(Ordering::Relaxed), self.reserve());
+        let (needed, what) = match brings_in {
+            true => (reserve, "writes"),
+            false => (last_of(reserve), "deletes and settings"),
+        };
+        if free >= needed {
+            return Ok(());
+        }
+        let next = match brings_in {
+            true => {
+                "drop a collection, delete documents (with the setting tombstoneMs at 0, or they are kept), make room on the disk, or \
+                 lower DiskReserveBytes; reads and deletes go on"
+            }
+            false => "make room on the disk; reads go on",
+        };
+        let (node, dir) = (self.local.member().name, self.local.full_data_dir());
+        let message = format!(
+            "the disk of the leader, {node}, that holds {dir} has {free} bytes free, and {what} need {needed}: {next}"
+        );
+        let error = Error::new(ErrorCode::StorageFull, message);
+        Err(error.with("node", node).with("directory", dir).with("free", free).with("needed", needed))
+    }
+
+    /// What has to be free for writes: as much as was set, and as the store needs to make room of what is deleted.
+    pub fn reserve(&self) -> u64 {
+        match self.local.options().disk_reserve_bytes {
+            0 => 0,
+            reserve => reserve.max(self.merge_bytes.load(Ordering::Relaxed)),
+        }
+    }
+
+    /// The bytes to free until the reserve and a quarter more are free. The disk is low while this is not 0.
+    pub fn missing_bytes(&self) -> u64 {
+        let reserve = self.reserve();
+        reserve.saturating_add(reserve / 4).saturating_sub(self.disk_free.load(Ordering::Relaxed))
+    }
+
+    /// Looks how much room there is, each second.
+    pub async fn refresh(&self) {
+        let dir = self.local.options().data_dir.clone();
+        let space =
+            tokio::task::spawn_blocking(move || crate::sys::host_metrics::disk_space(&dir)).await.ok().flatten();
+        // Where the system does not tell there is nothing to go by.
+        let free = space.filter(|(total, _)| *total > 0).map_or(u64::MAX, |(_, free)| free);
+        let was_full = self.is_full();
+        self.disk_free.store(free, Ordering::Relaxed);
+        let merge = self.local.state().map_or(0, |state| state.store().bytes_to_merge());
+        self.merge_bytes.store(merge, Ordering::Relaxed);
+        metrics::gauge!("jettra_store_unmerged_runs").set(self.unmerged_runs() as f64);
+        let full = self.is_full();
+        if full != was_full {
+            let reserve = self.reserve();
+            tracing::warn!(full, free, reserve, directory = self.local.full_data_dir(), "the room on the disk");
+        }
+    }
+
+    /// The number of sorted runs in this node's store that wait for a compaction.
+    pub fn unmerged_runs(&self) -> usize {
+        self.local.state().map_or(0, |state| state.store().unmerged_runs())
+    }
+
+    /// Whether writes that bring something in are refused for lack of room on the disk.
+    pub fn is_full(&self) -> bool {
+        self.disk_free.load(Ordering::Relaxed) < self.reserve()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_gives_up_only_the_space_that_is_missing() {
+        const MIB: u64 = 1 << 20;
+        assert_eq!(log_limit(256 * MIB, 200 * MIB, 0), 256 * MIB);
+        assert_eq!(log_limit(256 * MIB, 200 * MIB, 50 * MIB), 150 * MIB);
+        assert_eq!(log_limit(256 * MIB, 200 * MIB, 500 * MIB), MIN_LOG_BYTES);
+        assert_eq!(log_limit(MIB, 200 * MIB, 50 * MIB), MIB);
+    }
+
+    #[test]
+    fn what_makes_room_has_a_reserve_of_its_own() {
+        assert_eq!(last_of(256 << 20), 32 << 20);
+        assert_eq!(last_of(1 << 40), 32 << 20);
+        assert_eq!(last_of(16 << 20), 4 << 20);
+        assert_eq!(last_of(0), 0);
+    }
+}

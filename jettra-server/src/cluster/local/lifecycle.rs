@@ -1,0 +1,133 @@
+//! Whether this node is starting, running or stopping.
+
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::raft::Consensus;
+use crate::sys::fatal::FatalError;
+
+/// Why the process should end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Stop {
+    /// It should not.
+    Running,
+    /// It was asked to.
+    Asked,
+    /// It cannot go on: what happened.
+    Failed(String),
+}
+
+/// Owns the running Raft instance and the start and stop signals.
+pub struct Lifecycle {
+    /// Named in the recovery hints of fatal errors.
+    data_dir: PathBuf,
+    consensus: watch::Sender<Option<Arc<Consensus>>>,
+    started: watch::Sender<bool>,
+    opened: OnceLock<Instant>,
+    fetch_status: Mutex<Option<String>>,
+    stop: watch::Sender<Stop>,
+}
+
+impl Lifecycle {
+    pub fn new(data_dir: PathBuf) -> Self {
+        Lifecycle {
+            data_dir,
+            consensus: watch::Sender::new(None),
+            started: watch::Sender::new(false),
+            opened: OnceLock::new(),
+            fetch_status: Mutex::default(),
+            stop: watch::Sender::new(Stop::Running),
+        }
+    }
+
+    /// Says that the node has opened what it is a member of, or waits to be registered.
+    pub fn set_started(&self) {
+        self.started.send_replace(true);
+    }
+
+    /// Whether the node has opened its stores or is waiting to be registered.
+    pub fn has_started(&self) -> bool {
+        *self.started.borrow()
+    }
+
+    /// Waits until the node has started, at most for `limit`.
+    pub async fn wait_started(&self, limit: Duration) {
+        if !*self.started.borrow() {
+            // Not started in time: the request itself says so.
+            tokio::time::timeout(limit, self.started.subscribe().wait_for(|s| *s)).await.ok();
+        }
+    }
+
+    /// The progress of fetching a lost state, if a fetch is in progress.
+    pub fn fetch_status(&self) -> Option<String> {
+        self.fetch_status.lock().clone()
+    }
+
+    /// Sets or clears the [fetch status](Self::fetch_status).
+    pub fn set_fetch_status(&self, status: Option<String>) {
+        *self.fetch_status.lock() = status;
+    }
+
+    /// Publishes Raft after it has opened.
+    pub fn set_running(&self, consensus: &Arc<Consensus>) {
+        self.opened.get_or_init(Instant::now);
+        self.consensus.send_replace(Some(consensus.clone()));
+    }
+
+    /// Withdraws Raft after it has shut down.
+    pub fn set_closed(&self) {
+        self.consensus.send_replace(None);
+    }
+
+    /// The running Raft, if there is one, also while the node stops.
+    pub fn running(&self) -> Option<Arc<Consensus>> {
+        self.consensus.borrow().clone()
+    }
+
+    /// The time since Raft opened.
+    pub fn open_for(&self) -> Option<Duration> {
+        self.opened.get().map(Instant::elapsed)
+    }
+
+    /// Whether the process should end, and why.
+    pub fn stopped(&self) -> watch::Receiver<Stop> {
+        self.stop.subscribe()
+    }
+
+    /// Whether the process was asked to stop.
+    pub fn is_stopping(&self) -> bool {
+        *self.stop.borrow() == Stop::Asked
+    }
+
+    /// Asks the process to end.
+    pub fn ask_to_stop(&self) {
+        self.stop.send_if_modified(|stop| {
+            let running = *stop == Stop::Running;
+            if running {
+                *stop = Stop::Asked;
+            }
+            running
+        });
+    }
+
+    /// Ends the process because of `fault`.
+    pub fn halt(&self, fault: &FatalError) {
+        self.fail(fault.told(&self.data_dir));
+    }
+
+    /// Ends the process; `why` is for the person who is to mend it.
+    pub fn fail(&self, why: String) {
+        tracing::error!(why, "this node cannot go on");
+        self.stop.send_if_modified(|stop| {
+            let running = *stop == Stop::Running;
+            if running {
+                *stop = Stop::Failed(why);
+            }
+            running
+        });
+    }
+}

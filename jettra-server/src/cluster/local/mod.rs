@@ -1,0 +1,24 @@
+//! This node by itself: identity, lifecycle, disk and clock.
+//!
+//! - `node`: [`LocalNode`](node::LocalNode), which every other component holds; `options`: its configuration
+//! - `identity`, `addresses`: the files `node.json` and `members.json`; `identity_store`: identity and secrets at run time
+//! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
+//! - `maintenance`: checkpoints, log purging and garbage collection
+//! - `disk_guard`: rejects writes when the disk is nearly full
+//! - `clock`: cluster time
+//! - `split_brain`: detects that another cluster counts this node as a member
+//! - `node_url`: the canonical form of a node's URL
+
+pub mod addresses;
+pub mod clock;
+pub mod disk_guard;
+pub mod identity;
+pub mod identity_store;
+pub mod lifecycle;
+pub mod maintenance;
+pub mod node;
+pub mod node_url;
+pub mod options;
+pub mod shutdown;
+pub mod split_brain;
+pub mod startup;

@@ -1,0 +1,168 @@
+//! The local node: its configuration, identity and lifecycle, and access to its Raft instance and state.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::identity_store::IdentityStore;
+use super::lifecycle::Lifecycle;
+use super::node_url::normalize_url;
+use super::options::Options;
+use crate::document::names::shown;
+use crate::error::{Error, Result};
+use crate::peers::{NodeInfo, Peers, RPC_VERSION};
+use crate::raft::{Consensus, Member};
+use crate::state::{MemberDoc, State};
+use crate::sys::supervise;
+use crate::tls::Tls;
+
+/// The base of every other cluster component.
+pub struct LocalNode {
+    options: Options,
+    /// Identifies this process: see [`NodeInfo::instance`].
+    instance: String,
+    pub identity: IdentityStore,
+    pub lifecycle: Lifecycle,
+    pub peers: Arc<Peers>,
+    pub tls: Arc<Tls>,
+}
+
+impl LocalNode {
+    pub fn new(options: Options, identity: IdentityStore, peers: Arc<Peers>, tls: Arc<Tls>) -> Arc<Self> {
+        let lifecycle = Lifecycle::new(options.data_dir.clone());
+        Arc::new(LocalNode { options, instance: crate::sys::random::hex::<8>(), identity, lifecycle, peers, tls })
+    }
+
+    /// What the node was configured with.
+    pub fn options(&self) -> &Options {
+        &self.options
+    }
+
+    /// This node's URL.
+    pub fn url(&self) -> &str {
+        &self.options.url
+    }
+
+    /// This node's `NodeID`.
+    pub fn name(&self) -> String {
+        self.identity.name()
+    }
+
+    /// The data directory from the root, to be pasted into a command.
+    pub fn full_data_dir(&self) -> String {
+        let dir = &self.options.data_dir;
+        std::path::absolute(dir).unwrap_or_else(|_| dir.clone()).display().to_string()
+    }
+
+    /// This node as Raft's membership carries it.
+    pub fn member(&self) -> Member {
+        let identity = self.identity.get();
+        Member { name: identity.name, url: self.options.url.clone(), incarnation: identity.incarnation }
+    }
+
+    /// What this node tells of itself after the proof.
+    pub fn info(&self) -> NodeInfo {
+        let identity = self.identity.get();
+        NodeInfo {
+            rpc_version: RPC_VERSION,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            name: identity.name.clone(),
+            incarnation: identity.incarnation.clone(),
+            instance: self.instance.clone(),
+            url: self.options.url.clone(),
+            cluster_id: identity.membership.as_ref().map(|m| m.cluster_id.clone()),
+            raft_id: identity.membership.as_ref().map(|m| m.raft_id),
+            distributed: self.options.distributed,
+            feature_level: crate::feature::supported(),
+            clock_ms: crate::sys::clock::now_ms(),
+        }
+    }
+
+    /// The running Raft.
+    ///
+    /// # Errors
+    /// `unavailable` while the node waits to be registered or starts: the message says what to do.
+    pub fn consensus(&self) -> Result<Arc<Consensus>> {
+        if self.lifecycle.is_stopping() {
+            return Err(Error::unavailable("this node is stopping: ask another node"));
+        }
+        if let Some(index) = self.peers.removed_at() {
+            return Err(Error::unavailable(format!(
+                "this node was removed from the cluster, at index {index} at the latest: to use it again, stop it, \
+                 remove its data directory, start it with \"Bootstrap\": false and register it; else stop it"
+            ))
+            .with("removed", index));
+        }
+        self.lifecycle.running().ok_or_else(|| {
+            if self.identity.is_member() {
+                return match self.lifecycle.fetch_status() {
+                    Some(why) => Error::unavailable(format!(
+                        "this node has lost its state and fetches it from another member, and has not got it yet: {why}"
+                    )),
+                    None => Error::unavailable("this node is starting: try again in a moment"),
+                };
+            }
+            Error::unavailable(format!(
+                "this node waits to be registered: curl -X POST http://<a member>/api/cluster/register -d '{{\"url\":\"{}\"}}'",
+                self.options.url
+            ))
+        })
+    }
+
+    /// The state in use.
+    ///
+    /// # Errors
+    /// As [`Cluster::consensus`].
+    pub fn state(&self) -> Result<State> {
+        Ok(self.consensus()?.state())
+    }
+
+    /// The documents of `_clusternodes`, by id.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is no member.
+    pub fn members(&self) -> Result<Vec<MemberDoc>> {
+        Ok(self.state()?.members())
+    }
+
+    /// The member with this id, URL or `host:port`.
+    pub fn find_member(&self, node: &str) -> Result<Option<MemberDoc>> {
+        let urls = match node.contains("://") {
+            true => vec![node.to_owned()],
+            false => vec![format!("http://{node}"), format!("https://{node}")],
+        };
+        let urls: Vec<String> = urls.iter().filter_map(|url| normalize_url(url).ok()).collect();
+        let members = self.state()?.members();
+        // Where it is started on another port than it is registered with, that is registered in a moment.
+        let own = urls.iter().any(|url| url == self.url()).then(|| self.name());
+        let named = members.iter().position(|m| m.id == node || own.as_ref() == Some(&m.id));
+        let found = named.or_else(|| members.iter().position(|m| urls.contains(&m.url)));
+        Ok(found.and_then(|at| members.into_iter().nth(at)))
+    }
+
+    /// The member with this id, URL or `host:port`.
+    pub fn known_member(&self, node: &str) -> Result<MemberDoc> {
+        self.find_member(node)?.ok_or_else(|| {
+            Error::not_found(format!("no member has the id or URL {}: see GET /api/cluster", shown(node)))
+        })
+    }
+
+    /// Waits until the node knows whether it belongs to a cluster, at most for `limit`.
+    pub async fn wait_for_membership(&self, limit: Duration) {
+        if !self.identity.is_member() {
+            self.lifecycle.wait_started(limit).await;
+        }
+    }
+
+    /// Keeps the cluster's feature level beside the data, so that a version that does not support it stays off them.
+    pub async fn record_feature_level(&self, level: u64) {
+        if let Err(e) = self.identity.record_feature_level(level).await {
+            self.lifecycle.fail(e);
+        }
+    }
+
+    /// Runs work that the node cannot be without: where it dies, the node ends.
+    pub fn supervise(self: &Arc<Self>, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        let node = self.clone();
+        supervise::spawn(name, work, move |why| node.lifecycle.fail(why));
+    }
+}

@@ -1,0 +1,25 @@
+//! The canonical form of a node's URL.
+
+use crate::document::names::shown;
+use crate::error::{Error, Result};
+
+/// Scheme, host and port of a URL; other schemes than `http` and `https`, paths and credentials are refused.
+pub fn normalize_url(text: &str) -> Result<String> {
+    // What stands before an @ may be a password.
+    let public = text.rsplit('@').next().unwrap_or_default();
+    let wrong =
+        |why: &str| Error::bad_request(format!("url: {} {why}; it should look like http://host:8081", shown(public)));
+    let url = url::Url::parse(text).map_err(|e| wrong(&format!("is no URL ({e})")))?;
+    if !matches!(url.scheme(), "http" | "https") {
+        return Err(wrong("has another scheme than http and https"));
+    }
+    if !matches!(url.path(), "" | "/")
+        || url.query().is_some()
+        || !url.username().is_empty()
+        || url.password().is_some()
+    {
+        return Err(wrong("has more than host and port"));
+    }
+    let host = url.host_str().filter(|h| !h.is_empty()).ok_or_else(|| wrong("has no host"))?;
+    Ok(format!("{}://{host}:{}", url.scheme(), url.port_or_known_default().unwrap_or(80)))
+}

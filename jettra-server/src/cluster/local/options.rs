@@ -1,0 +1,36 @@
+//! The configuration that the cluster layer needs.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::raft::Settings;
+use crate::storage;
+
+/// What a cluster's node is configured with.
+#[derive(Debug, Clone)]
+pub struct Options {
+    /// Where everything lies.
+    pub data_dir: PathBuf,
+    /// Where its backups are.
+    pub backup_dir: PathBuf,
+    /// The URL at which other nodes and clients reach this one.
+    pub url: String,
+    /// The port that it listens on.
+    pub port: u16,
+    /// Further names under which it is reached, as name or name:port.
+    pub allowed_hosts: Vec<String>,
+    /// Whether membership calls are open.
+    pub distributed: bool,
+    /// The silence after which a member counts as INACTIVE.
+    pub inactive_after: Duration,
+    /// Raft's timings and bounds.
+    pub raft: Settings,
+    /// How the state is stored.
+    pub storage: storage::Options,
+    /// Bytes of disk that must stay free for writes to be taken.
+    pub disk_reserve_bytes: u64,
+    /// Bytes of log kept behind the newest durable point before the next one is made.
+    pub retain_bytes: u64,
+    /// URLs of nodes that are asked where nobody else is known, or answers.
+    pub peers: Vec<String>,
+}

@@ -1,0 +1,205 @@
+//! Routes a membership call to the leader, and dispatches it there to the operation or its dry run.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jettra_client::wire::ErrorCode;
+use serde_json::Value;
+use tracing::Instrument as _;
+
+use super::assess::assess;
+use super::changes::Changes;
+use super::leadership::not_leading;
+use super::operations::{deregister, pause_node, resume_node, stop_node, transfer_to};
+use super::plan::{Action, Verdict};
+use super::register::{Registration, plan_register, register};
+use super::replicas::{demote, promote};
+use super::upgrade::upgrade;
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::split_brain::SplitBrainGuard;
+use crate::cluster::routing::call::{Call, Requester};
+use crate::cluster::routing::cluster_call::{ClusterCall, ClusterRequest};
+use crate::cluster::routing::forward::{Attempt, Forwarder, Reached};
+use crate::cluster::routing::messages::{Forwarded, Work, wrong_answer};
+use crate::cluster::routing::permission::check_forwarded_permission;
+use crate::cluster::status::audit::AuditLog;
+use crate::error::{Error, Result};
+use crate::raft::Consensus;
+
+/// How long a leader waits until it has applied what its log holds.
+const SETTLES: Duration = Duration::from_secs(2);
+
+/// The entry point for membership calls.
+pub struct Dispatcher {
+    local: Arc<LocalNode>,
+    split_brain: Arc<SplitBrainGuard>,
+    forwarder: Arc<Forwarder>,
+    audit: Arc<AuditLog>,
+    changes: Arc<Changes>,
+}
+
+impl Dispatcher {
+    pub fn new(
+        local: &Arc<LocalNode>,
+        split_brain: &Arc<SplitBrainGuard>,
+        forwarder: &Arc<Forwarder>,
+        audit: &Arc<AuditLog>,
+        changes: &Arc<Changes>,
+    ) -> Arc<Self> {
+        Arc::new(Dispatcher {
+            local: local.clone(),
+            split_brain: split_brain.clone(),
+            forwarder: forwarder.clone(),
+            audit: audit.clone(),
+            changes: changes.clone(),
+        })
+    }
+
+    /// Runs a cluster call where the leader is.
+    ///
+    /// # Errors
+    /// `busy`, `no_leader`, `not_leader`, `timeout`, and the errors of the call itself.
+    pub async fn call(self: &Arc<Self>, call: &Call, request: ClusterRequest) -> Result<serde_json::Value> {
+        if request.dry_run || !call.is_audited() {
+            return self.route(call, request).await;
+        }
+        let (node, call, audited) = (self.clone(), call.clone(), (request.call.name(), request.call.target()));
+        let doing = async move {
+            let done = node.route(&call, request).await;
+            node.audit.record(&call, audited, &done);
+            done
+        };
+        tokio::spawn(doing.in_current_span()).await.unwrap_or_else(|e| Err(Error::internal(e.to_string())))
+    }
+
+    async fn route(self: &Arc<Self>, call: &Call, request: ClusterRequest) -> Result<serde_json::Value> {
+        self.split_brain.check_writable()?;
+        let (node, who) = (self.clone(), call.who());
+        let local = request.clone();
+        let here = move |consensus, limit| {
+            let (node, who, request) = (node.clone(), who.clone(), local.clone());
+            async move { node.run_on_leader(consensus, request, &who, limit).await }
+        };
+        let work = || Ok(Work::Cluster(request.clone()));
+        let leaving = self.who_leaves(&request)?;
+        match self.forwarder.at_leader(call, true, here, work).await {
+            Ok(Reached::Here(answer)) => Ok(answer),
+            Ok(Reached::There(Forwarded::Answer(answer))) => Ok(answer),
+            Ok(Reached::There(_)) => Err(wrong_answer()),
+            Err(e) => match leaving {
+                Some(raft_id) if self.has_left(raft_id, &e) => Ok(serde_json::json!({"status": "deregistered"})),
+                _ => Err(e),
+            },
+        }
+    }
+
+    /// The Raft id of the member that `request` removes.
+    fn who_leaves(&self, request: &ClusterRequest) -> Result<Option<u64>> {
+        let ClusterCall::Deregister { node, .. } = &request.call else { return Ok(None) };
+        Ok(self.local.find_member(node)?.filter(|_| !request.dry_run).map(|member| member.raft_id))
+    }
+
+    /// Whether a removal that ended with `e` was done all the same: an attempt that lost its leader in the middle is
+    /// repeated, and the next one finds the member no more.
+    fn has_left(&self, raft_id: u64, e: &Error) -> bool {
+        let is_gone =
+            || self.local.lifecycle.running().is_some_and(|c| c.state().members().iter().all(|m| m.raft_id != raft_id));
+        e.code() == ErrorCode::NotFound || is_gone()
+    }
+
+    /// Carries out `request` where this node leads.
+    pub async fn run_on_leader(
+        &self,
+        consensus: Arc<Consensus>,
+        request: ClusterRequest,
+        who: &Requester,
+        limit: Duration,
+    ) -> Attempt<Value> {
+        if !self.local.options().distributed && !matches!(request.call, ClusterCall::Upgrade { .. }) {
+            return Err(Error::conflict(
+                "this node is standalone: set \"distributed\": true in its config.json and restart it",
+            ));
+        }
+        if let Some(not) = not_leading(&consensus) {
+            return Ok(Err(not));
+        }
+        let mut unconfirmed = None;
+        if !request.dry_run {
+            if request.call.may_find_it_done() {
+                match consensus.read_index(false).await {
+                    Ok(Ok(_)) => {}
+                    Ok(Err(not)) => return Ok(Err(not)),
+                    Err(e) => unconfirmed = Some(e),
+                }
+            }
+            // What an earlier leader has committed counts here too. One that commits nothing changes no membership either.
+            consensus.wait_applied(consensus.picture().last, limit.min(SETTLES)).await;
+        }
+        check_forwarded_permission(&self.local, &consensus, who.by.as_ref(), limit).await?;
+        // What stands in the way is said without a majority, too.
+        if let Some(e) = unconfirmed
+            && self.plan(&consensus, request.call.clone()).await?.allowed
+        {
+            return Err(e);
+        }
+        let principal = who.principal.as_str();
+        tracing::info!(call = request.call.name(), dry_run = request.dry_run, principal, "cluster call");
+        if let (ClusterCall::Upgrade { level }, true) = (&request.call, request.dry_run) {
+            return upgrade(&self.changes, &consensus, *level, true).await.map(Ok);
+        }
+        if request.dry_run {
+            let changes_members = matches!(
+                request.call,
+                ClusterCall::Deregister { .. } | ClusterCall::Promote { .. } | ClusterCall::Demote { .. }
+            );
+            let verdict = self.plan(&consensus, request.call).await?;
+            let verdict = if changes_members { verdict.where_confirmed() } else { verdict };
+            return serde_json::to_value(verdict).map(Ok).map_err(|e| Error::internal(e.to_string()));
+        }
+        match request.call {
+            ClusterCall::Register { url, description, asked, voter } => {
+                let wanted = Registration { url, description, asked, voter };
+                register(&self.changes, consensus, wanted, principal).await.map(Ok)
+            }
+            ClusterCall::Promote { node } => promote(&self.changes, consensus, &node, principal, limit).await.map(Ok),
+            ClusterCall::Demote { node } => demote(&self.changes, consensus, &node, principal, limit).await,
+            ClusterCall::Deregister { node, force } => {
+                deregister(&self.changes, consensus, &node, force, principal, limit).await
+            }
+            ClusterCall::Stop { node, force } => {
+                stop_node(&self.changes, consensus, &node, force, principal, limit).await.map(Ok)
+            }
+            ClusterCall::Pause { node } => pause_node(&self.changes, consensus, &node, principal, limit).await,
+            ClusterCall::Resume { node } => {
+                resume_node(&self.changes, &consensus, &node, principal, limit).await.map(Ok)
+            }
+            ClusterCall::Transfer { node } => {
+                transfer_to(&self.changes, &consensus, &node, principal, limit).await.map(Ok)
+            }
+            ClusterCall::Upgrade { level } => {
+                // No node may join meanwhile that does not support the level.
+                let _queue = self.changes.lock(limit).await?;
+                self.changes.events.record_request(principal, "upgrade", "the cluster").await;
+                upgrade(&self.changes, &consensus, level, false).await.map(Ok)
+            }
+        }
+    }
+
+    /// What `call` would do, by the same computation that the deed goes by.
+    async fn plan(&self, consensus: &Arc<Consensus>, call: ClusterCall) -> Result<Verdict> {
+        let (node, action): (String, fn(u64) -> Action) = match call {
+            ClusterCall::Deregister { node, .. } => (node, Action::Remove),
+            ClusterCall::Stop { node, .. } => (node, Action::Stop),
+            ClusterCall::Pause { node } => (node, Action::Pause),
+            ClusterCall::Resume { node } => (node, Action::Resume),
+            ClusterCall::Transfer { node } => (node, Action::Lead),
+            ClusterCall::Register { url, asked, voter, .. } => {
+                return plan_register(&self.local, consensus, &url, asked, voter).await;
+            }
+            ClusterCall::Promote { node } => (node, Action::Promote),
+            ClusterCall::Demote { node } => (node, Action::Demote),
+            ClusterCall::Upgrade { .. } => return Err(Error::internal("an upgrade has a plan of its own")),
+        };
+        Ok(assess(&self.local, consensus, action(self.local.known_member(&node)?.raft_id)).await)
+    }
+}

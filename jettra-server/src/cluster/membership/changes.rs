@@ -1,0 +1,112 @@
+//! The state that all membership changes share: their queue, and the nodes that were asked to stop.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::routing::write::Writer;
+use crate::cluster::status::events::EventLog;
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::raft::{Consensus, Picture, ServerState};
+
+/// The time limit for one change of the Raft membership.
+pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The same for a node that was down already: it is heard only if it has been started again.
+const DOWN: Duration = Duration::from_secs(1);
+
+/// A node that was asked to stop has stopped once it misses two heartbeats and this margin.
+const GONE_MARGIN: Duration = Duration::from_millis(200);
+
+/// The nodes that were asked to stop lately, and until when that explains whatever is heard of them.
+pub type Stopping = HashMap<u64, Instant>;
+
+/// Serializes membership changes, and gives them the components that they act through.
+pub struct Changes {
+    pub(super) local: Arc<LocalNode>,
+    pub(super) writer: Arc<Writer>,
+    pub(super) events: Arc<EventLog>,
+    /// Held for the duration of one change.
+    queue: tokio::sync::Mutex<()>,
+    stopping: Mutex<Stopping>,
+}
+
+impl Changes {
+    pub fn new(local: &Arc<LocalNode>, writer: &Arc<Writer>, events: &Arc<EventLog>) -> Arc<Self> {
+        Arc::new(Changes {
+            local: local.clone(),
+            writer: writer.clone(),
+            events: events.clone(),
+            queue: tokio::sync::Mutex::default(),
+            stopping: Mutex::default(),
+        })
+    }
+
+    /// A place in the queue of changes.
+    pub async fn lock(&self, limit: Duration) -> Result<tokio::sync::MutexGuard<'_, ()>> {
+        let place = tokio::time::timeout(limit, self.queue.lock()).await;
+        place.map_err(|_| Error::busy("another change of membership is under way: try again in a moment"))
+    }
+
+    /// Takes the queue of changes unless a change is in progress.
+    pub fn try_lock(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        self.queue.try_lock().ok()
+    }
+
+    /// Takes the queue of changes for this node's own join, which can only wait for another attempt at the same join.
+    pub async fn lock_for_join(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.queue.lock().await
+    }
+
+    /// The same for a change of who belongs to the cluster. One that another leader left between its two steps is finished first:
+    /// openraft would do so with the wishes of the next one.
+    pub async fn lock_settled(
+        &self,
+        consensus: &Consensus,
+        limit: Duration,
+    ) -> Result<tokio::sync::MutexGuard<'_, ()>> {
+        let queue = self.lock(limit).await?;
+        finish_joint_change(consensus, limit).await?;
+        Ok(queue)
+    }
+
+    /// The silence after which a node that was asked to stop counts as stopped.
+    pub fn gone_after(&self) -> Duration {
+        2 * self.local.options().raft.heartbeat + GONE_MARGIN
+    }
+
+    /// Notes that a node was asked to stop.
+    pub fn note_stopping(&self, raft_id: u64) {
+        self.stopping.lock().insert(raft_id, Instant::now() + limits::STOP);
+    }
+
+    /// Notes that a node that was asked to stop was down already.
+    pub fn note_down(&self, raft_id: u64) {
+        self.stopping.lock().insert(raft_id, Instant::now() + DOWN);
+    }
+
+    /// The nodes that were asked to stop and still respond. `known_for` gives the time since this leader has known a node.
+    pub fn stopping_now(&self, picture: &Picture, known_for: impl Fn(u64) -> Duration) -> Stopping {
+        // One that a new leader has not heard at all may still answer.
+        let silent =
+            |id| picture.silence.get(&id).copied().flatten().unwrap_or_else(|| known_for(id)) >= self.gone_after();
+        let mut stopping = self.stopping.lock();
+        stopping.retain(|id, until| Instant::now() < *until && !silent(*id));
+        stopping.clone()
+    }
+}
+
+/// Finishes a change that is between its two steps. A demotion leaves a replica behind, a removal nothing.
+pub async fn finish_joint_change(consensus: &Consensus, limit: Duration) -> Result<()> {
+    let picture = consensus.picture();
+    if !picture.is_joint() || picture.state != ServerState::Leader {
+        return Ok(());
+    }
+    let members = consensus.state().members();
+    let is_replica = |id: &u64| members.iter().any(|doc| doc.raft_id == *id && doc.replica);
+    consensus.finish_change(picture.leaving().iter().all(is_replica), limit).await
+}

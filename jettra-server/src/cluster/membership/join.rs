@@ -1,0 +1,147 @@
+//! The joining node's side: find a cluster, ask to be registered, and accept the membership.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::changes::Changes;
+use crate::cluster::local::identity::Membership;
+use crate::cluster::local::lifecycle::Stop;
+use crate::cluster::local::node::LocalNode;
+use crate::error::{Error, Result};
+use crate::peers::{PeerError, Secret, Target};
+use crate::raft::{Envelope, Member};
+
+/// `join`: you are member `raft_id` of the envelope's cluster.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct JoinRequest {
+    /// The Raft id that the node gets, for good.
+    pub raft_id: u64,
+    /// Who says so.
+    pub leader: Member,
+    /// The cluster's feature level.
+    #[serde(default)]
+    pub feature_level: u64,
+    /// The cluster's secret, for a node of the same user that has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+}
+
+impl std::fmt::Debug for JoinRequest {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("JoinRequest")
+            .field("raft_id", &self.raft_id)
+            .field("leader", &self.leader)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Between two rounds of asking the configured peers.
+pub const ASK_AGAIN: Duration = Duration::from_secs(1);
+
+/// Stores the membership and awaits `open`, which opens Raft, unless Raft is running already.
+pub async fn accept_membership(
+    changes: &Changes,
+    call: Envelope<JoinRequest>,
+    open: impl Future<Output = std::result::Result<(), String>>,
+) -> Result<Value> {
+    let local = &changes.local;
+    let _once = changes.lock_for_join().await;
+    let identity = local.identity.get();
+    let wanted = Membership { cluster_id: call.cluster, raft_id: call.body.raft_id };
+    if let Some(membership) = &identity.membership {
+        if *membership == wanted {
+            if local.lifecycle.running().is_none() {
+                open_or_fail(local, open).await?;
+            }
+            return Ok(json!({"status": "joined"}));
+        }
+        return Err(Error::conflict(format!(
+            "this node is member {} of cluster {}: remove its data directory before it joins anew",
+            membership.raft_id, membership.cluster_id
+        )));
+    }
+    if !local.options().distributed {
+        return Err(Error::conflict("this node is standalone: set \"distributed\": true in its config.json"));
+    }
+    crate::feature::check(call.body.feature_level, "the cluster").map_err(Error::conflict)?;
+    let secret = call.body.secret.as_deref().and_then(Secret::new);
+    local.identity.adopt(wanted.clone(), call.body.feature_level.max(1), secret).await.map_err(Error::internal)?;
+    tracing::info!(
+        cluster = wanted.cluster_id,
+        raft_id = wanted.raft_id,
+        leader = call.body.leader.url,
+        "joining a cluster"
+    );
+    open_or_fail(local, open).await?;
+    Ok(json!({"status": "joined"}))
+}
+
+async fn open_or_fail(local: &LocalNode, open: impl Future<Output = std::result::Result<(), String>>) -> Result<()> {
+    if let Err(e) = open.await {
+        local.lifecycle.fail(format!("the node joined but raft did not open: {e}"));
+        return Err(Error::internal(e));
+    }
+    Ok(())
+}
+
+/// Asks the configured peers in turn to register this node, as a read replica unless it is to be a `voter`, until it
+/// is a member.
+pub async fn request_registration(local: Arc<LocalNode>, peers: Vec<String>, voter: bool) {
+    let mut stopped = local.lifecycle.stopped();
+    let mut told = None;
+    loop {
+        for url in peers.iter().filter(|url| url.as_str() != local.url()) {
+            if local.identity.get().membership.is_some() {
+                return;
+            }
+            if let Err(e) = ask_peer(&local, url, voter).await
+                && told.as_deref() != Some(e.message())
+            {
+                tracing::info!(peer = url, error = e.message(), "not registered yet, asking on");
+                told = Some(e.message().to_owned());
+            }
+        }
+        tokio::select! {
+            _ = tokio::time::sleep(ASK_AGAIN) => {}
+            _ = stopped.wait_for(|s| *s != Stop::Running) => return,
+        }
+    }
+}
+
+async fn ask_peer(local: &LocalNode, url: &str, voter: bool) -> Result<()> {
+    const PATH: &str = "/raft/rpc/register-me";
+    let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
+    let call = Envelope { cluster: String::new(), from: 0, to: 0, body: json!({"url": local.url(), "voter": voter}) };
+    // A node without the secret is heard only by a node of the same user on this machine.
+    let asked = if local.identity.secrets().is_some() {
+        peer.call_json::<Value>(PATH, &call, Duration::from_secs(5)).await
+    } else {
+        peer.ask::<Value>(PATH, &call).await
+    };
+    asked.map(drop).map_err(Error::from)
+}
+
+/// Whether one of `peers` belongs to a cluster already; asked before a node makes one of its own.
+pub async fn find_cluster(local: &LocalNode, peers: &[String]) -> Option<String> {
+    for url in peers.iter().filter(|url| url.as_str() != local.url()) {
+        let peer = local.peers.get(&Target { url: url.clone(), raft_id: 0 });
+        let exists = if local.identity.secrets().is_some() {
+            match peer.who().await {
+                Ok(info) => info.cluster_id.is_some(),
+                // It has another secret: so it belongs to something.
+                Err(PeerError::Refused(_) | PeerError::NotLetIn(_)) => true,
+                Err(_) => false,
+            }
+        } else {
+            // This node has none yet; one that has one was given it by a cluster.
+            peer.has_secret().await
+        };
+        if exists {
+            return Some(url.clone());
+        }
+    }
+    None
+}

@@ -1,0 +1,72 @@
+//! Registers nodes that ask to join, in the background.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::calls::Dispatcher;
+use crate::cluster::routing::call::Call;
+use crate::cluster::routing::cluster_call::{ClusterCall, ClusterRequest};
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::sys::log_limiter::LogLimiter;
+use crate::sys::supervise::DropGuard;
+
+/// Nodes that may be registered at once because they asked for it.
+const ASKING: usize = 64;
+
+/// The self-registrations in progress.
+pub struct JoinRequests {
+    dispatcher: Arc<Dispatcher>,
+    /// The URLs being registered.
+    asking: Mutex<HashSet<String>>,
+    /// Limits the log lines about failures.
+    unregistered: LogLimiter,
+}
+
+impl JoinRequests {
+    pub fn new(dispatcher: &Arc<Dispatcher>) -> Arc<Self> {
+        Arc::new(JoinRequests {
+            dispatcher: dispatcher.clone(),
+            asking: Mutex::default(),
+            unregistered: LogLimiter::default(),
+        })
+    }
+
+    /// Registers the node at `url`, which has asked for it, in the background; once at a time, however often it asks.
+    /// `voter` is what its configuration wants it to be.
+    ///
+    /// # Errors
+    /// `busy` where many are registered already.
+    pub fn submit(self: &Arc<Self>, url: String, voter: bool) -> Result<()> {
+        {
+            let mut asking = self.asking.lock();
+            if asking.len() >= ASKING {
+                return Err(Error::busy("many nodes are being registered: ask again in a moment"));
+            }
+            if !asking.insert(url.clone()) {
+                return Ok(());
+            }
+        }
+        let node = self.clone();
+        tokio::spawn(async move {
+            // What it is told once counts from then on: it may have been promoted since.
+            let voter = if voter { None } else { Some(false) };
+            let call = ClusterCall::Register { url: url.clone(), description: None, asked: None, voter };
+            let request = ClusterRequest { call, dry_run: false };
+            let asked = DropGuard::new(|| {
+                node.asking.lock().remove(&url);
+            });
+            let registered = node.dispatcher.call(&Call::internal(limits::JOIN), request).await;
+            drop(asked);
+            if let Err(e) = registered {
+                // It asks again each second.
+                node.unregistered.tell(move |times| {
+                    tracing::warn!(url, times, error = %e, "a node that asked to be registered was not");
+                });
+            }
+        });
+        Ok(())
+    }
+}

@@ -1,0 +1,99 @@
+//! Transfers leadership away from this node.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::plan::why_not_lead;
+use crate::cluster::local::clock::{ClusterClock, MAX_SKEW_MS};
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::status::view::MembershipView;
+use crate::error::{Error, Result};
+use crate::raft::{Consensus, NotLeader, Picture, ServerState};
+use crate::state::MemberDoc;
+use crate::sys::clock::now_ms;
+
+/// How long handing over may take.
+const HAND_OVER: Duration = Duration::from_secs(2);
+
+/// Hands leadership to the voter best able to take it. True when this node does not lead then.
+pub async fn transfer_leadership(local: &LocalNode, consensus: &Arc<Consensus>, limit: Duration) -> bool {
+    transfer_leadership_among(local, consensus, limit, |_| true).await
+}
+
+/// Transfers leadership to the best voter that `may` accepts. Returns whether this node no longer leads.
+pub async fn transfer_leadership_among(
+    local: &LocalNode,
+    consensus: &Arc<Consensus>,
+    limit: Duration,
+    may: impl Fn(u64) -> bool,
+) -> bool {
+    let deadline = Instant::now() + limit;
+    loop {
+        let picture = consensus.picture();
+        if picture.state != ServerState::Leader {
+            return true;
+        }
+        let view = MembershipView::gather(consensus, local.options().inactive_after);
+        let best = view
+            .members
+            .iter()
+            .filter(|m| !m.leads && why_not_lead(m).is_none() && may(m.raft_id))
+            .min_by_key(|m| (m.lag, m.raft_id));
+        let left = deadline.saturating_duration_since(Instant::now());
+        match best {
+            Some(best) if consensus.transfer(best.raft_id, left.min(Duration::from_secs(2))).await => return true,
+            _ if left.is_zero() || picture.voters().len() < 2 => return false,
+            _ => tokio::time::sleep(Duration::from_millis(20).min(left)).await,
+        }
+    }
+}
+
+/// Hands the lead over where a change is about this node, which leads: the next leader makes it then.
+pub async fn stand_aside(
+    local: &LocalNode,
+    consensus: &Arc<Consensus>,
+    doc: &MemberDoc,
+    limit: Duration,
+) -> Result<Option<NotLeader>> {
+    if doc.raft_id != consensus.id() {
+        return Ok(None);
+    }
+    if !transfer_leadership(local, consensus, limit.min(Duration::from_secs(5))).await {
+        return Err(Error::conflict(
+            "this node leads and no other voter could take over: try again when one has caught up",
+        ));
+    }
+    Ok(Some(not_leading(consensus).unwrap_or(NotLeader { leader: None })))
+}
+
+/// Hands over where this node leads and most clocks say another time than its own, to a voter whose clock agrees with
+/// them. True where it did.
+pub async fn transfer_if_skewed(
+    clock: &ClusterClock,
+    local: &LocalNode,
+    consensus: &Arc<Consensus>,
+    picture: &Picture,
+) -> bool {
+    let Some(most) = clock.refresh(picture) else { return false };
+    let (own, others) = (now_ms(), clock.other_clocks(picture));
+    // Of two nobody knows which is right.
+    if others.len() < 2 || own.abs_diff(most) <= MAX_SKEW_MS {
+        return false;
+    }
+    tracing::warn!(
+        apart_ms = own.abs_diff(most),
+        "most other clocks agree on another time than this node's: handing over"
+    );
+    let agrees = |id: u64| others.iter().any(|(other, clock)| *other == id && clock.abs_diff(most) <= MAX_SKEW_MS);
+    transfer_leadership_among(local, consensus, HAND_OVER, agrees).await
+}
+
+/// Who leads instead, where this node does not.
+pub fn not_leading(consensus: &Consensus) -> Option<NotLeader> {
+    let picture = consensus.picture();
+    if picture.state == ServerState::Leader {
+        return None;
+    }
+    let leader = picture.leader.filter(|id| *id != consensus.id());
+    Some(NotLeader { leader: leader.and_then(|id| Some((id, picture.member(id)?.clone()))) })
+}

@@ -1,0 +1,60 @@
+//! Who belongs to the cluster, who votes and who leads. Each change gathers a view, computes a verdict, then acts.
+//!
+//! - `calls`: routes a membership call to the leader and dispatches it there
+//! - `changes`: the queue that serializes changes
+//! - `plan`: computes the verdict, as a pure function; `assess`: gathers its input
+//! - `operations`: deregister, stop, pause, resume and transfer; `replicas`: promote and demote; `upgrade`: the feature level
+//! - `leadership`: leadership transfer
+//! - `register`, `handshake`: the leader's side of a join; `join_requests`: nodes that ask to join
+//! - `join`: the joining node's side
+//! - `moves`: members whose URL has changed
+//! - `admission`: which callers may open a session
+
+pub mod admission;
+pub mod assess;
+pub mod calls;
+pub mod changes;
+mod handshake;
+pub mod join;
+pub mod join_requests;
+pub mod leadership;
+pub mod moves;
+pub mod operations;
+pub mod plan;
+pub mod register;
+mod replicas;
+pub mod upgrade;
+
+use std::sync::Arc;
+
+use self::admission::Admission;
+use self::calls::Dispatcher;
+use self::changes::Changes;
+use self::join_requests::JoinRequests;
+use super::local::node::LocalNode;
+use super::local::split_brain::SplitBrainGuard;
+use super::routing::Routing;
+use super::status::Monitoring;
+
+/// The components that manage membership.
+pub struct Members {
+    pub changes: Arc<Changes>,
+    pub dispatcher: Arc<Dispatcher>,
+    pub join_requests: Arc<JoinRequests>,
+    pub admission: Arc<Admission>,
+}
+
+impl Members {
+    pub fn new(
+        local: &Arc<LocalNode>,
+        split_brain: &Arc<SplitBrainGuard>,
+        routing: &Routing,
+        status: &Monitoring,
+    ) -> Self {
+        let changes = Changes::new(local, &routing.writer, &status.events);
+        let dispatcher = Dispatcher::new(local, split_brain, &routing.forwarder, &status.audit, &changes);
+        let join_requests = JoinRequests::new(&dispatcher);
+        let admission = Admission::new(local, split_brain);
+        Members { changes, dispatcher, join_requests, admission }
+    }
+}

@@ -1,0 +1,183 @@
+//! The leader's side of deregister, stop, pause, resume and transfer.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::{ErrorCode, Quorum, Status};
+use serde_json::{Value, json};
+
+use super::assess::assess;
+use super::changes::Changes;
+use super::leadership::{stand_aside, transfer_leadership};
+use super::plan::Action;
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::routing::forward::Attempt;
+use crate::document::NodeName;
+use crate::error::{Error, Result};
+use crate::peers::{Peer, PeerError};
+use crate::raft::{Consensus, Envelope};
+use crate::state::{MemberDoc, NodeChange, Op};
+
+/// How long a member that was heard of late is looked for before it counts as being down.
+const MOVING: Duration = Duration::from_secs(2);
+
+pub async fn deregister(
+    changes: &Changes,
+    consensus: Arc<Consensus>,
+    node: &str,
+    force: bool,
+    principal: &str,
+    limit: Duration,
+) -> Attempt<Value> {
+    let _queue = changes.lock_settled(&consensus, limit).await?;
+    let doc = changes.local.known_member(node)?;
+    assess(&changes.local, &consensus, Action::Remove(doc.raft_id)).await.permit(force)?;
+    if let Some(moved) = stand_aside(&changes.local, &consensus, &doc, limit).await? {
+        return Ok(Err(moved));
+    }
+    changes.events.record_request(principal, "remove", &doc.id).await;
+    consensus.remove(doc.raft_id, limit).await?;
+    changes.writer.propose(Op::ClusterDeregister { id: NodeName::parse(&doc.id)? }).await?;
+    // It hears nothing more of the cluster: tell it. If it is away, members tell it when it calls.
+    let (peer, call) = call_to(&changes.local, &consensus, &doc, json!({"index": consensus.applied_index()}));
+    let told = peer.call_json::<Value>("/raft/rpc/removed", &call, Duration::from_secs(1)).await;
+    tracing::info!(node = doc.id, told = told.is_ok(), "removed from the cluster");
+    Ok(Ok(json!({"status": "deregistered"})))
+}
+
+pub async fn stop_node(
+    changes: &Changes,
+    consensus: Arc<Consensus>,
+    node: &str,
+    force: bool,
+    principal: &str,
+    limit: Duration,
+) -> Result<Value> {
+    let queue = changes.lock(limit).await?;
+    let doc = changes.local.known_member(node)?;
+    assess(&changes.local, &consensus, Action::Stop(doc.raft_id)).await.permit(force)?;
+    changes.events.record_request(principal, "stop", &doc.id).await;
+    changes.note_stopping(doc.raft_id);
+    changes.writer.propose(Op::ClusterStop { id: NodeName::parse(&doc.id)? }).await?;
+    if doc.raft_id == consensus.id() {
+        changes.local.lifecycle.ask_to_stop();
+        return Ok(json!({"status": "stop_sent"}));
+    }
+    // A member that has moved is heard a moment before it has proved where it is.
+    drop(queue);
+    let until = Instant::now() + MOVING.min(limit);
+    loop {
+        let now_at =
+            changes.local.find_member(&doc.id)?.filter(|now| now.raft_id == doc.raft_id).unwrap_or(doc.clone());
+        let (peer, call) = call_to(&changes.local, &consensus, &now_at, json!({}));
+        match peer.call_json::<Value>("/raft/rpc/stop", &call, Duration::from_secs(2)).await {
+            Ok(_) => return Ok(json!({"status": "stop_sent"})),
+            Err(PeerError::Refused(e)) if e.code() != ErrorCode::Unavailable => return Err(e),
+            Err(e @ (PeerError::NotLetIn(_) | PeerError::Unproved(_))) => return Err(e.into()),
+            Err(_) if doc.status == Status::Active && Instant::now() < until => {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+            Err(PeerError::NoAnswer { url, why }) => {
+                // Asking again would come to the same.
+                return Err(Error::conflict(format!(
+                    "{url} takes connections, and does not answer ({why}): it may still run; end its process on its machine"
+                )));
+            }
+            Err(_) => {
+                changes.note_down(doc.raft_id);
+                return Ok(json!({"status": "stopped_already"}));
+            }
+        }
+    }
+}
+
+/// Ends a standalone node's process. It has no majority to lose, so nothing is to be forced.
+///
+/// # Errors
+/// `not_found` where `node` is not this node's id, URL or `host:port`.
+pub async fn stop_standalone(changes: &Changes, node: &str, principal: &str, dry_run: bool) -> Result<Value> {
+    let doc = changes.local.known_member(node)?;
+    let (before, after) = (Quorum::new(1, 1), Quorum::new(1, 0));
+    if dry_run {
+        let reason = format!("{} is standalone: nothing is served until it is started again", doc.id);
+        return Ok(json!({"allowed": true, "before": before, "after": after, "reason": reason}));
+    }
+    changes.events.record_request(principal, "stop", &doc.id).await;
+    changes.local.lifecycle.ask_to_stop();
+    Ok(json!({"status": "stop_sent"}))
+}
+
+fn call_to(local: &LocalNode, consensus: &Consensus, doc: &MemberDoc, body: Value) -> (Arc<Peer>, Envelope<Value>) {
+    let (from, to) = (consensus.id(), doc.raft_id);
+    let peer = local.peers.member(to, &doc.url);
+    (peer, Envelope { cluster: consensus.cluster().to_owned(), from, to, body })
+}
+
+pub async fn pause_node(
+    changes: &Changes,
+    consensus: Arc<Consensus>,
+    node: &str,
+    principal: &str,
+    limit: Duration,
+) -> Attempt<Value> {
+    let _queue = changes.lock(limit).await?;
+    let doc = changes.local.known_member(node)?;
+    assess(&changes.local, &consensus, Action::Pause(doc.raft_id)).await.permit(false)?;
+    changes.events.record_request(principal, "pause", &doc.id).await;
+    set_paused(changes, &doc, true).await?;
+    if doc.raft_id != consensus.id() {
+        return Ok(Ok(json!({"status": "paused"})));
+    }
+    // A paused node does not lead; who leads next finds it paused already.
+    if !transfer_leadership(&changes.local, &consensus, limit.min(Duration::from_secs(5))).await {
+        set_paused(changes, &doc, false).await?;
+        return Err(Error::conflict(
+            "this node leads and no other voter could take over: try again when one has caught up, see GET /api/cluster",
+        ));
+    }
+    Ok(Ok(json!({"status": "paused"})))
+}
+
+pub async fn resume_node(
+    changes: &Changes,
+    consensus: &Consensus,
+    node: &str,
+    principal: &str,
+    limit: Duration,
+) -> Result<Value> {
+    let _queue = changes.lock(limit).await?;
+    let doc = changes.local.known_member(node)?;
+    assess(&changes.local, consensus, Action::Resume(doc.raft_id)).await.permit(false)?;
+    changes.events.record_request(principal, "resume", &doc.id).await;
+    set_paused(changes, &doc, false).await?;
+    Ok(json!({"status": "resumed"}))
+}
+
+async fn set_paused(changes: &Changes, doc: &MemberDoc, paused: bool) -> Result<()> {
+    let change = NodeChange { paused: Some(paused), ..NodeChange::of(NodeName::parse(&doc.id)?) };
+    changes.writer.propose(Op::ClusterUpdateNode { nodes: vec![change] }).await.map(drop)
+}
+
+pub async fn transfer_to(
+    changes: &Changes,
+    consensus: &Arc<Consensus>,
+    node: &str,
+    principal: &str,
+    limit: Duration,
+) -> Result<Value> {
+    let _queue = changes.lock(limit).await?;
+    let doc = changes.local.known_member(node)?;
+    let done = || json!({"status": "transferred", "leaderId": doc.id});
+    if doc.raft_id == consensus.id() {
+        return Ok(done());
+    }
+    assess(&changes.local, consensus, Action::Lead(doc.raft_id)).await.permit(false)?;
+    changes.events.record_request(principal, "hand leadership to", &doc.id).await;
+    if consensus.transfer(doc.raft_id, Duration::from_secs(5)).await {
+        let leader = consensus.picture().leader;
+        if leader == Some(doc.raft_id) {
+            return Ok(done());
+        }
+    }
+    Err(Error::timeout(format!("{:?} did not take over in time: see GET /api/cluster for who leads", doc.id)))
+}

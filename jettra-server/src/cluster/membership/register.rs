@@ -1,0 +1,271 @@
+//! The leader's side of a join: identify the node, register it, send it its membership and add it as a learner.
+//!
+//! Every step can be repeated, by this leader or the next: see `tasks::promotion`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jettra_client::wire::ErrorCode;
+use serde_json::{Value, json};
+use tracing::Instrument as _;
+
+use super::assess::{assess, is_ready};
+use super::changes::{CHANGE_TIMEOUT, Changes};
+use super::handshake::{cannot_register, identify_joiner, itself, send_membership, was_removed};
+use super::leadership::not_leading;
+use super::plan::{Action, Verdict};
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::node_url::normalize_url;
+use crate::cluster::status::render::node_view;
+use crate::document::NodeName;
+use crate::error::{Error, Result};
+use crate::peers::{NodeInfo, PeerError, Target};
+use crate::raft::{Consensus, Member};
+use crate::state::{Answer, MemberDoc, Op};
+use crate::{feature, limits};
+
+/// How far a registration has come.
+pub enum Joined {
+    /// The Raft membership has the node, which replicates and will vote.
+    Member {
+        /// Its `NodeID`.
+        name: String,
+        /// Its Raft id.
+        raft_id: u64,
+    },
+    /// It is registered, and was gone when it was told; it is told again as soon as it answers.
+    Waiting {
+        /// Its `NodeID`.
+        name: String,
+        /// What its call said.
+        why: String,
+    },
+}
+
+/// A node that is to become a member.
+pub struct Registration {
+    /// Where it is.
+    pub url: String,
+    /// What to say of it.
+    pub description: Option<String>,
+    /// The URL of the node that a client asked for this.
+    pub asked: Option<String>,
+    /// Whether it is to vote, where that is said.
+    pub voter: Option<bool>,
+}
+
+/// The URL of a node that is to be a member: it speaks TLS where this one does.
+fn joiners_url(local: &LocalNode, url: &str) -> Result<String> {
+    let url = normalize_url(url)?;
+    if local.tls.server().is_some() && url.starts_with("http:") {
+        return Err(Error::bad_request(format!(
+            "url: {url} is called in the clear, and this cluster speaks TLS: start that node with TlsCert (jettra-server \
+                 certs makes one) and register its https URL"
+        )));
+    }
+    Ok(url)
+}
+
+/// What registering the node at `url` would do.
+pub async fn plan_register(
+    local: &LocalNode,
+    consensus: &Consensus,
+    url: &str,
+    asked: Option<String>,
+    voter: Option<bool>,
+) -> Result<Verdict> {
+    let url = joiners_url(local, url)?;
+    let known = local.find_member(&url)?;
+    let action = match &known {
+        Some(doc) if doc.voter == Some(true) || doc.replica => Action::Keep,
+        None if voter == Some(false) => Action::AddReplica,
+        _ => Action::Add,
+    };
+    let verdict = assess(local, consensus, action).await;
+    if let Some(e) = known.as_ref().and_then(|doc| role_conflict(local, doc, voter)) {
+        return Ok(verdict.refused(&e));
+    }
+    if asked.as_ref() == Some(&url) {
+        return Ok(verdict.refused(&itself(&url)));
+    }
+    if url == local.url() {
+        return Ok(verdict);
+    }
+    match identify_joiner(local, consensus, &url).await {
+        Err(e) => Ok(verdict.refused(&e)),
+        Ok(info) if info.raft_id.is_some() => match moved_role_conflict(local, &info, voter)? {
+            Some(e) => Ok(verdict.refused(&e)),
+            None => Ok(assess(local, consensus, Action::Keep).await),
+        },
+        Ok(_) => Ok(verdict),
+    }
+}
+
+/// Makes the node at `url` a member, and waits until it votes.
+pub async fn register(
+    changes: &Arc<Changes>,
+    consensus: Arc<Consensus>,
+    wanted: Registration,
+    principal: &str,
+) -> Result<Value> {
+    let Registration { url, description, asked, voter } = wanted;
+    let url = joiners_url(&changes.local, &url)?;
+    if asked.as_ref() == Some(&url) {
+        return Err(itself(&url));
+    }
+    if url == changes.local.url() {
+        // A call that is repeated after the leader's death may find that the node has joined and leads.
+        return Ok(json!({"status": "registered", "node": member_view(&changes.local, &changes.local.name())?}));
+    }
+    let (node, at, principal) = (changes.clone(), url.clone(), principal.to_owned());
+    let joining = async move {
+        // Only its steps are queued: a node that takes long to catch up holds up nobody.
+        let joined = {
+            let _queue = node.lock(limits::JOIN).await?;
+            let known = node.local.find_member(&at)?;
+            if let Some(e) = known.as_ref().and_then(|doc| role_conflict(&node.local, doc, voter)) {
+                return Err(e);
+            }
+            if known.is_none() {
+                let info = identify_joiner(&node.local, &consensus, &at).await?;
+                if let Some(e) = moved_role_conflict(&node.local, &info, voter)? {
+                    return Err(e);
+                }
+                if voter != Some(false) || node.local.state()?.feature_level() >= feature::REPLICAS {
+                    node.events.record_request(&principal, "register", &at).await;
+                }
+            }
+            join_node(&node, &consensus, &at, description, voter == Some(false)).await?
+        };
+        if let Joined::Member { name, raft_id } = &joined {
+            wait_until_joined(&node.local, &consensus, name, *raft_id).await?;
+        }
+        Ok::<_, Error>(joined)
+    };
+    let joining = tokio::spawn(joining.in_current_span());
+    let name = match tokio::time::timeout(limits::JOIN, joining).await {
+        Ok(done) => match done.map_err(|e| Error::internal(e.to_string()))?? {
+            Joined::Member { name, .. } => {
+                return Ok(json!({"status": "registered", "node": member_view(&changes.local, &name)?}));
+            }
+            Joined::Waiting { name, why } => {
+                let message = format!(
+                    "the node was registered and then gone ({why}): it goes on as soon as it answers; to give it up: \
+                         curl -X POST {}/api/cluster/deregister -d '{{\"node\":\"{name}\"}}'",
+                    changes.local.url()
+                );
+                return Ok(
+                    json!({"status": "joining", "node": member_view(&changes.local, &name)?, "message": message}),
+                );
+            }
+        },
+        Err(_) => changes.local.find_member(&url)?.map(|doc| doc.id),
+    };
+    let message = "the node is catching up, and is what it is to be when it has: watch lagEntries in GET /api/cluster";
+    let mut answer = json!({"status": "joining", "message": message});
+    if let Some(name) = name {
+        answer["node"] = serde_json::to_value(member_view(&changes.local, &name)?).unwrap_or_default();
+    }
+    Ok(answer)
+}
+
+/// Every step may be repeated: a registration that broke off is finished by the next one.
+pub async fn join_node(
+    changes: &Changes,
+    consensus: &Arc<Consensus>,
+    url: &str,
+    description: Option<String>,
+    replica: bool,
+) -> Result<Joined> {
+    let info = identify_joiner(&changes.local, consensus, url).await?;
+    let stranger = changes.local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
+    let name = NodeName::parse(&info.name)?;
+    let (incarnation, id) = (info.incarnation.clone(), name.clone());
+    let op = Op::ClusterRegister { id, url: url.to_owned(), incarnation, description, replica };
+    let (raft_id, existed) = match changes.writer.propose(op).await? {
+        Answer::Member { raft_id, existed } => (raft_id, existed),
+        _ => {
+            let what = "a registration was answered as something else: this is a fault of this version";
+            return Err(Error::internal(what));
+        }
+    };
+    if info.raft_id != Some(raft_id) {
+        let told = match info.raft_id {
+            Some(_) => Err(PeerError::Refused(was_removed())),
+            None => send_membership(&changes.local, consensus, &stranger, &info, raft_id).await,
+        };
+        match told {
+            Ok(()) => {}
+            Err(PeerError::Unreachable { why, .. } | PeerError::NoAnswer { why, .. }) => {
+                return Ok(Joined::Waiting { name: info.name, why });
+            }
+            // It may know already that it is a member, and goes on once it can.
+            Err(PeerError::Refused(e)) if e.code() == ErrorCode::Internal => {
+                return Ok(Joined::Waiting { name: info.name, why: e.message().to_owned() });
+            }
+            Err(e) => {
+                if !existed {
+                    changes.writer.propose(Op::ClusterDeregister { id: name }).await?;
+                }
+                return Err(cannot_register(url, e));
+            }
+        }
+    }
+    let member = Member { name: info.name.clone(), url: url.to_owned(), incarnation: info.incarnation };
+    match consensus.picture().member(raft_id) {
+        None => consensus.add_learner(raft_id, member, CHANGE_TIMEOUT).await?,
+        Some(known) if known.url != url => consensus.set_member(raft_id, member, CHANGE_TIMEOUT).await?,
+        Some(_) => {}
+    }
+    Ok(Joined::Member { name: info.name, raft_id })
+}
+
+/// Waits until the leader has made the learner a voter, see `tasks::promotion`; a read replica until it has caught
+/// up.
+pub async fn wait_until_joined(local: &LocalNode, consensus: &Consensus, member: &str, raft_id: u64) -> Result<()> {
+    loop {
+        let picture = consensus.picture();
+        if picture.voters().contains(&raft_id) && !picture.is_joint() {
+            return Ok(());
+        }
+        if local.find_member(member)?.is_some_and(|doc| doc.replica) && is_ready(&picture, raft_id) {
+            return Ok(());
+        }
+        if let Some(not) = not_leading(consensus) {
+            return Err(Error::no_leader(format!(
+                "leadership moved to {} while the node was joining: it goes on there, see GET /api/cluster",
+                not.leader.map_or_else(|| "nobody yet".to_owned(), |(_, m)| m.name)
+            )));
+        }
+        if local.find_member(member)?.is_none_or(|m| m.raft_id != raft_id) {
+            return Err(Error::conflict(format!("{member:?} was removed while it was joining")));
+        }
+        consensus.changed(Duration::from_millis(200)).await;
+    }
+}
+
+/// As [`role_conflict`], of a member that is called by another URL than before.
+fn moved_role_conflict(local: &LocalNode, info: &NodeInfo, voter: Option<bool>) -> Result<Option<Error>> {
+    let known = local.find_member(&info.name)?.filter(|doc| info.raft_id == Some(doc.raft_id));
+    Ok(known.and_then(|doc| role_conflict(local, &doc, voter)))
+}
+
+/// The error where `voter` was asked for and a member is the other thing.
+fn role_conflict(local: &LocalNode, doc: &MemberDoc, voter: Option<bool>) -> Option<Error> {
+    let (is, call) = match voter {
+        Some(true) if doc.replica => ("a read replica", "promote"),
+        Some(false) if !doc.replica => ("a member that votes", "demote"),
+        _ => return None,
+    };
+    Some(Error::conflict(format!(
+        "{:?} is {is} already; to change that: curl -X POST {}/api/cluster/{call} -d '{{\"node\":\"{}\"}}'",
+        doc.id,
+        local.url(),
+        doc.id
+    )))
+}
+
+fn member_view(local: &LocalNode, id: &str) -> Result<jettra_client::wire::NodeView> {
+    let member = local.find_member(id)?;
+    node_view(local, &member.ok_or_else(|| Error::conflict(format!("{id:?} was removed while it was joining")))?)
+}

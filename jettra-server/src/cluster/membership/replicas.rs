@@ -1,0 +1,75 @@
+//! Promotes read replicas and demotes voters. The member document records the intended role, and the Raft membership follows.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::assess::assess;
+use super::changes::Changes;
+use super::leadership::stand_aside;
+use super::plan::Action;
+use super::register::wait_until_joined;
+use crate::cluster::routing::forward::Attempt;
+use crate::document::NodeName;
+use crate::error::Result;
+use crate::limits;
+use crate::raft::Consensus;
+use crate::state::{MemberDoc, NodeChange, Op};
+
+/// Makes a member that does not vote a voter: at once in its document, in fact as soon as it has caught up. Does
+/// nothing to one that votes.
+pub async fn promote(
+    changes: &Changes,
+    consensus: Arc<Consensus>,
+    node: &str,
+    principal: &str,
+    limit: Duration,
+) -> Result<Value> {
+    let doc = {
+        let _queue = changes.lock_settled(&consensus, limit).await?;
+        let doc = changes.local.known_member(node)?;
+        assess(&changes.local, &consensus, Action::Promote(doc.raft_id)).await.permit(false)?;
+        if doc.replica {
+            set_replica(changes, &doc, false, "promote", principal).await?;
+        }
+        doc
+    };
+    let waiting = wait_until_joined(&changes.local, &consensus, &doc.id, doc.raft_id);
+    match tokio::time::timeout(limits::JOIN.min(limit), waiting).await {
+        Ok(done) => done.map(|()| json!({"status": "promoted"})),
+        Err(_) => {
+            let message = "it will vote when it has caught up: watch lagEntries in GET /api/cluster";
+            Ok(json!({"status": "joining", "message": message}))
+        }
+    }
+}
+
+/// Makes a voter a read replica; a leader hands over first, and who leads then does it. Does nothing to one that is.
+pub async fn demote(
+    changes: &Changes,
+    consensus: Arc<Consensus>,
+    node: &str,
+    principal: &str,
+    limit: Duration,
+) -> Attempt<Value> {
+    let _queue = changes.lock_settled(&consensus, limit).await?;
+    let doc = changes.local.known_member(node)?;
+    assess(&changes.local, &consensus, Action::Demote(doc.raft_id)).await.permit(false)?;
+    if let Some(moved) = stand_aside(&changes.local, &consensus, &doc, limit).await? {
+        return Ok(Err(moved));
+    }
+    if !doc.replica {
+        set_replica(changes, &doc, true, "demote", principal).await?;
+    }
+    if consensus.picture().voters().contains(&doc.raft_id) {
+        consensus.demote(doc.raft_id, limit).await?;
+    }
+    Ok(Ok(json!({"status": "demoted"})))
+}
+
+async fn set_replica(changes: &Changes, doc: &MemberDoc, replica: bool, call: &str, principal: &str) -> Result<()> {
+    changes.events.record_request(principal, call, &doc.id).await;
+    let change = NodeChange { replica: Some(replica), ..NodeChange::of(NodeName::parse(&doc.id)?) };
+    changes.writer.propose(Op::ClusterUpdateNode { nodes: vec![change] }).await.map(drop)
+}

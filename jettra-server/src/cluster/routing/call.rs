@@ -1,0 +1,66 @@
+//! The principal, permission and deadline of a request.
+
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use crate::state::By;
+
+/// The principal of what nodes do by themselves. No user has this name.
+pub const NODE_PRINCIPAL: &str = "_node";
+
+/// What a request may cost and how far it may go.
+#[derive(Debug, Clone)]
+pub struct Call {
+    /// In whose name.
+    pub principal: String,
+    /// By which right; `None` for what nodes do by themselves.
+    pub by: Option<By>,
+    /// Until when.
+    pub deadline: Instant,
+    /// Whether another node may be asked.
+    pub forward: bool,
+    /// The request's id, for the log; empty for what nodes do by themselves.
+    pub id: String,
+    /// From where, where that is known.
+    pub address: Option<IpAddr>,
+    /// Whether it is a step of something larger, which is told of as a whole.
+    pub is_step: bool,
+}
+
+impl Call {
+    /// A call of the node itself.
+    pub fn internal(limit: Duration) -> Self {
+        let deadline = Instant::now() + limit;
+        Call {
+            principal: NODE_PRINCIPAL.to_owned(),
+            by: None,
+            deadline,
+            forward: true,
+            id: String::new(),
+            address: None,
+            is_step: false,
+        }
+    }
+
+    /// The principal and its permission.
+    pub fn who(&self) -> Requester {
+        Requester { principal: self.principal.clone(), by: self.by.clone() }
+    }
+
+    /// Whether what it asks for is told: not what nodes do by themselves, nor the steps of something larger.
+    pub fn is_audited(&self) -> bool {
+        self.principal != NODE_PRINCIPAL && !self.is_step
+    }
+
+    /// How long it may still take.
+    pub fn left(&self) -> Duration {
+        self.deadline.saturating_duration_since(Instant::now())
+    }
+}
+
+/// In whose name a cluster call is made, and by which right.
+#[derive(Debug, Clone)]
+pub struct Requester {
+    pub principal: String,
+    pub by: Option<By>,
+}

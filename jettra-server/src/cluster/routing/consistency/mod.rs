@@ -1,0 +1,213 @@
+//! Read consistency.
+//!
+//! For a linearizable read, a node asks the leader for the commit index, waits until it has applied that index, and responds from
+//! its own state. Concurrent reads share one request: see `rounds`.
+
+mod lag;
+mod rounds;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::ErrorCode;
+
+use self::rounds::ReadRounds;
+use super::call::Call;
+use super::forward::{Forwarder, Reached};
+use super::messages::{Forwarded, Work, wrong_answer};
+use super::permission::check_permission;
+use crate::cluster::local::node::LocalNode;
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::planted::{self, Bug};
+use crate::raft::{Consensus, ServerState};
+
+/// How new an answer must be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Consistency {
+    /// It reflects every write that was acknowledged before the read began: a majority confirms who leads.
+    Linearizable,
+    /// The same, resting on the leader's lease.
+    Lease,
+    /// Whatever this node has, at most so many entries behind.
+    Local {
+        /// Entries; `None` is any number.
+        max_lag: Option<u64>,
+    },
+}
+
+/// Delays a read until this node's state is fresh enough.
+pub struct ReadBarrier {
+    local: Arc<LocalNode>,
+    forwarder: Arc<Forwarder>,
+    /// Rounds that a majority confirms.
+    confirmed: ReadRounds,
+    /// Rounds that rely on the leader's lease.
+    leased: ReadRounds,
+    confirmation: lag::Confirmation,
+    /// Whether this node has caught up with the leader since it started.
+    caught_up: AtomicBool,
+}
+
+impl ReadBarrier {
+    pub fn new(local: &Arc<LocalNode>, forwarder: &Arc<Forwarder>) -> Arc<Self> {
+        Arc::new(ReadBarrier {
+            local: local.clone(),
+            forwarder: forwarder.clone(),
+            confirmed: ReadRounds::default(),
+            leased: ReadRounds::default(),
+            confirmation: lag::Confirmation::default(),
+            caught_up: AtomicBool::new(false),
+        })
+    }
+
+    /// Waits until this node may answer a read that is to be as new as `consistency` says, and has applied the log index
+    /// `min_index`; returns the index that the answer reflects at least.
+    ///
+    /// # Errors
+    /// `no_leader` when the leader cannot be reached or this node does not catch up in time; `unavailable` when it is too
+    /// far behind; `timeout` when `min_index` is not reached; `unauthorized` when the right of who asks has ended.
+    pub async fn ready_to_read(
+        self: &Arc<Self>,
+        call: &Call,
+        consistency: Consistency,
+        min_index: Option<u64>,
+    ) -> Result<u64> {
+        let consensus = self.local.consensus()?;
+        if let Some(min) = min_index.filter(|_| !planted::has(Bug::MinIndexEarly))
+            && !consensus.wait_applied(min, call.left()).await
+        {
+            return Err(Error::timeout(format!(
+                "this node has applied index {} and not {min} yet: try again, or ask another node",
+                consensus.applied_index()
+            ))
+            .with("appliedIndex", consensus.applied_index()));
+        }
+        match consistency {
+            Consistency::Linearizable if planted::has(Bug::ReadWithoutIndex) => {}
+            Consistency::Linearizable => self.catch_up(call, &consensus, false).await?,
+            Consistency::Lease => self.catch_up(call, &consensus, true).await?,
+            Consistency::Local { max_lag } => {
+                check_populated(&consensus)?;
+                if let Some(max) = max_lag {
+                    self.check_lag(&consensus, max, call.left()).await?;
+                }
+            }
+        }
+        if !matches!(consistency, Consistency::Local { .. }) {
+            // Who asks was looked at before this node had caught up.
+            check_permission(&self.local, call.by.as_ref())?;
+        }
+        // The state is ahead of what is said of it, for as long as it tidies up; what it shows is new all the same.
+        let state = consensus.state();
+        Ok(consensus.applied_index().max(state.index_of(state.applied().rev)))
+    }
+
+    /// Makes sure that this node's state has been as new as the leader's once since it joined: before,
+    /// it does not know which users there are, and what the cluster's members have agreed on.
+    ///
+    /// # Errors
+    /// As [`Self::ready_to_read`]; `unavailable` while the cluster has no identity.
+    pub async fn catch_up_once(self: &Arc<Self>, call: &Call) -> Result<()> {
+        if !self.caught_up.load(Ordering::Relaxed) {
+            self.ready_to_read(call, Consistency::Linearizable, None).await?;
+            if !self.wait_for_identity(call.left()).await {
+                return Err(Error::unavailable("this cluster is just being begun: try again in a moment"));
+            }
+            self.caught_up.store(true, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Waits until the cluster has its id, its settings, its feature level and the key that signs tokens, as it has a
+    /// moment after its first start; says whether it has.
+    pub async fn wait_for_identity(&self, limit: Duration) -> bool {
+        let deadline = Instant::now() + limit;
+        let has_none =
+            || self.local.lifecycle.running().is_some_and(|consensus| consensus.state().cluster_id().is_none());
+        while has_none() {
+            if Instant::now() >= deadline {
+                return false;
+            }
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        true
+    }
+
+    /// The same for what is answered from this node's own state: it does not wait for a leader that is not there, and
+    /// then goes by what this node knows. One that has just started gives a leader a moment to be heard.
+    pub async fn catch_up_if_led(self: &Arc<Self>) {
+        const LED: Duration = Duration::from_secs(1);
+        const HEARD: Duration = Duration::from_secs(2);
+        let Some(consensus) = self.local.lifecycle.running().filter(|_| !self.caught_up.load(Ordering::Relaxed)) else {
+            return;
+        };
+        let silence = consensus.contact().silence();
+        let led = consensus.picture().state == ServerState::Leader || silence.is_some_and(|silence| silence < HEARD);
+        let since_start = self.local.lifecycle.open_for().unwrap_or(HEARD);
+        let limit = if led { LED } else { HEARD.saturating_sub(since_start) };
+        if limit.is_zero() {
+            return;
+        }
+        if let Err(e) = self.catch_up_once(&Call::internal(limit)).await {
+            tracing::debug!(error = %e, "asked without a leader");
+        }
+    }
+
+    /// Waits until this node has applied what the leader had committed when it was asked.
+    async fn catch_up(self: &Arc<Self>, call: &Call, consensus: &Consensus, lease: bool) -> Result<()> {
+        let asked = tokio::time::timeout(call.left(), self.read_index(lease)).await;
+        let index = asked.map_err(|_| unconfirmed())??;
+        if consensus.wait_applied(index, call.left()).await {
+            return Ok(());
+        }
+        Err(Error::no_leader(format!(
+            "this node has applied index {} of {index} and did not catch up in time: try again, or ask another node",
+            consensus.applied_index()
+        ))
+        .with("appliedIndex", consensus.applied_index()))
+    }
+
+    /// The commit index, confirmed by a majority or by the leader's lease after this call began.
+    async fn read_index(self: &Arc<Self>, lease: bool) -> Result<u64> {
+        let node = self.clone();
+        // Shared by all that wait: so neither this reader's time limit nor its wish not to be forwarded
+        // counts, which is about requests and not about confirming who leads.
+        let round = move || {
+            let node = node.clone();
+            async move {
+                let requested = Instant::now();
+                let index = node.ask_read_index(&Call::internal(limits::CONFIRMING), lease).await?;
+                node.confirmation.record(index, requested);
+                Ok(index)
+            }
+        };
+        let rounds = if lease { &self.leased } else { &self.confirmed };
+        rounds.join(round).await
+    }
+
+    async fn ask_read_index(&self, call: &Call, lease: bool) -> Result<u64> {
+        let here = move |consensus: Arc<Consensus>, _| async move { consensus.read_index(lease).await };
+        let asked = self.forwarder.at_leader(call, true, here, || Ok(Work::ReadIndex(lease))).await;
+        // Nothing was written, so nothing is in doubt.
+        let asked = asked.map_err(|e| if e.code() == ErrorCode::Timeout { unconfirmed() } else { e });
+        match asked? {
+            Reached::Here(index) => Ok(index),
+            Reached::There(Forwarded::ReadIndex(index)) => Ok(index),
+            Reached::There(_) => Err(wrong_answer()),
+        }
+    }
+}
+
+/// Fails on a node that has joined but has not received the data yet. Its own registration is the proof that it has.
+fn check_populated(consensus: &Consensus) -> Result<()> {
+    if consensus.state().has_member(consensus.id()) {
+        return Ok(());
+    }
+    Err(Error::unavailable("this node has not received the cluster's data yet: try again, or ask another node"))
+}
+
+fn unconfirmed() -> Error {
+    Error::no_leader("the leader could not be confirmed in time: try again")
+}

@@ -1,0 +1,189 @@
+//! Runs leader-only work here or on the leader, one hop away, and retries while that is safe.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jettra_client::wire::ErrorCode;
+
+use super::call::Call;
+use super::messages::{Forward, Forwarded, Work};
+use crate::cluster::local::node::LocalNode;
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::peers::PeerError;
+use crate::raft::{Consensus, Envelope, Member, NotLeader};
+use crate::sys::log_limiter::LogLimiter;
+
+/// One attempt: done, or who leads instead.
+pub type Attempt<T> = Result<std::result::Result<T, NotLeader>>;
+
+/// Where leader-only work was done.
+pub enum Reached<T> {
+    Here(T),
+    There(Forwarded),
+}
+
+/// Finds the leader and sends work to it.
+pub struct Forwarder {
+    local: Arc<LocalNode>,
+    /// Limits the log lines about sessions that the leader rejects.
+    distrust: LogLimiter,
+}
+
+impl Forwarder {
+    pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
+        Arc::new(Forwarder { local: local.clone(), distrust: LogLimiter::default() })
+    }
+
+    /// Tries `here` until it is done; where this node does not lead, sends `work` to who does.
+    pub async fn at_leader<T, F, Fut>(
+        &self,
+        call: &Call,
+        repeatable: bool,
+        here: F,
+        work: impl Fn() -> Result<Work>,
+    ) -> Result<Reached<T>>
+    where
+        F: Fn(Arc<Consensus>, Duration) -> Fut,
+        Fut: Future<Output = Attempt<T>>,
+    {
+        let consensus = self.local.consensus()?;
+        let mut last: Option<String> = None;
+        // Whether an earlier attempt may have been carried out: then no error may say that nothing was.
+        let mut doubt = false;
+        loop {
+            let left = call.left();
+            if left.is_zero() {
+                let why = last.unwrap_or_else(|| "no leader is known".to_owned());
+                return Err(if doubt { Error::in_doubt(&why) } else { Error::no_leader_in_time(&why) });
+            }
+            let not = match here(consensus.clone(), left).await {
+                Ok(Ok(done)) => return Ok(Reached::Here(done)),
+                Ok(Err(not)) => NotLeader { leader: consensus.sending_leader().or(not.leader) },
+                Err(e) if repeatable && may_repeat(&e) => {
+                    doubt |= e.code() == ErrorCode::Timeout;
+                    last = Some(e.message().to_owned());
+                    consensus.changed(Duration::from_millis(20)).await;
+                    continue;
+                }
+                Err(e) if doubt => return Err(Error::in_doubt(e.message())),
+                Err(e) => return Err(e),
+            };
+            if !call.forward {
+                // Raft remembers a leader that is dead: nobody is sent there.
+                let nobody = || Error::no_leader("no leader is known to this node now: try again, or ask another node");
+                return Err(if consensus.standing().1.is_some() { not_leader(&not) } else { nobody() });
+            }
+            match not.leader {
+                Some((id, member)) if id != consensus.id() => {
+                    let sent = self.send(&consensus, id, &member, call, work()?);
+                    let sent = async {
+                        tokio::select! {
+                            done = sent => done,
+                            // Who stands still answers late, or never.
+                            why = self.replaced(&consensus, id, &member, repeatable) => {
+                                Err(PeerError::NoAnswer { url: member.url.clone(), why })
+                            }
+                        }
+                    };
+                    // In a box, or each write on the leader would carry the room for it.
+                    match Box::pin(sent).await {
+                        Ok(done) => return Ok(Reached::There(done)),
+                        Err(PeerError::Refused(e)) if !never_begun(&e) && (!repeatable || !may_repeat(&e)) => {
+                            return Err(if doubt { Error::in_doubt(e.message()) } else { e });
+                        }
+                        Err(PeerError::NoAnswer { url, why }) if !repeatable => {
+                            return Err(Error::in_doubt(&format!("no answer from the leader at {url}: {why}")));
+                        }
+                        Err(e) => {
+                            doubt |= match &e {
+                                PeerError::NoAnswer { .. } => true,
+                                PeerError::Refused(e) => e.code() == ErrorCode::Timeout,
+                                _ => false,
+                            };
+                            if matches!(e, PeerError::NotLetIn(_) | PeerError::Unproved(_)) {
+                                self.note_distrust(&member, &e);
+                            }
+                            last = Some(e.outside());
+                        }
+                    }
+                }
+                _ => last = Some("no leader is known".to_owned()),
+            }
+            consensus.changed(Duration::from_millis(20).min(call.left())).await;
+        }
+    }
+
+    /// Clients are told little of what nodes say to each other about who they are: so it stands in the log.
+    fn note_distrust(&self, member: &Member, e: &PeerError) {
+        let (url, why) = (member.url.clone(), e.to_string());
+        self.distrust.tell(move |times| tracing::warn!(url, why, times, "the leader does not let this node in"));
+    }
+
+    async fn send(
+        &self,
+        consensus: &Consensus,
+        id: u64,
+        member: &Member,
+        call: &Call,
+        work: Work,
+    ) -> std::result::Result<Forwarded, PeerError> {
+        let peer = self.local.peers.member(id, &member.url);
+        let limit = call.left();
+        let path = if matches!(work, Work::ReadIndex(_)) { "/raft/rpc/read-index" } else { "/raft/rpc/forward" };
+        let envelope = Envelope {
+            cluster: consensus.cluster().to_owned(),
+            from: consensus.id(),
+            to: id,
+            body: Forward {
+                principal: call.principal.clone(),
+                by: call.by.clone(),
+                id: call.id.clone(),
+                limit_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),
+                work,
+            },
+        };
+        // A read's round is repeated anyway: it must not hang on a leader that has just gone.
+        let limit = if path == "/raft/rpc/read-index" {
+            limit.min(self.local.peers.round_trips.timeout(id, limits::LEADER_ROUND))
+        } else {
+            limit
+        };
+        peer.call_json(path, &envelope, limit).await
+    }
+
+    /// Completes when it is no longer worth waiting for the response of `leader`, because another node leads.
+    async fn replaced(&self, consensus: &Consensus, id: u64, leader: &Member, repeatable: bool) -> String {
+        let timings = &self.local.options().raft;
+        let mut was_silent = false;
+        loop {
+            was_silent |= consensus.contact().silence_of(id).is_some_and(|silence| silence >= timings.election_min);
+            if let Some((name, _)) = consensus.standing().1.filter(|(name, _)| *name != leader.name) {
+                // A leader that handed over still reports the outcome, which a retry could not find out.
+                if !repeatable && !was_silent {
+                    tokio::time::sleep(2 * timings.election_max).await;
+                }
+                return format!("{name} leads now");
+            }
+            consensus.changed(timings.heartbeat).await;
+        }
+    }
+}
+
+/// Errors after which a repeatable request is simply tried again.
+fn may_repeat(e: &Error) -> bool {
+    matches!(e.code(), ErrorCode::Timeout | ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Unavailable)
+}
+
+/// Errors that say that nothing was done.
+fn never_begun(e: &Error) -> bool {
+    matches!(e.code(), ErrorCode::NotLeader | ErrorCode::Unavailable)
+}
+
+pub fn not_leader(not: &NotLeader) -> Error {
+    let error = Error::new(ErrorCode::NotLeader, "this node does not lead: send the request to the leader");
+    match &not.leader {
+        Some((_, member)) => error.with("leader", member.name.clone()).with("leaderUrl", member.url.clone()),
+        None => error,
+    }
+}

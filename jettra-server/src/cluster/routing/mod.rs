@@ -1,0 +1,51 @@
+//! How reads and writes reach the leader.
+//!
+//! - `call`: a request's principal and deadline; `permission`: checks that the principal is still authorized
+//! - `messages`, `cluster_call`: the work that a node sends to the leader
+//! - `forward`: runs work here if this node leads, and otherwise on the leader
+//! - `consistency`: waits until a read is as fresh as requested
+//! - `write_fence`: delays other writes to a collection during a multi-document update
+//! - `write`: checks and proposes commands
+
+pub mod call;
+pub mod cluster_call;
+pub mod consistency;
+pub mod forward;
+pub mod messages;
+pub mod permission;
+pub mod write;
+pub mod write_fence;
+
+use std::sync::Arc;
+
+use self::consistency::ReadBarrier;
+use self::forward::Forwarder;
+use self::write::Writer;
+use self::write_fence::WriteFences;
+use super::local::clock::ClusterClock;
+use super::local::disk_guard::DiskGuard;
+use super::local::node::LocalNode;
+use super::local::split_brain::SplitBrainGuard;
+
+/// The components of the read and write paths.
+pub struct Routing {
+    pub reads: Arc<ReadBarrier>,
+    pub fences: Arc<WriteFences>,
+    pub writer: Arc<Writer>,
+    pub forwarder: Arc<Forwarder>,
+}
+
+impl Routing {
+    pub fn new(
+        local: &Arc<LocalNode>,
+        disk: &Arc<DiskGuard>,
+        clock: &Arc<ClusterClock>,
+        split_brain: &Arc<SplitBrainGuard>,
+    ) -> Self {
+        let forwarder = Forwarder::new(local);
+        let reads = ReadBarrier::new(local, &forwarder);
+        let fences = WriteFences::new(local, &forwarder);
+        let writer = Writer::new(local, disk, clock, split_brain, &forwarder, &reads, &fences);
+        Routing { reads, fences, writer, forwarder }
+    }
+}

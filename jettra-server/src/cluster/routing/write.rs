@@ -1,0 +1,203 @@
+//! The write path: checks a command, stamps it with cluster time and proposes it on the leader.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use jettra_client::wire::ErrorCode;
+use serde_json::value::RawValue;
+
+use super::call::{Call, NODE_PRINCIPAL, Requester};
+use super::consistency::{Consistency, ReadBarrier};
+use super::forward::{Attempt, Forwarder, Reached};
+use super::messages::{Forwarded, Work, wrong_answer};
+use super::permission::check_forwarded_permission;
+use super::write_fence::WriteFences;
+use crate::cluster::local::clock::ClusterClock;
+use crate::cluster::local::disk_guard::DiskGuard;
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::split_brain::SplitBrainGuard;
+use crate::error::{Error, Result};
+use crate::feature;
+use crate::planted::{self, Bug};
+use crate::raft::{Committed, Consensus};
+use crate::state::{Answer, Command, Op, RequestKey, stamp};
+
+/// Proposes commands.
+pub struct Writer {
+    local: Arc<LocalNode>,
+    disk: Arc<DiskGuard>,
+    clock: Arc<ClusterClock>,
+    split_brain: Arc<SplitBrainGuard>,
+    forwarder: Arc<Forwarder>,
+    reads: Arc<ReadBarrier>,
+    fences: Arc<WriteFences>,
+}
+
+impl Writer {
+    pub fn new(
+        local: &Arc<LocalNode>,
+        disk: &Arc<DiskGuard>,
+        clock: &Arc<ClusterClock>,
+        split_brain: &Arc<SplitBrainGuard>,
+        forwarder: &Arc<Forwarder>,
+        reads: &Arc<ReadBarrier>,
+        fences: &Arc<WriteFences>,
+    ) -> Arc<Self> {
+        Arc::new(Writer {
+            local: local.clone(),
+            disk: disk.clone(),
+            clock: clock.clone(),
+            split_brain: split_brain.clone(),
+            forwarder: forwarder.clone(),
+            reads: reads.clone(),
+            fences: fences.clone(),
+        })
+    }
+
+    /// Proposes `op` here and returns its answer.
+    pub async fn propose(self: &Arc<Self>, op: Op) -> Result<Answer> {
+        let call = Call::internal(Duration::from_secs(10));
+        self.submit(&call, &Command::new(op)).await?.outcome.into_result()
+    }
+
+    /// Proposes a command, and returns the recorded outcome if it is a retry that is rejected before it reaches the log.
+    pub async fn submit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+        self.protect_restores(call, command)?;
+        match self.commit(call, command).await {
+            // These errors say that the request was not applied, which is untrue if an earlier attempt was.
+            Err(error)
+                if command.request.is_some() && matches!(error.code(), ErrorCode::StorageFull | ErrorCode::Busy) =>
+            {
+                Box::pin(self.recorded(call, command, &error)).await.ok_or(error)
+            }
+            done => done,
+        }
+    }
+
+    /// Below the feature level at which `apply` verifies a restore, clients may not modify its staging area.
+    fn protect_restores(&self, call: &Call, command: &Command) -> Result<()> {
+        if call.is_audited()
+            && self.local.state()?.feature_level() < feature::VERIFIED_RESTORES
+            && command.op.modifies_staging()
+        {
+            return Err(Error::conflict(
+                "this is the staging area of a restore: wait until the restore is complete, or drop it to cancel the restore",
+            ));
+        }
+        Ok(())
+    }
+
+    async fn recorded(&self, call: &Call, command: &Command, rejection: &Error) -> Option<Committed> {
+        // A busy cluster is not sent further work; its clients retry until the log answers.
+        if rejection.code() == ErrorCode::StorageFull {
+            self.reads.ready_to_read(call, Consistency::Linearizable, None).await.ok();
+        }
+        let (state, key, now_ms) = (self.local.state().ok()?, command.request.clone()?, self.clock.time_ms());
+        let read = tokio::task::spawn_blocking(move || {
+            let outcome = state.outcome_of(&key, now_ms).ok()??;
+            Some(Committed { index: state.index_of(outcome.rev), outcome })
+        });
+        read.await.ok()?
+    }
+
+    /// Proposes `command` on the leader and waits until it is applied there, without an audit entry.
+    pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+        self.check_feature_level(call, &command.op).await?;
+        // A version of a lower level would not look at it; there only the leader does.
+        let in_entry = self.local.state()?.feature_level() >= feature::RIGHTS;
+        let unstamped = command.encode_unstamped(call.by.as_ref().filter(|_| in_entry));
+        command.check_readable(&unstamped)?;
+        if call.principal != NODE_PRINCIPAL {
+            self.split_brain.check_writable()?;
+        }
+        let own = call.principal == NODE_PRINCIPAL;
+        let node = self.clone();
+        // A command with a key is applied once, whatever happens to its answers: so it may be sent again.
+        let repeatable = command.request.is_some();
+        let raw = unstamped.clone();
+        let brings_in = command.op.brings_in();
+        let here = move |consensus: Arc<Consensus>, limit| {
+            let stamped = if own { Ok(()) } else { node.disk.check_leader_space(&consensus, brings_in) };
+            let stamped = stamped.and_then(|()| stamp(&unstamped, node.clock.time_ms()));
+            let node = node.clone();
+            async move {
+                node.fences.pass(&command.op).await;
+                let done = consensus.propose(stamped?, limit).await;
+                node.fences.end(&command.op);
+                done
+            }
+        };
+        let text = std::str::from_utf8(&raw).map_err(|e| Error::internal(e.to_string()))?;
+        let attempts = AtomicU64::new(0);
+        let work = || {
+            let attempt = attempts.fetch_add(1, Ordering::Relaxed);
+            let text =
+                if attempt > 0 && planted::has(Bug::ForwardAnew) { anew(command, attempt)? } else { text.to_owned() };
+            Ok(Work::Command(RawValue::from_string(text).map_err(not_json)?))
+        };
+        match self.forwarder.at_leader(call, repeatable, here, work).await? {
+            Reached::Here(committed) => Ok(committed),
+            Reached::There(Forwarded::Committed(committed)) => Ok(committed),
+            Reached::There(_) => Err(wrong_answer()),
+        }
+    }
+
+    /// Refuses what a member of the cluster's feature level could not read. The level only rises, so what this node's
+    /// state has is enough; where that is too low, the state may be old.
+    async fn check_feature_level(&self, call: &Call, op: &Op) -> Result<()> {
+        let needed = op.feature_level();
+        if needed == 1 || needed <= self.local.state()?.feature_level() {
+            return Ok(());
+        }
+        Box::pin(self.reads.ready_to_read(call, Consistency::Linearizable, None)).await?;
+        let level = self.local.state()?.feature_level();
+        if needed <= level {
+            return Ok(());
+        }
+        Err(Error::conflict(format!(
+            "this needs feature level {needed} and the cluster is at {level}: once all members run a version that supports \
+             it, raise it: curl -X POST {}/api/cluster/upgrade",
+            self.local.url()
+        ))
+        .with("featureLevel", level))
+    }
+
+    /// Proposes a command that another node forwarded, if this node leads.
+    pub async fn propose_forwarded(
+        &self,
+        consensus: &Consensus,
+        raw: &RawValue,
+        who: &Requester,
+        limit: Duration,
+    ) -> Attempt<Committed> {
+        // What the log holds every node must be able to apply.
+        let unstamped = bytes::Bytes::copy_from_slice(raw.get().as_bytes());
+        let decoded = Command::decode(&unstamped);
+        let (command, _) = decoded.map_err(|e| Error::bad_request(format!("the forwarded command: {e}")))?;
+        if who.principal != NODE_PRINCIPAL {
+            check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
+            self.disk.check_leader_space(consensus, command.op.brings_in())?;
+        }
+        self.fences.pass(&command.op).await;
+        let stamped = stamp(raw.get().as_bytes(), self.clock.time_ms())?;
+        let done = consensus.propose(stamped, limit).await;
+        self.fences.end(&command.op);
+        done
+    }
+}
+
+/// What [`Bug::ForwardAnew`] sends instead of the same request.
+fn anew(command: &Command, attempt: u64) -> Result<String> {
+    let mut command = command.clone();
+    match &mut command.request {
+        Some(RequestKey::Key { key, .. }) => key.push_str(&format!("+{attempt}")),
+        Some(RequestKey::Session { sequence, .. }) => *sequence += attempt,
+        None => {}
+    }
+    String::from_utf8(command.encode_unstamped(None).to_vec()).map_err(|e| Error::internal(e.to_string()))
+}
+
+fn not_json(e: serde_json::Error) -> Error {
+    Error::internal(format!("a command that is no JSON: {e}"))
+}

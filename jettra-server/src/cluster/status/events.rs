@@ -1,0 +1,104 @@
+//! The cluster event log. `apply` records most events itself; this module adds those that only a node can observe.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use jettra_client::wire::{ClusterEvent, EventKind};
+
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::routing::call::{Call, NODE_PRINCIPAL};
+use crate::cluster::routing::write::Writer;
+use crate::error::{Error, Result};
+use crate::raft::Consensus;
+use crate::state::{Command, NewEvent, Op, RequestKey};
+use crate::storage::Order;
+
+/// How long writing one event may take.
+pub const EVENT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Events among which alarms are looked for.
+const RECENT: usize = 2_000;
+
+/// Which events are asked for.
+#[derive(Debug, Clone, Copy)]
+pub struct EventQuery {
+    /// Only those with a higher revision.
+    pub after: u64,
+    /// By age.
+    pub order: Order,
+    /// So many are passed over.
+    pub offset: usize,
+    /// So many are told at most.
+    pub limit: usize,
+}
+
+/// Writes and reads cluster events.
+pub struct EventLog {
+    local: Arc<LocalNode>,
+    writer: Arc<Writer>,
+}
+
+impl EventLog {
+    pub fn new(local: &Arc<LocalNode>, writer: &Arc<Writer>) -> Arc<Self> {
+        Arc::new(EventLog { local: local.clone(), writer: writer.clone() })
+    }
+
+    /// Writes an event into the journal, wherever the leader is. It is written once, however often it has to be sent;
+    /// where it cannot be written, only the log line is left of it.
+    pub async fn record(&self, event: NewEvent) {
+        let key = crate::sys::random::hex::<16>();
+        if let Err(e) = self.write(&Call::internal(EVENT_TIMEOUT), key, &event).await {
+            tracing::warn!(event = event.message, kind = event.kind.as_str(), error = %e, "an event is not in the journal");
+        }
+    }
+
+    /// Journals that `principal` asked for `call` on `what`, before it is done.
+    pub async fn record_request(&self, principal: &str, call: &str, what: &str) {
+        let (who, by) =
+            if principal == NODE_PRINCIPAL { ("the node itself", None) } else { (principal, Some(principal)) };
+        let mut event = NewEvent::new(EventKind::Asked, format!("{who} asked to {call} {what}")).with("call", call);
+        event.by = by.map(str::to_owned);
+        if self.local.find_member(what).is_ok_and(|member| member.is_some()) {
+            event = event.node(what);
+        }
+        self.record(event).await;
+    }
+
+    pub async fn write(&self, call: &Call, key: String, event: &NewEvent) -> Result<()> {
+        let request =
+            RequestKey::Key { principal: NODE_PRINCIPAL.to_owned(), key, hash: event.kind.as_str().to_owned() };
+        let command = Command { request: Some(request), op: Op::ClusterEvent(event.clone()) };
+        self.writer.submit(call, &command).await?.outcome.into_result().map(drop)
+    }
+
+    /// The events asked for, of those that pass, each as JSON, from this node's own state.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is no member; `internal` when the state cannot be read.
+    pub async fn query(
+        &self,
+        query: EventQuery,
+        passes: impl Fn(&[u8]) -> bool + Send + 'static,
+    ) -> Result<Vec<Bytes>> {
+        let state = self.local.state()?;
+        let EventQuery { after, order, offset, limit } = query;
+        let read = tokio::task::spawn_blocking(move || state.events_where(after, order, offset, limit, passes));
+        read.await.map_err(|e| Error::internal(e.to_string()))?.map_err(|e| Error::internal(e.to_string()))
+    }
+}
+
+/// The newest events, oldest first, as far back as alarms are looked for.
+pub async fn recent_events(consensus: &Consensus) -> Vec<ClusterEvent> {
+    let state = consensus.state();
+    match tokio::task::spawn_blocking(move || state.newest_events(RECENT)).await {
+        Ok(Ok(events)) => events,
+        Ok(Err(e)) => {
+            tracing::warn!(error = %e, "the journal cannot be read");
+            Vec::new()
+        }
+        Err(e) => {
+            tracing::warn!(error = %e, "the journal cannot be read");
+            Vec::new()
+        }
+    }
+}

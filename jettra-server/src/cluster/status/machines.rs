@@ -1,0 +1,81 @@
+//! The host metrics of all members, cached briefly.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::MachineMetrics;
+use parking_lot::Mutex;
+use serde_json::json;
+
+use super::view::MembershipView;
+use crate::cluster::local::node::LocalNode;
+use crate::raft::{Consensus, Envelope};
+use crate::state::MemberDoc;
+use crate::sys::host_metrics::HostMetrics;
+
+/// How long another machine's numbers are shown before they are asked for again.
+const FRESH: Duration = Duration::from_secs(2);
+/// The time limit for another node's response to a status request.
+pub const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Samples this host and fetches the other members' metrics.
+pub struct MachineCache {
+    local: Arc<LocalNode>,
+    host: Arc<HostMetrics>,
+    /// The metrics of other members by Raft id, and when they were fetched.
+    cache: Mutex<HashMap<u64, (Instant, MachineMetrics)>>,
+}
+
+impl MachineCache {
+    pub fn new(local: &Arc<LocalNode>, host: Arc<HostMetrics>) -> Arc<Self> {
+        Arc::new(MachineCache { local: local.clone(), host, cache: Mutex::default() })
+    }
+
+    /// This machine's numbers.
+    pub async fn own(&self) -> MachineMetrics {
+        let machine = self.host.clone();
+        tokio::task::spawn_blocking(move || machine.sample()).await.unwrap_or_default()
+    }
+
+    /// The numbers of all members' machines that tell them in time.
+    pub async fn all(
+        &self,
+        consensus: &Consensus,
+        docs: &[MemberDoc],
+        view: &MembershipView,
+    ) -> HashMap<u64, MachineMetrics> {
+        let mut asked = tokio::task::JoinSet::new();
+        let mut known = HashMap::from([(consensus.id(), self.own().await)]);
+        for doc in docs.iter().filter(|doc| doc.raft_id != consensus.id()) {
+            if view.member(doc.raft_id).is_none_or(|fact| !fact.active()) {
+                continue;
+            }
+            if let Some((told, numbers)) = self.cache.lock().get(&doc.raft_id)
+                && told.elapsed() < FRESH
+            {
+                known.insert(doc.raft_id, numbers.clone());
+                continue;
+            }
+            let peer = self.local.peers.member(doc.raft_id, &doc.url);
+            let (id, limit) = (doc.raft_id, self.local.peers.round_trips.timeout(doc.raft_id, STATUS_TIMEOUT));
+            let call =
+                Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
+            asked.spawn(async move {
+                let started = Instant::now();
+                let numbers = peer.call_json::<MachineMetrics>("/raft/rpc/machine", &call, limit).await;
+                numbers.ok().map(|n| {
+                    let latency = (started.elapsed().as_secs_f64() * 1e6).round() / 1e3;
+                    (id, MachineMetrics { latency, ..n })
+                })
+            });
+        }
+        while let Some(told) = asked.join_next().await {
+            if let Ok(Some((id, numbers))) = told {
+                self.cache.lock().insert(id, (Instant::now(), numbers.clone()));
+                known.insert(id, numbers);
+            }
+        }
+        known
+    }
+}

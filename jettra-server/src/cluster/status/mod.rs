@@ -1,0 +1,57 @@
+//! What a node knows and reports about the cluster.
+//!
+//! - `view`: the membership view, on which all decisions and all output are based
+//! - `render`: the responses of `/api/cluster` and `/api/federated`; `machines`: the members' host metrics
+//! - `report`: each node's health report, for the doctor
+//! - `samples`: the last 15 minutes of throughput, latency and lag
+//! - `events`: the cluster event log; `alarms`: the alarms in it
+//! - `audit`: the audit log
+
+pub mod alarms;
+pub mod audit;
+pub mod events;
+pub mod machines;
+pub mod render;
+pub mod report;
+pub mod samples;
+pub mod view;
+
+use std::sync::Arc;
+
+use self::audit::AuditLog;
+use self::events::EventLog;
+use self::machines::MachineCache;
+use self::render::Renderer;
+use self::report::Reports;
+use self::samples::Samples;
+use super::local::disk_guard::DiskGuard;
+use super::local::node::LocalNode;
+use super::routing::write::Writer;
+use crate::sys::host_metrics::HostMetrics;
+use crate::sys::window_counter::WindowCounter;
+
+/// The components that collect and record status.
+pub struct Monitoring {
+    pub machines: Arc<MachineCache>,
+    pub renderer: Arc<Renderer>,
+    pub reports: Arc<Reports>,
+    pub events: Arc<EventLog>,
+    pub audit: Arc<AuditLog>,
+}
+
+impl Monitoring {
+    pub fn new(
+        local: &Arc<LocalNode>,
+        disk: &Arc<DiskGuard>,
+        writer: &Arc<Writer>,
+        host: Arc<HostMetrics>,
+        samples: &Samples,
+        wrong_passwords: &Arc<WindowCounter>,
+    ) -> Self {
+        let machines = MachineCache::new(local, host);
+        let renderer = Renderer::new(local, &machines, samples.clone());
+        let reports = Reports::new(local, disk, &machines, wrong_passwords.clone());
+        let (events, audit) = (EventLog::new(local, writer), AuditLog::new(local, writer));
+        Monitoring { machines, renderer, reports, events, audit }
+    }
+}

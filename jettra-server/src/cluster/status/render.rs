@@ -1,0 +1,315 @@
+//! Renders the membership view for clients.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use jettra_client::wire::{ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, NodeView, Role};
+use serde_json::json;
+
+use super::machines::{MachineCache, STATUS_TIMEOUT};
+use super::samples::Samples;
+use super::view::{MemberState, MembershipView, observe, role};
+use crate::cluster::local::node::LocalNode;
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::{Error, Result};
+use crate::raft::{Consensus, Envelope, Picture};
+use crate::state::{CLUSTERNODES, MemberDoc};
+
+/// How long what the leader said of the members is shown before it is asked again.
+const LEADER_FRESH: Duration = Duration::from_millis(500);
+
+/// The members as they are shown, and what that was computed from.
+struct Rendered {
+    picture: Picture,
+    docs: Vec<MemberDoc>,
+    view: MembershipView,
+    /// In the order of `docs`.
+    nodes: Vec<NodeView>,
+}
+
+impl Rendered {
+    fn leader(&self) -> Option<&MemberDoc> {
+        self.docs.iter().find(|doc| Some(doc.raft_id) == self.picture.believed)
+    }
+
+    /// This node's own part.
+    fn role(&self) -> Role {
+        role(self.picture.state, self.picture.believed == Some(self.picture.id))
+    }
+}
+
+/// Builds the responses of the status routes.
+pub struct Renderer {
+    local: Arc<LocalNode>,
+    machines: Arc<MachineCache>,
+    samples: Samples,
+    /// The leader's view of the members, and when it was fetched.
+    leader_view: tokio::sync::Mutex<Option<(Instant, Vec<NodeView>)>>,
+}
+
+impl Renderer {
+    pub fn new(local: &Arc<LocalNode>, machines: &Arc<MachineCache>, samples: Samples) -> Arc<Self> {
+        Arc::new(Renderer {
+            local: local.clone(),
+            machines: machines.clone(),
+            samples,
+            leader_view: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// What `GET /api/cluster` answers.
+    ///
+    /// # Errors
+    /// `internal` when the state cannot be read.
+    pub async fn view(&self) -> Result<ClusterView> {
+        let mut view = ClusterView { enabled: self.local.options().distributed, ..ClusterView::default() };
+        view.version = Some(env!("CARGO_PKG_VERSION").to_owned());
+        if !view.enabled {
+            view.feature_level = self.local.lifecycle.running().map(|consensus| consensus.state().feature_level());
+            return Ok(view);
+        }
+        let identity = self.local.identity.get();
+        view.node_id = Some(identity.name.clone());
+        view.uptime_ms = u64::try_from(self.samples.uptime().as_millis()).ok();
+        view.cluster_id = identity.membership.map(|m| m.cluster_id);
+        // Who was removed knows nothing of the cluster any more.
+        let Some(consensus) = self.local.lifecycle.running().filter(|_| self.local.peers.removed_at().is_none()) else {
+            view.state = Some(Role::Learner);
+            return Ok(view);
+        };
+        view.feature_level = Some(consensus.state().feature_level());
+        let seen = self.render(&consensus).await;
+        view.state = Some(seen.role());
+        if let Some(leader) = seen.leader() {
+            (view.leader_id, view.leader_url) = (Some(leader.id.clone()), Some(leader.url.clone()));
+        }
+        view.term = Some(seen.picture.term);
+        view.applied_index = Some(consensus.applied_index());
+        view.commit_index = Some(seen.picture.committed.max(consensus.applied_index()));
+        let quorum = seen.view.quorum();
+        (view.failure_tolerance, view.quorum) = (Some(quorum.failure_tolerance), Some(quorum));
+        view.nodes = seen.nodes;
+        Ok(view)
+    }
+
+    /// What `GET /api/federated` answers.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is no member.
+    pub async fn federated(&self) -> Result<FederatedView> {
+        let seen = self.render(&self.local.consensus()?).await;
+        let now = crate::sys::clock::now_ms();
+        let leader = seen.leader().map(|leader| (leader.id.clone(), leader.url.clone())).unzip();
+        let node = |node: &NodeView| FederatedNode {
+            id: node.id.clone(),
+            url: node.url.clone(),
+            status: node.status,
+            // Clients of old know no replicas.
+            role: if node.role == Role::Replica { Role::Follower } else { node.role },
+            last_seen: node.last_contact_ms.map_or(0, |ms| now.saturating_sub(ms)),
+            metrics: node.metrics.clone().unwrap_or_default(),
+        };
+        let nodes: Vec<FederatedNode> = seen.nodes.iter().map(node).collect();
+        let own = self.local.name();
+        let peers = || nodes.iter().filter(|node| node.id != own);
+        let quorum = seen.view.quorum();
+        let is_replica = seen.view.member(seen.picture.id).is_some_and(|fact| fact.role == Role::Replica);
+        Ok(FederatedView {
+            leader_id: leader.0.clone(),
+            raft_state: if is_replica { Role::Follower } else { seen.role() },
+            raft_term: seen.picture.term,
+            raft_leader_id: leader.0,
+            raft_leader_url: leader.1,
+            raft_self_url: self.local.url().to_owned(),
+            raft_peers: peers().map(|node| node.url.clone()).collect(),
+            raft_peer_ids: peers().map(|node| (node.url.clone(), node.id.clone())).collect(),
+            raft_peer_states: peers().map(|node| (node.url.clone(), node.status)).collect(),
+            raft_peer_last_seen: peers().map(|node| (node.url.clone(), node.last_seen)).collect(),
+            raft_quorum: quorum.majority,
+            raft_active_peers: quorum.active,
+            is_federated_leader: seen.picture.believed == Some(seen.picture.id),
+            raft_self_id: own,
+            nodes,
+        })
+    }
+
+    /// What `GET /api/federated/config` answers.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is no member.
+    pub fn federated_config(&self) -> Result<FederatedConfig> {
+        Ok(FederatedConfig { federated_servers: self.local.members()?.into_iter().map(|d| d.url).collect() })
+    }
+
+    /// The members as they are shown. What only the leader knows of them it is asked for, where there is one.
+    async fn render(&self, consensus: &Arc<Consensus>) -> Rendered {
+        let (picture, docs, view) = observe(&self.local, consensus);
+        let mut nodes: Vec<NodeView> = self.nodes(&picture, &docs, &view);
+        let leader = docs.iter().find(|doc| Some(doc.raft_id) == picture.believed && doc.raft_id != picture.id);
+        let told = async {
+            match leader {
+                Some(leader) => self.ask_nodes(consensus, leader).await,
+                None => Vec::new(),
+            }
+        };
+        let (machines, told) = tokio::join!(self.machines.all(consensus, &docs, &view), told);
+        for known in told {
+            if let Some(node) = nodes.iter_mut().find(|node| node.id == known.id) {
+                node.matched_index = known.matched_index;
+                node.lag_entries = known.lag_entries;
+                node.joining = known.joining;
+                // Of itself and of the leader this node knows best.
+                if node.role != Role::Leader && docs.iter().any(|doc| doc.id == node.id && doc.raft_id != picture.id) {
+                    node.last_contact_ms = known.last_contact_ms;
+                }
+            }
+        }
+        for (node, doc) in nodes.iter_mut().zip(&docs) {
+            node.metrics = machines.get(&doc.raft_id).cloned();
+        }
+        Rendered { picture, docs, view, nodes }
+    }
+
+    fn nodes(&self, picture: &Picture, docs: &[MemberDoc], view: &MembershipView) -> Vec<NodeView> {
+        let known = docs.iter().filter_map(|doc| Some((doc, view.member(doc.raft_id)?)));
+        known.map(|(doc, fact)| node(picture, doc, fact, self.local.peers.hearing.silence(doc.raft_id))).collect()
+    }
+
+    /// Why nobody leads, as far as this node knows; nothing where somebody does.
+    pub fn why_no_leader(&self, consensus: &Consensus) -> Option<String> {
+        let (picture, _, view) = observe(&self.local, consensus);
+        if picture.believed.is_some() {
+            return None;
+        }
+        let quorum = view.quorum();
+        let counted =
+            format!("{} of {} voters are heard and {} are needed", quorum.active, quorum.voters, quorum.majority);
+        Some(match view.members.iter().find(|member| member.leads) {
+            Some(led) if led.raft_id == picture.id => format!("none: no majority follows this node: {counted}"),
+            Some(led) => match consensus.contact().silence_of(led.raft_id) {
+                Some(silence) => {
+                    let (id, url) = (&led.id, &led.url);
+                    format!("none: {id} at {url}, which led, has been silent for {} s: {counted}", silence.as_secs())
+                }
+                None => format!("none was heard since this node started: {counted}"),
+            },
+            None => format!("none is known: {counted}"),
+        })
+    }
+
+    /// The members' documents that are shown otherwise than they are stored, by id; none for another collection.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is no member.
+    pub fn overlay(&self, db: &DatabaseName, col: &CollectionName) -> Result<HashMap<String, Bytes>> {
+        if !db.is_system() || col.as_str() != CLUSTERNODES {
+            return Ok(HashMap::new());
+        }
+        let stored = self.local.members()?;
+        let differ = |doc: &MemberDoc| stored.iter().any(|stored| stored.id == doc.id && stored != doc);
+        let shown = self.live_members()?.into_iter().filter(differ);
+        let text = |doc: MemberDoc| {
+            let text = serde_json::to_vec(&doc).map_err(|e| Error::internal(e.to_string()))?;
+            Ok((doc.id, text.into()))
+        };
+        shown.map(text).collect()
+    }
+
+    /// The members' documents as they are shown: role and status as this node hears.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is no member.
+    pub fn live_members(&self) -> Result<Vec<MemberDoc>> {
+        let (_, docs, view) = observe(&self.local, self.local.consensus()?.as_ref());
+        let shown = |doc: MemberDoc| match view.member(doc.raft_id) {
+            // Old clients know three roles.
+            Some(fact) => MemberDoc { role: fact.role.of_three(), status: fact.status, ..doc },
+            None => doc,
+        };
+        Ok(docs.into_iter().map(shown).collect())
+    }
+
+    /// What the leader said of the members within the last moment.
+    async fn ask_nodes(&self, consensus: &Consensus, leader: &MemberDoc) -> Vec<NodeView> {
+        // Held while asking, so that those who come meanwhile share the answer.
+        let mut told = self.leader_view.lock().await;
+        if let Some((when, nodes)) = &*told
+            && when.elapsed() < LEADER_FRESH
+        {
+            return nodes.clone();
+        }
+        let peer = self.local.peers.member(leader.raft_id, &leader.url);
+        let (from, to) = (consensus.id(), leader.raft_id);
+        let call = Envelope { cluster: consensus.cluster().to_owned(), from, to, body: json!({}) };
+        let nodes = peer
+            .call_json::<Vec<NodeView>>(
+                "/raft/rpc/nodes",
+                &call,
+                self.local.peers.round_trips.timeout(to, STATUS_TIMEOUT),
+            )
+            .await
+            .unwrap_or_default();
+        *told = Some((Instant::now(), nodes.clone()));
+        nodes
+    }
+
+    /// The members as this node knows them by itself, for another node that asks.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is no member.
+    pub fn own_nodes(&self) -> Result<Vec<NodeView>> {
+        let (picture, docs, view) = observe(&self.local, self.local.consensus()?.as_ref());
+        Ok(self.nodes(&picture, &docs, &view))
+    }
+
+    /// This node's live part in Raft, and the leader's name and URL where known.
+    pub fn standing(&self) -> (Role, Option<(String, String)>) {
+        let Some(consensus) = self.local.lifecycle.running() else { return (Role::Learner, None) };
+        let (state, leader) = consensus.standing();
+        (role(state, true), leader)
+    }
+}
+
+/// One member as `GET /api/cluster` shows it.
+pub fn node_view(local: &LocalNode, doc: &MemberDoc) -> Result<NodeView> {
+    let (picture, _, view) = observe(local, local.consensus()?.as_ref());
+    let fact = view.member(doc.raft_id);
+    let fact = fact.ok_or_else(|| Error::conflict(format!("{:?} was removed meanwhile", doc.id)))?;
+    Ok(node(&picture, doc, fact, local.peers.hearing.silence(doc.raft_id)))
+}
+
+/// A member as it is shown; `heard` is the time since it was heard outside of Raft.
+fn node(picture: &Picture, doc: &MemberDoc, fact: &MemberState, heard: Option<Duration>) -> NodeView {
+    // One that no majority follows knows no more than the others.
+    let leads = picture.believed == Some(picture.id);
+    let matched = if doc.raft_id == picture.id {
+        Some(picture.last)
+    } else {
+        picture.matched.get(&doc.raft_id).copied().flatten()
+    };
+    NodeView {
+        doc_id: doc.id.clone(),
+        id: doc.id.clone(),
+        url: doc.url.clone(),
+        status: fact.status,
+        role: fact.role,
+        voter: doc.voter == Some(true),
+        description: doc.description.clone(),
+        matched_index: matched.filter(|_| leads),
+        lag_entries: fact.lag.filter(|_| leads),
+        joining: leads.then(|| joining(picture, doc)).flatten(),
+        last_contact_ms: fact.silence.or(heard).and_then(|s| u64::try_from(s.as_millis()).ok()),
+        metrics: None,
+    }
+}
+
+/// How far a member has come that does not vote yet.
+fn joining(picture: &Picture, doc: &MemberDoc) -> Option<JoinProgress> {
+    if doc.voter == Some(true) || (doc.replica && doc.voter.is_some()) {
+        return None;
+    }
+    let entries = picture.matched.get(&doc.raft_id).copied().flatten().unwrap_or(0);
+    Some(JoinProgress { entries, of: picture.last })
+}

@@ -1,0 +1,222 @@
+//! Each node's health report for the doctor, fetched in parallel and cached briefly.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::machines::MachineCache;
+use crate::cluster::local::disk_guard::DiskGuard;
+use crate::cluster::local::node::LocalNode;
+use crate::raft::{Consensus, Envelope, log_alarm_bytes};
+use crate::state::MemberDoc;
+use crate::sys::clock::now_ms;
+use crate::sys::window_counter::WindowCounter;
+use crate::tls;
+
+/// How long a report is used again.
+const FRESH: Duration = Duration::from_secs(2);
+/// How long another node has to tell.
+const ASK: Duration = Duration::from_millis(500);
+
+/// `report`: how a node is.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    /// Version of the program.
+    pub version: String,
+    /// The highest feature level that it supports.
+    pub feature_level: u64,
+    /// Its clock, in milliseconds since 1970.
+    pub clock_ms: u64,
+    /// Free bytes of the data directory's disk.
+    pub disk_free: u64,
+    /// All bytes of it; 0 where the system does not tell.
+    pub disk_total: u64,
+    /// Bytes that must stay free for writes to be taken.
+    pub disk_reserve: u64,
+    /// Sorted runs in its store that wait for a compaction.
+    #[serde(default)]
+    pub unmerged_runs: usize,
+    /// Fsyncs of the log in the last minute.
+    pub fsyncs: u64,
+    /// Ninety-nine of a hundred of them took no longer, in microseconds.
+    pub fsync_p99_us: u64,
+    /// What all of them took, in microseconds.
+    #[serde(default)]
+    pub fsync_all_us: u64,
+    /// The last log index applied.
+    pub applied: u64,
+    /// Milliseconds since the process started.
+    pub uptime_ms: u64,
+    /// The last digest check that it applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest_index: Option<u64>,
+    /// Wrong passwords that were sent to it in the last minute.
+    #[serde(default)]
+    pub wrong_passwords: u64,
+    /// Where its data lies.
+    pub data_dir: String,
+    /// How its certificate is, where it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<tls::Standing>,
+    /// Its timings and log. Version 0.1 does not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub raft: Option<RaftReport>,
+}
+
+/// The part of a [`Report`] about consensus.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RaftReport {
+    /// `HeartbeatMs`.
+    pub heartbeat_ms: u64,
+    /// `ElectionMinMs`.
+    pub election_min_ms: u64,
+    /// The member with the longest measured round trip.
+    pub slowest_link: Option<Link>,
+    /// The size of the log on disk.
+    pub log_bytes: u64,
+    /// The size that the log exceeds only if it cannot be purged.
+    pub log_alarm_bytes: u64,
+    /// Why the node cannot store the snapshot that it is being sent.
+    pub snapshot_error: Option<String>,
+}
+
+/// The network path to another member.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Link {
+    /// The member's `NodeID`.
+    pub peer: String,
+    /// The round-trip time in milliseconds.
+    pub round_trip_ms: u64,
+}
+
+/// What is known of another node.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PeerReport {
+    /// Its last report, if it answered when it was last asked.
+    pub report: Option<Report>,
+    /// How far its clock is ahead of this node's, in milliseconds.
+    pub clock_ahead_ms: i64,
+    /// Since when it does not answer, in milliseconds since 1970.
+    pub silent_since: Option<u64>,
+    asked: Instant,
+}
+
+/// Builds this node's report and collects those of the other members.
+pub struct Reports {
+    local: Arc<LocalNode>,
+    disk: Arc<DiskGuard>,
+    machines: Arc<MachineCache>,
+    wrong_passwords: Arc<WindowCounter>,
+    started: Instant,
+    /// The latest reports by Raft id.
+    cache: Mutex<HashMap<u64, PeerReport>>,
+}
+
+impl Reports {
+    pub fn new(
+        local: &Arc<LocalNode>,
+        disk: &Arc<DiskGuard>,
+        machines: &Arc<MachineCache>,
+        wrong_passwords: Arc<WindowCounter>,
+    ) -> Arc<Self> {
+        Arc::new(Reports {
+            local: local.clone(),
+            disk: disk.clone(),
+            machines: machines.clone(),
+            wrong_passwords,
+            started: Instant::now(),
+            cache: Mutex::default(),
+        })
+    }
+
+    /// How this node is.
+    pub async fn own(&self) -> Report {
+        let machine = self.machines.own().await;
+        let consensus = self.local.lifecycle.running();
+        let fsyncs = consensus.as_ref().map(|c| c.log().fsyncs());
+        Report {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            feature_level: crate::feature::supported(),
+            clock_ms: now_ms(),
+            disk_free: machine.disk_free,
+            disk_total: machine.disk_total,
+            disk_reserve: self.disk.reserve(),
+            unmerged_runs: self.disk.unmerged_runs(),
+            fsyncs: fsyncs.map_or(0, |f| f.count),
+            fsync_p99_us: fsyncs.map_or(0, |f| u64::try_from(f.p99.as_micros()).unwrap_or(u64::MAX)),
+            fsync_all_us: fsyncs.map_or(0, |f| u64::try_from(f.all.as_micros()).unwrap_or(u64::MAX)),
+            applied: consensus.as_ref().map_or(0, |c| c.applied_index()),
+            uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
+            raft: consensus.as_ref().map(|c| self.raft_report(c)),
+            digest_index: consensus.and_then(|c| c.state().digest_checks().pop()).map(|check| check.index),
+            wrong_passwords: self.wrong_passwords.within_a_minute(),
+            data_dir: self.local.full_data_dir(),
+            tls: self.local.tls.standing(),
+        }
+    }
+
+    fn raft_report(&self, consensus: &Consensus) -> RaftReport {
+        let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+        let link = |doc: MemberDoc| {
+            Some(Link { round_trip_ms: ms(self.local.peers.round_trips.get(doc.raft_id)?), peer: doc.id })
+        };
+        RaftReport {
+            heartbeat_ms: ms(self.local.options().raft.heartbeat),
+            election_min_ms: ms(self.local.options().raft.election_min),
+            slowest_link: consensus
+                .state()
+                .members()
+                .into_iter()
+                .filter_map(link)
+                .max_by_key(|link| link.round_trip_ms),
+            log_bytes: consensus.log().disk_bytes(),
+            log_alarm_bytes: log_alarm_bytes(self.local.options().retain_bytes),
+            snapshot_error: consensus.contact().snapshot_error(),
+        }
+    }
+
+    /// What all members tell, this node included, by Raft id. Those that do not answer in time are there too.
+    pub async fn all(&self, consensus: &Consensus, docs: &[MemberDoc]) -> BTreeMap<u64, PeerReport> {
+        let mut asked = tokio::task::JoinSet::new();
+        for doc in docs.iter().filter(|doc| doc.raft_id != consensus.id()) {
+            if self.cache.lock().get(&doc.raft_id).is_some_and(|told| told.asked.elapsed() < FRESH) {
+                continue;
+            }
+            let (peer, id) = (self.local.peers.member(doc.raft_id, &doc.url), doc.raft_id);
+            let call =
+                Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
+            let limit = self.local.peers.round_trips.timeout(id, ASK);
+            asked.spawn(async move {
+                let (sent, started) = (now_ms(), Instant::now());
+                let report = peer.call_json::<Report>("/raft/rpc/report", &call, limit).await.ok();
+                // It read its clock about half way.
+                let then = sent + u64::try_from(started.elapsed().as_millis() / 2).unwrap_or(0);
+                (id, report, then)
+            });
+        }
+        while let Some(answer) = asked.join_next().await {
+            let Ok((id, report, then)) = answer else { continue };
+            let mut reports = self.cache.lock();
+            let silent_before = reports.get(&id).and_then(|told| told.silent_since);
+            let silent_since = if report.is_some() { None } else { Some(silent_before.unwrap_or(then)) };
+            let ahead = report
+                .as_ref()
+                .map_or(0, |r| i64::try_from(r.clock_ms).unwrap_or(0).saturating_sub(i64::try_from(then).unwrap_or(0)));
+            reports.insert(id, PeerReport { report, clock_ahead_ms: ahead, silent_since, asked: Instant::now() });
+        }
+        let mine =
+            PeerReport { report: Some(self.own().await), clock_ahead_ms: 0, silent_since: None, asked: Instant::now() };
+        let mut reports = self.cache.lock();
+        reports.retain(|id, _| docs.iter().any(|doc| doc.raft_id == *id));
+        let mut all: BTreeMap<u64, PeerReport> = reports.iter().map(|(id, told)| (*id, told.clone())).collect();
+        all.insert(consensus.id(), mine);
+        all
+    }
+}

@@ -1,0 +1,120 @@
+//! The last 15 minutes of the cluster's throughput, commit latency and replication lag.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+
+/// Samples that are kept: 15 minutes.
+const KEPT: usize = 450;
+
+/// The cluster's figures over two seconds, as its leader measured them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Sample {
+    /// The end of the two seconds, in milliseconds since 1970. Later samples have later times.
+    pub time: u64,
+    /// Committed commands a second; a bulk load or a batch is one command.
+    pub writes_per_second: f64,
+    /// How long commands took from the proposal until they were applied on the leader; null where there were none.
+    pub commit_ms: Option<CommitMs>,
+    /// Log entries that each other member is behind, by `NodeID`.
+    pub lag: BTreeMap<String, u64>,
+}
+
+/// Times in milliseconds that half of the commands, and 99 of 100, did not exceed.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub struct CommitMs {
+    /// Half of them.
+    pub p50: f64,
+    /// 99 of 100.
+    pub p99: f64,
+}
+
+/// The samples of a node. Clones share them.
+#[derive(Clone)]
+pub struct Samples {
+    /// When the node started.
+    born: Instant,
+    kept: Arc<Mutex<VecDeque<Arc<Sample>>>>,
+    /// The time of the newest sample.
+    newest: watch::Sender<u64>,
+}
+
+impl Default for Samples {
+    fn default() -> Self {
+        Samples { born: Instant::now(), kept: Arc::default(), newest: watch::Sender::new(0) }
+    }
+}
+
+impl Samples {
+    /// How long the node has been running.
+    pub fn uptime(&self) -> Duration {
+        self.born.elapsed()
+    }
+
+    /// The samples after `time`, oldest first.
+    pub fn after(&self, time: u64) -> Vec<Arc<Sample>> {
+        self.kept.lock().iter().filter(|sample| sample.time > time).cloned().collect()
+    }
+
+    /// Tells when there are newer samples.
+    pub fn subscribe(&self) -> watch::Receiver<u64> {
+        self.newest.subscribe()
+    }
+
+    /// The time of the newest sample.
+    pub fn newest(&self) -> u64 {
+        *self.newest.borrow()
+    }
+
+    /// Appends those of `fresh` that are newer than the newest sample, and drops the oldest.
+    pub fn keep(&self, fresh: Vec<Sample>) {
+        let mut newest = self.newest();
+        let mut kept = self.kept.lock();
+        for sample in fresh.into_iter().take(KEPT) {
+            if sample.time > newest {
+                newest = sample.time;
+                kept.push_back(Arc::new(sample));
+            }
+        }
+        let surplus = kept.len().saturating_sub(KEPT);
+        kept.drain(..surplus);
+        drop(kept);
+        self.newest.send_if_modified(|time| std::mem::replace(time, newest) != newest);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sample(time: u64) -> Sample {
+        Sample { time, writes_per_second: 0.0, commit_ms: None, lag: BTreeMap::new() }
+    }
+
+    #[test]
+    fn the_newest_are_kept_once_and_in_order() {
+        let samples = Samples::default();
+        samples.keep((1..=KEPT as u64).map(sample).collect());
+        samples.keep(vec![sample(450), sample(451), sample(452)]);
+        assert_eq!(samples.after(0).len(), KEPT);
+        assert_eq!((samples.after(0)[0].time, samples.newest()), (3, 452));
+        assert_eq!(samples.after(450).iter().map(|s| s.time).collect::<Vec<_>>(), [451, 452]);
+    }
+
+    #[test]
+    fn a_sample_has_the_fields_of_the_contract() {
+        let one = Sample {
+            writes_per_second: 12.5,
+            commit_ms: Some(CommitMs { p50: 1.25, p99: 7.0 }),
+            lag: BTreeMap::from([("node2".to_owned(), 3)]),
+            ..sample(9)
+        };
+        let text = r#"{"time":9,"writesPerSecond":12.5,"commitMs":{"p50":1.25,"p99":7.0},"lag":{"node2":3}}"#;
+        assert_eq!(serde_json::to_string(&one).unwrap_or_default(), text);
+    }
+}

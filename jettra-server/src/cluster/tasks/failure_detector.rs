@@ -1,0 +1,65 @@
+//! Tracks which members are reachable: from the leader's records while there is a leader, and otherwise by probing them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jettra_client::wire::Status;
+use serde_json::json;
+use tokio::task::JoinSet;
+
+use super::context::TaskContext;
+use super::runner::{Due, PeriodicTask};
+use crate::raft::{Consensus, Envelope};
+use crate::state::MemberDoc;
+
+/// Between two looks.
+const EVERY: Duration = Duration::from_millis(250);
+/// Who was heard within so long is not asked.
+const LATELY: Duration = Duration::from_millis(400);
+/// How long a member has to answer.
+const ASK: Duration = Duration::from_millis(500);
+
+/// Notes who is there.
+pub(super) struct FailureDetector;
+
+impl PeriodicTask for FailureDetector {
+    const NAME: &'static str = "what listens for the members";
+
+    fn due(&self) -> Due {
+        Due::Every(EVERY)
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let (picture, docs) = (consensus.picture(), consensus.state().members());
+        let hearing = &cx.local.peers.hearing;
+        hearing.know(&docs.iter().map(|doc| doc.raft_id).collect::<Vec<_>>());
+        match picture.believed {
+            // This node leads, so the members' answers to its appends tell who is there.
+            Some(leader) if leader == picture.id => {}
+            Some(leader) => {
+                let word = docs.iter().filter(|doc| doc.status != Status::Inactive && doc.raft_id != leader);
+                word.for_each(|doc| hearing.note(doc.raft_id));
+            }
+            None => ask(cx, consensus, &docs).await,
+        }
+    }
+}
+
+/// Asks those that were not heard lately; an answer is noted where it comes in.
+async fn ask(cx: &TaskContext, consensus: &Consensus, docs: &[MemberDoc]) {
+    let mut asked = JoinSet::new();
+    for doc in docs.iter().filter(|doc| doc.raft_id != consensus.id()) {
+        if cx.local.peers.hearing.silence(doc.raft_id).is_some_and(|silence| silence < LATELY) {
+            continue;
+        }
+        let (from, to) = (consensus.id(), doc.raft_id);
+        let peer = cx.local.peers.member(to, &doc.url);
+        let call = Envelope { cluster: consensus.cluster().to_owned(), from, to, body: json!({}) };
+        let limit = cx.local.peers.round_trips.timeout(to, ASK);
+        asked.spawn(
+            async move { peer.call_json::<serde::de::IgnoredAny>("/raft/rpc/nodes", &call, limit).await.is_ok() },
+        );
+    }
+    let answered = asked.join_all().await.into_iter().filter(|answered| *answered).count();
+    tracing::debug!(answered, "nobody leads: the members were asked");
+}

@@ -1,0 +1,34 @@
+//! Runs the doctor every few seconds, for the metrics and to date its findings.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::context::TaskContext;
+use super::runner::{Due, PeriodicTask};
+use crate::raft::{Consensus, ServerState};
+
+/// Between two looks of its own, so that it knows since when something is so.
+const EVERY: Duration = Duration::from_secs(5);
+
+/// Looks where this node leads, and where nobody does.
+pub(super) struct HealthCheck;
+
+impl PeriodicTask for HealthCheck {
+    const NAME: &'static str = "the doctor";
+
+    fn due(&self) -> Due {
+        Due::Every(EVERY)
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let (state, leader) = consensus.standing();
+        if state == ServerState::Leader || leader.is_none() {
+            for finding in cx.doctor.examine().await.findings {
+                tracing::debug!(what = finding.what, "the doctor found something");
+            }
+        } else {
+            // The leader tells.
+            metrics::gauge!("jettra_doctor_findings").set(0.0);
+        }
+    }
+}

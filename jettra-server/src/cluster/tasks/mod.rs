@@ -1,0 +1,66 @@
+//! The periodic tasks of a member, one per file.
+//!
+//! - `roles`: keeps the roles and statuses in `_clusternodes` current
+//! - `promotion`: promotes learners that have caught up, and finishes changes that another leader left incomplete
+//! - `elections`: records each election in the event log
+//! - `digests`: compares the members' data; `scrub`: verifies the data on this node's disk
+//! - `sampler`: collects throughput, latency and lag
+//! - `indexes`: advances index builds and deletes expired documents
+//! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
+//! - `schedule`: the backup schedule and history, which those three share
+//! - `rules`: raises an alarm for rules that lack their index
+//! - `failure_detector`: probes the members while there is no leader; `round_trips`: measures round-trip times
+//! - `full_leader`: transfers leadership away from a full disk
+//! - `addresses`: stores the members' addresses
+//! - `health_check`: runs the doctor for the metrics
+//!
+//! # Adding a task
+//!
+//! Add a file with a type that implements `runner::PeriodicTask`, and a line in [`start`]. A task that proposes commands sets
+//! `LEADER_ONLY`. Each run derives the pending work from the state and does a bounded part of it, so the next leader can continue.
+//!
+//! `local::maintenance` is not a periodic task, because failures of the log and the store wake it.
+
+mod addresses;
+mod backups;
+pub mod context;
+mod copies;
+pub mod digests;
+mod elections;
+mod failure_detector;
+mod full_leader;
+mod health_check;
+mod indexes;
+pub mod missing_backups;
+mod promotion;
+mod roles;
+mod round_trips;
+mod rules;
+mod runner;
+pub mod sampler;
+pub mod schedule;
+mod scrub;
+
+use std::sync::Arc;
+
+use self::context::TaskContext;
+use crate::raft::Consensus;
+
+/// Starts all periodic tasks. They end when the node stops.
+pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
+    runner::spawn(cx, consensus, roles::Roles::default());
+    runner::spawn(cx, consensus, failure_detector::FailureDetector);
+    runner::spawn(cx, consensus, full_leader::FullLeader);
+    runner::spawn(cx, consensus, round_trips::Probes::default());
+    runner::spawn(cx, consensus, promotion::Promotion::default());
+    runner::spawn(cx, consensus, addresses::AddressRecorder::default());
+    runner::spawn(cx, consensus, sampler::Sampler::default());
+    runner::spawn(cx, consensus, indexes::Indexes::default());
+    runner::spawn(cx, consensus, backups::Backups::default());
+    runner::spawn(cx, consensus, rules::UnenforcedRules::default());
+    runner::spawn(cx, consensus, copies::Copies::default());
+    runner::spawn(cx, consensus, elections::Elections::default());
+    runner::spawn(cx, consensus, digests::Comparison::default());
+    runner::spawn(cx, consensus, scrub::Passes::default());
+    runner::spawn(cx, consensus, health_check::HealthCheck);
+}

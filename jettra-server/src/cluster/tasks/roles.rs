@@ -1,0 +1,137 @@
+//! Applies the member documents on each node. The leader also updates their roles and statuses when these change.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::{Role, Status};
+
+use super::context::TaskContext;
+use super::runner::{Due, PeriodicTask};
+use crate::cluster::membership::changes::Stopping;
+use crate::cluster::membership::leadership::transfer_leadership;
+use crate::document::NodeName;
+use crate::limits;
+use crate::raft::{Consensus, Picture, ServerState};
+use crate::state::{MemberDoc, NodeChange, Op};
+
+/// Between two looks.
+const EVERY: Duration = Duration::from_millis(500);
+
+/// Keeps the members' documents as Raft has it.
+#[derive(Default)]
+pub(super) struct Roles {
+    /// When this node began to look.
+    begun: Option<Instant>,
+    /// The term that this node leads in, once it was noted.
+    leads_in: Option<u64>,
+    since: Since,
+}
+
+impl PeriodicTask for Roles {
+    const NAME: &'static str = "what keeps the members' roles";
+
+    fn due(&self) -> Due {
+        Due::Every(EVERY)
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        self.begun.get_or_insert_with(Instant::now);
+        let (picture, state) = (consensus.picture(), consensus.state());
+        let docs = state.members();
+        cx.local.peers.note_registered(docs.iter().map(|doc| (doc.raft_id, doc.url.clone())));
+        let paused = docs.iter().any(|doc| doc.raft_id == consensus.id() && doc.paused);
+        consensus.set_paused(paused);
+        consensus.stand_if_only_choice().await;
+        cx.local.record_feature_level(state.feature_level()).await;
+        if picture.state != ServerState::Leader {
+            self.leads_in = None;
+            return;
+        }
+        if self.leads_in != Some(picture.term) {
+            tracing::info!(term = picture.term, "this node leads");
+            self.leads_in = Some(picture.term);
+            self.since.clear();
+            // Whoever was asked to stop is heard until it has, also by the next leader; but nobody was before this node began.
+            if self.begun.is_some_and(|begun| begun.elapsed() > limits::STOP) {
+                let others = docs.iter().filter(|doc| doc.raft_id != consensus.id());
+                others
+                    .filter(|doc| doc.status == Status::Inactive)
+                    .for_each(|doc| cx.changes.note_stopping(doc.raft_id));
+            }
+        }
+        if paused && transfer_leadership(&cx.local, consensus, EVERY).await {
+            return;
+        }
+        note_phases(&mut self.since, &docs);
+        let known_for = |id: u64| self.since.get(&id).map_or(Duration::ZERO, |(_, since)| since.elapsed());
+        let stopping = cx.changes.stopping_now(&picture, known_for);
+        let nodes = updates(
+            &picture,
+            &docs,
+            &self.since,
+            &stopping,
+            cx.local.options().inactive_after,
+            cx.changes.gone_after(),
+        );
+        if !nodes.is_empty()
+            && let Err(e) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await
+        {
+            tracing::debug!(error = %e, "roles were not written, trying again");
+        }
+    }
+}
+
+/// Since when this leader knows each node, by Raft id: as one that is joining (false), as a member (true).
+type Since = HashMap<u64, (bool, Instant)>;
+
+fn note_phases(since: &mut Since, docs: &[MemberDoc]) {
+    since.retain(|id, _| docs.iter().any(|doc| doc.raft_id == *id));
+    for doc in docs {
+        let phase = doc.voter.is_some();
+        let known = since.entry(doc.raft_id).or_insert((phase, Instant::now()));
+        if known.0 != phase {
+            *known = (phase, Instant::now());
+        }
+    }
+}
+
+/// What differs between the documents and what the leader sees.
+fn updates(
+    picture: &Picture,
+    docs: &[MemberDoc],
+    since: &Since,
+    stopping: &Stopping,
+    silent: Duration,
+    gone_after: Duration,
+) -> Vec<NodeChange> {
+    let mut changed = Vec::new();
+    for doc in docs {
+        let role = if doc.raft_id == picture.id { Role::Leader } else { Role::Follower };
+        let heard = match doc.raft_id == picture.id {
+            true => Some(Duration::ZERO),
+            false => picture.silence.get(&doc.raft_id).copied().flatten(),
+        };
+        let known_for = || since.get(&doc.raft_id).map_or(Duration::ZERO, |(_, since)| since.elapsed());
+        let silence = heard.unwrap_or_else(known_for);
+        let status = match doc.status {
+            Status::Inactive if stopping.contains_key(&doc.raft_id) => Status::Inactive,
+            Status::Inactive if heard.is_none_or(|silence| silence >= gone_after) => Status::Inactive,
+            _ if silence >= silent => Status::Inactive,
+            _ if doc.paused => Status::Paused,
+            _ => Status::Active,
+        };
+        if role != doc.role || status != doc.status {
+            let Ok(id) = NodeName::parse(&doc.id) else { continue };
+            if status != doc.status {
+                tracing::info!(node = doc.id, %status, silence = ?silence, "a member's status changed");
+            }
+            changed.push(NodeChange {
+                role: (role != doc.role).then_some(role),
+                status: (status != doc.status).then_some(status),
+                ..NodeChange::of(id)
+            });
+        }
+    }
+    changed
+}

@@ -1,0 +1,69 @@
+//! Schedules and supervises periodic tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::context::TaskContext;
+use crate::cluster::local::lifecycle::Stop;
+use crate::raft::{Consensus, ServerState};
+
+/// Work that a node repeats for as long as it is a member.
+pub(super) trait PeriodicTask: Send + 'static {
+    /// The name in the fatal error if a run panics.
+    const NAME: &'static str;
+    /// Whether only the leader runs it. Other nodes call [`Self::reset`] instead.
+    const LEADER_ONLY: bool = false;
+
+    /// When to run next. Called before each run, including the first.
+    fn due(&self) -> Due;
+
+    /// Does the pending work, or a bounded part of it. The next run retries whatever fails.
+    fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) -> impl Future<Output = ()> + Send;
+
+    /// Discards state that is valid only on the leader.
+    fn reset(&mut self) {}
+}
+
+/// When a task is due.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Due {
+    /// So long after the last look began; the first one at once.
+    Every(Duration),
+    /// After a pause.
+    After(Duration),
+    /// As soon as something changes in Raft, and after so long at the latest.
+    Change(Duration),
+}
+
+/// Starts a task. If it panics, the node stops.
+pub(super) fn spawn<T: PeriodicTask>(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>, task: T) {
+    cx.local.supervise(T::NAME, repeat(task, cx.clone(), consensus.clone()));
+}
+
+/// Repeats a task until the node stops.
+async fn repeat<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensus: Arc<Consensus>) {
+    let mut stopped = cx.local.lifecycle.stopped();
+    let mut began: Option<Instant> = None;
+    loop {
+        let due = task.due();
+        let due = async {
+            match due {
+                Due::Every(period) => sleep_until(began.map_or_else(Instant::now, |began| began + period)).await,
+                Due::After(pause) => sleep(pause).await,
+                Due::Change(limit) => consensus.changed(limit).await,
+            }
+        };
+        tokio::select! {
+            () = due => {}
+            _ = stopped.wait_for(|stop| *stop != Stop::Running) => return,
+        }
+        began = Some(Instant::now());
+        if T::LEADER_ONLY && consensus.picture().state != ServerState::Leader {
+            task.reset();
+        } else {
+            task.run(&cx, &consensus).await;
+        }
+    }
+}

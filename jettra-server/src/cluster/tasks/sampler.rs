@@ -1,0 +1,116 @@
+//! The leader takes a sample every two seconds and the other members fetch it, so the history survives a change of leader.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::context::TaskContext;
+use super::runner::{Due, PeriodicTask};
+use crate::cluster::membership::leadership::transfer_if_skewed;
+use crate::cluster::status::samples::{CommitMs, Sample};
+use crate::cluster::status::view::lag;
+use crate::raft::{Consensus, Envelope, Picture};
+
+/// Between two samples.
+const EVERY: Duration = Duration::from_secs(2);
+/// How long the leader has to tell its samples.
+const ASK: Duration = Duration::from_secs(1);
+
+/// Takes samples where this node leads, and asks the leader for them elsewhere.
+pub(super) struct Sampler {
+    /// When commits were last counted.
+    last: Instant,
+}
+
+impl Default for Sampler {
+    fn default() -> Self {
+        Sampler { last: Instant::now() }
+    }
+}
+
+impl PeriodicTask for Sampler {
+    const NAME: &'static str = "the sampler";
+
+    fn due(&self) -> Due {
+        Due::Every(EVERY)
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let taken = consensus.commits().take();
+        let passed = std::mem::replace(&mut self.last, Instant::now()).elapsed().as_secs_f64();
+        let picture = consensus.picture();
+        // One that no majority follows leads nobody, and the plots show a gap.
+        if picture.believed == Some(picture.id) {
+            transfer_if_skewed(&cx.clock, &cx.local, consensus, &picture).await;
+            let ms = |d: Duration| (d.as_secs_f64() * 1e5).round() / 100.0;
+            let sample = Sample {
+                time: cx.clock.time_ms().max(cx.samples.newest() + 1),
+                writes_per_second: if passed > 0.1 { (taken.count as f64 / passed * 10.0).round() / 10.0 } else { 0.0 },
+                commit_ms: taken.p50_p99.map(|(p50, p99)| CommitMs { p50: ms(p50), p99: ms(p99) }),
+                lag: lags(consensus, &picture),
+            };
+            cx.samples.keep(vec![sample]);
+            return;
+        }
+        cx.clock.refresh(&picture);
+        if let Some(fresh) = ask(cx, consensus, &picture).await {
+            cx.samples.keep(fresh);
+        }
+    }
+}
+
+fn lags(consensus: &Consensus, picture: &Picture) -> BTreeMap<String, u64> {
+    let others = consensus.state().members().into_iter().filter(|doc| doc.raft_id != picture.id);
+    others.filter_map(|doc| Some((doc.id, lag(picture, doc.raft_id)?))).collect()
+}
+
+/// What the leader tells who asks for its samples.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SamplesResponse<S> {
+    samples: Vec<S>,
+    /// The leader's clock, in milliseconds since 1970.
+    clock: u64,
+    /// What the other members' clocks say, by Raft id.
+    clocks: BTreeMap<u64, u64>,
+}
+
+/// The leader's samples that this node lacks; what it tells of the clocks is noted.
+async fn ask(cx: &TaskContext, consensus: &Consensus, picture: &Picture) -> Option<Vec<Sample>> {
+    let (id, member) =
+        picture.believed.filter(|id| *id != picture.id).and_then(|id| Some((id, picture.member(id)?)))?;
+    let peer = cx.local.peers.member(id, &member.url);
+    let call = Envelope {
+        cluster: consensus.cluster().to_owned(),
+        from: consensus.id(),
+        to: id,
+        body: json!({"after": cx.samples.newest(), "clock": crate::sys::clock::now_ms()}),
+    };
+    let asked = Instant::now();
+    match peer.call_json::<SamplesResponse<Sample>>("/raft/rpc/samples", &call, ASK).await {
+        Ok(told) => {
+            // It read the clocks about half way.
+            let then = asked + asked.elapsed() / 2;
+            cx.local.peers.clocks.note(id, told.clock, then);
+            let others = told.clocks.into_iter().filter(|(other, _)| *other != id && *other != consensus.id());
+            others.for_each(|(other, clock)| cx.local.peers.clocks.note(other, clock, then));
+            Some(told.samples)
+        }
+        Err(e) => {
+            tracing::debug!(error = %e, "the leader told no samples");
+            None
+        }
+    }
+}
+
+/// Notes the clock of the member that asks for samples after `after`, and gives it those and all clocks.
+pub fn samples_for_peer(cx: &TaskContext, from: u64, after: u64, clock: u64) -> SamplesResponse<Arc<Sample>> {
+    cx.local.peers.clocks.note(from, clock, Instant::now());
+    SamplesResponse {
+        samples: cx.samples.after(after),
+        clock: crate::sys::clock::now_ms(),
+        clocks: cx.local.peers.clocks.now(),
+    }
+}
