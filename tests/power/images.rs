@@ -109,13 +109,7 @@ fn config(place: usize, data: &Path) -> Value {
 #[ignore = "needs root, loop devices and mkfs.xfs (xfsprogs)"]
 async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
     let seed = cuts::seed(None);
-    let (mut mounts, homes) = match prepare() {
-        Ok(prepared) => prepared,
-        Err(why) => {
-            eprintln!("!!! NOT TESTED: a cluster on copied images: {why}. It needs root, loop devices and xfsprogs.");
-            return;
-        }
-    };
+    let (mut mounts, homes) = prepare().expect("this test needs root, loop devices and xfsprogs");
     let mut cluster =
         Cluster::unregistered(|number| (number <= SIZE).then(|| config(number - 1, &homes[number - 1]))).await;
     for place in 0..SIZE {

@@ -7,7 +7,8 @@
 //!
 //! - **A file's content** is on disk through what was written before an `fsync` or `fdatasync` of it began, once that has
 //!   ended; also its size. What was written later may be there or not, in any order and each sector of 512 bytes for
-//!   itself: writes are torn between sectors and never within one. Where a file has grown and a sector was not written,
+//!   itself: writes are torn between sectors and never within one. A sector is written from the page cache, so it
+//!   includes all earlier writes to it. Where a file has grown and a sector was not written,
 //!   it reads as zeros: ext4 and xfs never show what others had stored there.
 //! - **A name** (created, removed, renamed) is on disk once its directory was synced after that. Before, it may be there or
 //!   not, whether the file itself was synced or not. ext4 and xfs keep the names of a directory in the order of their
@@ -22,7 +23,7 @@
 //! So from a recording there follow, at each moment, the least that may be left ([`Platter::synced`]), the most
 //! ([`Platter::everything`]) and what lies between them, drawn from a seed ([`Platter::some`]).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::seed::Seed;
 use crate::tree::{Ino, Op, Tree};
@@ -103,11 +104,16 @@ impl Platter {
         let mut tree = self.durable.clone();
         let names = Names::draw(seed, self.pending.len());
         let data = Data::draw(seed, self.pending.len());
+        let mut cached = Cached::new();
         for (n, (_, op)) in self.pending.iter().enumerate() {
             match op {
-                Op::Write { ino, at, data: bytes } => data.write(&mut tree, seed, n, (*ino, *at, bytes)),
-                Op::Resize { .. } if data.is_there(seed, n) => tree.apply(op),
-                Op::Resize { .. } => {}
+                Op::Write { ino, at, data: bytes } => data.write(&mut tree, &mut cached, seed, n, (*ino, *at, bytes)),
+                Op::Resize { ino, .. } => {
+                    cached.retain(|(file, _), _| file != ino);
+                    if data.is_there(seed, n) {
+                        tree.apply(op);
+                    }
+                }
                 name if names.is_there(seed, n) => tree.apply(name),
                 _ => {}
             }
@@ -146,6 +152,9 @@ impl Names {
     }
 }
 
+/// Writes that are only in the page cache, by file and sector: their offsets and bytes, in order.
+type Cached<'a> = BTreeMap<(Ino, u64), Vec<(u64, &'a [u8])>>;
+
 /// Which bytes reached the disk that were not synced.
 enum Data {
     None,
@@ -175,7 +184,14 @@ impl Data {
         }
     }
 
-    fn write(&self, tree: &mut Tree, seed: &mut Seed, n: usize, (ino, at, bytes): (Ino, u64, &[u8])) {
+    fn write<'a>(
+        &self,
+        tree: &mut Tree,
+        cached: &mut Cached<'a>,
+        seed: &mut Seed,
+        n: usize,
+        (ino, at, bytes): (Ino, u64, &'a [u8]),
+    ) {
         let sectors = sectors(at, bytes.len());
         let cut = match self {
             Data::Until(end) if n == *end => seed.below(sectors.len() + 1),
@@ -188,8 +204,11 @@ impl Data {
                 // One draw for each sector.
                 _ => self.is_there(seed, n),
             };
+            let offset = at + *from as u64;
+            let writes = cached.entry((ino, offset / SECTOR)).or_default();
+            writes.push((offset, &bytes[*from..*to]));
             if is_there {
-                tree.write(ino, at + *from as u64, &bytes[*from..*to]);
+                writes.drain(..).for_each(|(offset, bytes)| tree.write(ino, offset, bytes));
                 size = *to;
             }
         }

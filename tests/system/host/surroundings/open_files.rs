@@ -86,13 +86,15 @@ async fn where_no_file_comes_the_node_ends_says_what_to_do_and_has_lost_nothing(
     let mut node = about_to_need_one(1).await;
     let filling = writing(&node);
     eventually(LIMIT, "the log needs a file", async || is_waiting(&node).await).await;
-    let write = writing(&node);
+    // An idle connection that times out frees its descriptor. Below this limit, no freed descriptor can be reused.
+    limit(&node, 3);
+    let write = tokio::spawn(crate::common::send(node.request("POST", "/api/doc?db=t&col=d&timeout=60").body("{}")));
     assert_eq!(node.ended(LIMIT).await.code(), Some(1));
     let log = node.log();
     assert!(log.contains("LimitNOFILE=") && log.contains("what was acknowledged is kept"), "{}", node.log_tail(20));
     assert!(!log.contains("repair"), "{}", node.log_tail(20));
-    let answers = [filling.await.unwrap(), write.await.unwrap()];
-    let acknowledged = 2 + answers.iter().flatten().filter(|answer| answer.status == 200).count() as u64;
+    assert!(!write.await.unwrap().is_ok_and(|response| response.status == 200), "the log had no file for this write");
+    let acknowledged = 2 + u64::from(filling.await.unwrap().is_ok_and(|response| response.status == 200));
     node.start().await;
     let count = node.get("/api/count?db=t&col=c").await.ok()["count"].as_u64().unwrap();
     assert!(count >= 7000 * acknowledged && count.is_multiple_of(7000), "{count} of {acknowledged} writes");
