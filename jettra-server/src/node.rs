@@ -9,26 +9,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use tokio::sync::Semaphore;
 
-use crate::auth::{Auth, host_of};
+use crate::auth::Auth;
 use crate::cluster::identity::{self, Identity, Membership};
 use crate::cluster::{Call, Cluster, Options, Stop};
 use crate::config::{Config, PASSWORD_BYTES};
-use crate::http::{
-    App, Kept, Lanes, Listener, RELAYED, Room, Shares, Watches, clear_restores, server, tidy_transactions,
-};
+use crate::http::{self, App, Listener};
 use crate::limits;
 use crate::offline::recover;
 use crate::peers::{Secret, Secrets};
 use crate::raft::Settings;
+use crate::service::{Service, restore, transactions};
 use crate::state::{Command, Op};
 use crate::storage;
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::fd_limit;
 use crate::sys::host_metrics::HostMetrics;
 use crate::tls::Tls;
-use crate::transaction::Transactions;
 
 /// Why a node did not start, or could not go on. Displays as one line with what to do.
 #[derive(Debug, thiserror::Error)]
@@ -66,39 +63,17 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
     // The storage stays open after this function returns, so the lock must too.
     std::mem::forget(lock);
     let auth = Auth::new(cluster.clone(), config.admin_password.as_ref().map(|p| p.expose().to_owned()));
-    let url = url::Url::parse(cluster.url()).ok();
-    let mut hosts: Vec<String> = config.allowed_hosts.iter().map(|h| host_of(h).to_ascii_lowercase()).collect();
-    hosts.extend(url.and_then(|u| u.host_str().map(str::to_ascii_lowercase)));
-    let app = Arc::new(App {
-        cluster: cluster.clone(),
-        auth: auth.clone(),
-        strangers_bodies: Arc::new(Semaphore::new(limits::STRANGERS_KIB)),
-        questions: Arc::new(Semaphore::new(config.max_body_bytes.max(config.max_in_flight_bytes / 4).div_ceil(1024))),
-        bodies: Arc::new(Semaphore::new((config.max_in_flight_bytes / 1024).min(Semaphore::MAX_PERMITS))),
-        room: Room::new(config.max_answer_bytes),
-        relays: Room::new(4 * RELAYED),
-        prometheus,
-        hosts,
-        config: config.clone(),
-        scans: Arc::new(Semaphore::new(limits::SCANS)),
-        lanes: Lanes::default(),
-        shares: Shares::new(&config),
-        kept: Kept::default(),
-        transactions: Transactions::default(),
-        imports: Arc::new(Semaphore::new(limits::IMPORTS)),
-        live: Arc::default(),
-        watches: Watches::new(config.max_connections),
-    });
-    cluster.keep("what looks at the cluster for the page", app.live.clone().run(cluster.clone()));
-    cluster.keep("what ends old transactions", tidy_transactions(app.clone()));
-    cluster.keep("what takes away restores that were broken off", clear_restores(app.clone()));
+    let service = Service::new(cluster.clone(), auth.clone(), config.clone());
+    let app = App::start(service.clone(), prometheus.clone());
+    cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
+    cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service));
     let peers = cluster.peers.clone();
     let changed = move |tls: &Tls| peers.set_tls(tls.client());
-    cluster.keep("what reads certificates again", cluster.tls.clone().follow(changed));
-    cluster.keep("the upkeep of metrics", tidy_metrics(app.prometheus.clone()));
+    cluster.keep("the reloading of certificates", cluster.tls.clone().follow(changed));
+    cluster.keep("the maintenance of metrics", tidy_metrics(prometheus));
     let (stop_serving, served) = tokio::sync::oneshot::channel::<()>();
     let (ended, server) = tokio::sync::oneshot::channel::<()>();
-    let serving = server::serve(
+    let serving = http::serve(
         app,
         listener,
         async {
@@ -106,7 +81,7 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
         },
         limits::REQUESTS_FINISH,
     );
-    cluster.keep("what accepts connections", async {
+    cluster.keep("the HTTP server", async {
         serving.await;
         // Nobody waits where the node could not start.
         ended.send(()).ok();
@@ -129,7 +104,7 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
         _ if was_stopped => Ok(()),
         Err(why) => Err(StartError::Start(why)),
         Ok(()) => {
-            cluster.keep("what sets the configured password", auth.set_configured_password());
+            cluster.keep("the setup of the configured password", auth.set_configured_password());
             let mut stopped = cluster.stopped();
             let stopped = async { stopped.wait_for(|s| *s != Stop::Running).await.map(|s| s.clone()) };
             tokio::select! {
@@ -148,12 +123,12 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
         cluster.hand_over_before_stop().await;
         stop_serving.send(()).ok();
         if let Err(e) = server.await {
-            tracing::warn!(error = %e, "not every request was finished: what accepts connections is gone");
+            tracing::warn!(error = %e, "some requests did not finish: the HTTP server task has failed");
         }
         cluster.close().await;
     };
     if tokio::time::timeout(limits::STOP, stop).await.is_err() {
-        tracing::warn!(limit = ?limits::STOP, "not everything ended in time; what was acknowledged is on disk");
+        tracing::warn!(limit = ?limits::STOP, "shutdown timed out; all acknowledged writes are on disk");
     }
     outcome
 }
@@ -183,7 +158,7 @@ fn fit_connections(config: &mut Config) -> Result<(), String> {
             limit,
             wanted = config.max_connections,
             connections = most,
-            "MaxConnections is lowered: more do not fit below the limit of open files (ulimit -Hn, LimitNOFILE=)"
+            "lowering MaxConnections to fit the limit on open files (ulimit -Hn, LimitNOFILE=)"
         );
     }
     config.max_connections = most;
@@ -207,7 +182,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
     }
     if !identity::path(&config.data_dir).exists() && config.data_dir.join("log").is_dir() {
         return Err(format!(
-            "{} is missing and there is a log: whose it is cannot be told: put the file back from a copy, or move {} aside",
+            "{} is missing, so the owner of the existing log is unknown: restore the file from a copy, or move {} aside",
             identity::path(&config.data_dir).display(),
             config.data_dir.display()
         ));
@@ -315,15 +290,18 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
         if config.distributed && !config.bootstrap {
             tracing::info!(url = cluster.url(), "waiting to be registered by a member of a cluster");
             if !peers.is_empty() {
-                cluster.keep("what asks the peers to be registered", cluster.clone().ask_peers(peers, config.voter));
+                cluster.keep("the registration with the peers", cluster.clone().ask_peers(peers, config.voter));
             }
             return Ok(());
         }
         if config.distributed
             && let Some(url) = cluster.find_cluster(&peers).await
         {
-            tracing::warn!(peer = url, "Bootstrap is true, but a peer belongs to a cluster already: asking to join it");
-            cluster.keep("what asks the peers to be registered", cluster.clone().ask_peers(peers, config.voter));
+            tracing::warn!(
+                peer = url,
+                "Bootstrap is true, but a peer already belongs to a cluster: requesting to join it"
+            );
+            cluster.keep("the registration with the peers", cluster.clone().ask_peers(peers, config.voter));
             return Ok(());
         }
         if config.distributed
@@ -332,24 +310,24 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
             tracing::warn!(
                 cluster = claim.cluster,
                 raft_id = claim.raft_id,
-                "Bootstrap is true, but a cluster counts this node as its member, whose data are lost: beginning none, \
-                 waiting to be registered"
+                "Bootstrap is true, but an existing cluster lists this node as a member and its data is lost: waiting to \
+                 be registered instead of creating a cluster"
             );
             if !peers.is_empty() {
-                cluster.keep("what asks the peers to be registered", cluster.clone().ask_peers(peers, config.voter));
+                cluster.keep("the registration with the peers", cluster.clone().ask_peers(peers, config.voter));
             }
             return Ok(());
         }
         begin_cluster(cluster, config).await?;
     }
     let consensus = cluster.open().await?;
-    cluster.keep("what tells the members where this node is", cluster.clone().announce_move(consensus.clone(), peers));
+    cluster.keep("the announcement of this node's address", cluster.clone().announce_move(consensus.clone(), peers));
     if cluster.identity().membership.is_some_and(|m| m.raft_id == FIRST) {
         // The first node finishes what a crash during its first start may have left; once it is noted that Raft has
         // begun, an empty log was refused before this.
         consensus.initialize(cluster.member()).await?;
         cluster.keep_promised().await?;
-        cluster.keep("what gives the cluster its id", give_identity(cluster.clone()));
+        cluster.keep("the assignment of the cluster id", give_identity(cluster.clone()));
     }
     tracing::info!(
         url = cluster.url(),
@@ -366,7 +344,7 @@ const FIRST: u64 = 1;
 
 async fn begin_cluster(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
     let membership = Membership { cluster_id: uuid::Uuid::new_v4().to_string(), raft_id: FIRST };
-    tracing::info!(cluster = membership.cluster_id, "beginning a new cluster");
+    tracing::info!(cluster = membership.cluster_id, "bootstrapping a new cluster");
     let secret = if config.cluster_secret.is_none() { Some(Secret::random()) } else { None };
     cluster.adopt(membership, crate::feature::supported(), secret).await
 }

@@ -24,6 +24,7 @@ mod cluster;
 mod compatibility;
 mod conventions;
 mod host;
+mod layers;
 mod security;
 mod storage;
 mod ui;

@@ -9,9 +9,9 @@ use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::shares::Share;
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::service::quotas::Quota;
 
 /// A body beyond the limit is read on and thrown away up to here, so that the client reads our answer.
 const DISCARD: u64 = 256 << 20;
@@ -21,7 +21,7 @@ pub(super) const SHORT: usize = 64;
 
 /// What the sender of a body may have of the room, in KiB.
 pub(super) struct Own<'a> {
-    pub(super) all: &'a Share,
+    pub(super) all: &'a Quota,
     /// Who that is.
     pub(super) of: &'a str,
     /// A body that is no longer takes nothing of it.
@@ -63,7 +63,7 @@ pub(super) async fn read(
     let (mut first, mut more) = (Bytes::new(), BytesMut::new());
     let read = async {
         while let Some(piece) = stream.next().await {
-            let piece = piece.map_err(|e| Error::bad_request(format!("the body broke off: {e}")))?;
+            let piece = piece.map_err(|e| Error::bad_request(format!("the request body is truncated: {e}")))?;
             if first.len() + more.len() + piece.len() > limit {
                 discard(&mut stream).await;
                 return Err(too_large(limit));
@@ -74,15 +74,16 @@ pub(super) async fn read(
                 // Others may have the room meanwhile.
                 drop((room.take(), share.take(), std::mem::take(&mut first), std::mem::take(&mut more)));
                 discard(&mut stream).await;
-                return Err(Error::busy("too many bytes of requests are under way: try again in a moment"));
+                return Err(Error::busy("in-flight requests use all of their memory budget: try again in a moment"));
             };
             let (before, now) = (counted as usize, needed as usize);
             if let Some(own) = &own
                 && now > own.free
-                && before < own.all.of_one()
+                && before < own.all.per_user()
             {
                 // What is longer than a share takes all of it.
-                match own.all.take_as(own.of, now.min(own.all.of_one()).saturating_sub(before.max(own.free))) {
+                match own.all.try_acquire_for(own.of, now.min(own.all.per_user()).saturating_sub(before.max(own.free)))
+                {
                     Ok(taken) => add(&mut share, taken),
                     Err(error) => {
                         drop((part, room.take(), share.take(), std::mem::take(&mut first), std::mem::take(&mut more)));
@@ -134,7 +135,7 @@ pub(super) async fn discard(stream: &mut axum::body::BodyDataStream) {
 }
 
 fn too_large(limit: usize) -> Error {
-    Error::too_large(format!("the body has more than {limit} bytes: send less at once, or raise MaxBodyBytes"))
+    Error::too_large(format!("the body exceeds {limit} bytes: send less per request, or raise MaxBodyBytes"))
         .with("limit", limit as u64)
 }
 

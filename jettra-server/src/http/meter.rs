@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use metrics::{Counter, Histogram};
 
-use super::Route;
+use crate::http::route::Route;
 
 /// The metrics of one route. They are looked up by name and labels once, at its first request: that takes longer than
 /// counting, and routes that nobody uses are not shown.

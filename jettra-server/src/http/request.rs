@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::str::FromStr;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
@@ -12,13 +11,13 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
-use super::App;
 use crate::auth::{Origin, Principal};
-use crate::cluster::{Call, Consistency};
+use crate::cluster::Call;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, DocumentId};
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::service::{Context, Namespace, ReadLevel, ReadOptions};
 use crate::state::{Condition, RequestKey};
 
 /// What a handler gets.
@@ -35,12 +34,18 @@ pub struct Request {
     pub body: Bytes,
     /// The same where the route reads it by itself.
     pub upload: Mutex<Option<Body>>,
-    /// Who asks.
-    pub principal: Principal,
-    /// From where.
+    /// The client's address.
     pub origin: Origin,
-    /// Until when, and whether other nodes may be asked.
-    pub call: Call,
+    /// The user, the deadline and the other options that the service takes.
+    pub context: Context,
+}
+
+/// The parts of a request that precede its body.
+pub struct RequestHead {
+    pub method: Method,
+    pub path: String,
+    pub query: Query,
+    pub headers: HeaderMap,
 }
 
 /// A query's parameters, decoded.
@@ -61,7 +66,7 @@ impl Query {
             let name = decoded(name).ok_or_else(|| not_utf8("the name of a parameter"))?;
             let value = decoded(value).ok_or_else(|| not_utf8(&name))?;
             if values.insert(name.clone(), value).is_some() {
-                return Err(Error::bad_request(format!("{} is given twice: give it once", shown(&name))));
+                return Err(Error::bad_request(format!("{} appears twice: send it once", shown(&name))));
             }
         }
         Ok(Query { values })
@@ -123,6 +128,34 @@ impl Query {
         CollectionName::parse(self.required("col")?)
     }
 
+    /// `db` and `col`.
+    pub fn namespace(&self) -> Result<Namespace> {
+        Ok((self.database()?, self.collection()?))
+    }
+
+    /// A parameter's value, unless it is empty.
+    pub fn non_empty(&self, name: &str) -> Option<String> {
+        self.get(name).filter(|text| !text.is_empty()).map(str::to_owned)
+    }
+
+    /// A boolean parameter that is false by default.
+    pub fn flag(&self, name: &str) -> Result<bool> {
+        Ok(self.parsed(name, "true or false")?.unwrap_or(false))
+    }
+
+    /// `consistency`, `min_index` and `max_lag`.
+    fn read_options(&self) -> Result<ReadOptions> {
+        let min_index = self.parsed("min_index", "a log index")?;
+        let max_lag = self.parsed("max_lag", "a number of entries")?;
+        let level = match self.get("consistency").unwrap_or("linearizable") {
+            "linearizable" => ReadLevel::Linearizable,
+            "lease" => ReadLevel::Lease,
+            "local" => ReadLevel::Local,
+            other => return Err(not_one_of("consistency", other, "linearizable, lease, local")),
+        };
+        Ok(ReadOptions { level, min_index, max_lag })
+    }
+
     /// `id`.
     ///
     /// # Errors
@@ -133,19 +166,26 @@ impl Query {
 }
 
 impl Request {
-    /// Another one of the same user, which has so long.
-    pub fn beside(&self, method: Method, path: &str, limit: Duration) -> Request {
-        Request {
-            method,
-            path: path.to_owned(),
-            query: Query::default(),
-            headers: HeaderMap::new(),
-            body: Bytes::new(),
-            upload: Mutex::default(),
-            principal: self.principal.clone(),
-            origin: self.origin.clone(),
-            call: Call { deadline: Instant::now() + limit, ..self.call.clone() },
-        }
+    pub fn new(head: RequestHead, body: Bytes, origin: Origin, principal: Principal, call: Call) -> Self {
+        let RequestHead { method, path, query, headers } = head;
+        let context = Context {
+            principal,
+            call,
+            has_timeout: query.get("timeout").is_some(),
+            transaction: query.non_empty("tx"),
+            read_options: query.read_options(),
+            idempotency_key: Ok(None),
+        };
+        let mut request = Request { method, path, query, headers, body, upload: Mutex::default(), origin, context };
+        request.context.idempotency_key = request.key();
+        request
+    }
+
+    /// A GET request of the same user, to be sent to another node.
+    pub fn subrequest(&self, path: &str, parameters: &[(&str, &str)]) -> Request {
+        let query = Query::of(parameters.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        let head = RequestHead { method: Method::GET, path: path.to_owned(), query, headers: HeaderMap::new() };
+        Request::new(head, Bytes::new(), self.origin.clone(), self.context.principal.clone(), self.context.call.clone())
     }
 
     /// The body as JSON of a known shape, whatever its Content-Type.
@@ -175,7 +215,10 @@ impl Request {
         if let Some(text) = self.header("if-match")? {
             let rev = text.strip_prefix("W/").unwrap_or(text).trim_matches('"').parse();
             let rev = rev.map_err(|_| {
-                Error::bad_request(format!("If-Match: {} is no revision: send the ETag as it was given", shown(text)))
+                Error::bad_request(format!(
+                    "If-Match: {} is not a revision: send the ETag as you received it",
+                    shown(text)
+                ))
             })?;
             return Ok(Some(Condition::Rev(rev)));
         }
@@ -188,25 +231,14 @@ impl Request {
         }
     }
 
-    /// Whether this write was carried out before, as far as this node knows.
-    ///
-    /// # Errors
-    /// What it came to then, where that was an error; as [`Request::key`].
-    pub async fn is_done(&self, app: &Arc<App>) -> Result<bool> {
-        let Some(key) = self.key()? else { return Ok(false) };
-        let now_ms = app.cluster.time_ms();
-        let known = super::documents::read(app, move |state| state.outcome_of(&key, now_ms)).await?;
-        known.map_or(Ok(false), |outcome| outcome.result.map(|_| true))
-    }
-
     /// Refuses what would tell a repeat, where a repeat cannot be told.
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn refuse_key(&self) -> Result<()> {
+    pub fn reject_idempotency_key(&self) -> Result<()> {
         match ["idempotency-key", "jettra-session"].into_iter().find(|name| self.headers.contains_key(*name)) {
             Some(name) => Err(Error::bad_request(format!(
-                "{name}: this is more than one write, and a repeat of it is done again: leave the header out"
+                "{name}: this route is not idempotent, because it is more than one write: leave the header out"
             ))),
             None => Ok(()),
         }
@@ -216,16 +248,16 @@ impl Request {
     ///
     /// # Errors
     /// `bad_request` for a malformed header or both.
-    pub fn key(&self) -> Result<Option<RequestKey>> {
+    fn key(&self) -> Result<Option<RequestKey>> {
         let (key, session) = (self.header("idempotency-key")?, self.header("jettra-session")?);
-        let principal = self.principal.name.clone();
+        let principal = || self.context.principal.name.clone();
         match (key, session) {
             (None, None) => Ok(None),
             (Some(_), Some(_)) => Err(Error::bad_request("send Idempotency-Key or Jettra-Session, not both")),
             (Some(key), None) if (1..=128).contains(&key.chars().count()) => {
-                Ok(Some(RequestKey::Key { principal, key: key.to_owned(), hash: self.hash() }))
+                Ok(Some(RequestKey::Key { principal: principal(), key: key.to_owned(), hash: self.hash() }))
             }
-            (Some(_), None) => Err(Error::bad_request("Idempotency-Key: it has 1 to 128 characters")),
+            (Some(_), None) => Err(Error::bad_request("Idempotency-Key: must be 1 to 128 characters long")),
             (None, Some(text)) => {
                 let wrong = || {
                     Error::bad_request(format!(
@@ -242,7 +274,7 @@ impl Request {
                     return Err(wrong());
                 }
                 Ok(Some(RequestKey::Session {
-                    principal,
+                    principal: principal(),
                     session: id.to_owned(),
                     sequence: n.parse().map_err(|_| wrong())?,
                     acked: acked.parse().map_err(|_| wrong())?,
@@ -251,7 +283,8 @@ impl Request {
         }
     }
 
-    /// What makes this request this request: method, path, parameters and body.
+    /// The fingerprint of the request: its method, path, parameters, preconditions and body. It is stored with the
+    /// idempotency key, so its bytes must never change.
     fn hash(&self) -> String {
         let mut parameters: Vec<_> =
             self.query.values.iter().filter(|(k, _)| !["timeout", "forward", "here"].contains(&k.as_str())).collect();
@@ -275,35 +308,21 @@ impl Request {
     /// `bad_request` where it is not text, or given twice.
     pub fn header(&self, name: &str) -> Result<Option<&str>> {
         if self.headers.get_all(name).iter().nth(1).is_some() {
-            return Err(Error::bad_request(format!("{name}: the header is given twice: give it once")));
+            return Err(Error::bad_request(format!("{name}: the header appears twice: send it once")));
         }
         let value = self.headers.get(name).map(|v| v.to_str());
         value.transpose().map_err(|_| Error::bad_request(format!("{name}: the header is not readable text")))
     }
+}
 
-    /// Waits until this node may answer a read as `consistency`, `min_index` and `max_lag` ask; returns the
-    /// index that the answer reflects at least.
-    ///
-    /// # Errors
-    /// `bad_request`, `no_leader`, `unavailable` (too far behind), `timeout` (`min_index` not reached).
-    pub async fn ready_to_read(&self, app: &App) -> Result<u64> {
-        let min_index = self.query.parsed("min_index", "a log index")?;
-        app.cluster.ready_to_read(&self.call, self.consistency()?, min_index).await
-    }
+/// The value of a required field of the body.
+pub fn required<T>(value: Option<T>, name: &str) -> Result<T> {
+    value.ok_or_else(|| Error::bad_request(format!("{name} is missing from the body")))
+}
 
-    /// How new the answer must be: `consistency` and `max_lag`.
-    fn consistency(&self) -> Result<Consistency> {
-        let max_lag = self.query.parsed("max_lag", "a number of entries")?;
-        Ok(match self.query.get("consistency").unwrap_or("linearizable") {
-            "linearizable" => Consistency::Linearizable,
-            "lease" => Consistency::Lease,
-            "local" => Consistency::Local { max_lag },
-            other => {
-                let shown = shown(other);
-                return Err(Error::bad_request(format!("consistency: {shown} is none of linearizable, lease, local")));
-            }
-        })
-    }
+/// The error for an option with an unknown value.
+pub fn not_one_of(name: &str, value: &str, allowed: &str) -> Error {
+    Error::bad_request(format!("{name}: {} is not one of {allowed}", shown(value)))
 }
 
 /// Until when a request runs and whether it may be forwarded, from its parameters and headers.
@@ -314,7 +333,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
     let limit = match query.get("timeout") {
         None => default,
         Some(text) => seconds(text).ok_or_else(|| {
-            Error::bad_request(format!("timeout: {} is no duration such as 500ms, 2s or 10 (seconds)", shown(text)))
+            Error::bad_request(format!("timeout: {} is not a duration such as 500ms, 2s or 10 (seconds)", shown(text)))
         })?,
     };
     let never = headers.get("x-jettra-forward").is_some_and(|v| v.as_bytes().eq_ignore_ascii_case(b"never"));
@@ -392,6 +411,22 @@ mod tests {
             assert_eq!(Query::parse(text).unwrap().get("a"), Some("\u{fffd}"), "{text}");
         }
         assert!(Query::parse("a=%EF%BF%BD&b=%FF").is_err(), "one value does not excuse another");
+    }
+
+    #[test]
+    fn the_stored_fingerprint_of_a_request_does_not_change() {
+        let headers = [("idempotency-key", "k"), ("if-match", "\"7\"")];
+        let headers =
+            headers.map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).into_iter().collect();
+        let query = Query::parse("id=a&db=shop&timeout=2s&col=users").unwrap();
+        let head = RequestHead { method: Method::PUT, path: "/api/doc".to_owned(), query, headers };
+        let call = Call::internal(Duration::ZERO);
+        let request = Request::new(head, Bytes::from_static(b"{}"), Origin::internal(), Principal::nobody(), call);
+        let hash = "f89d01edd509a9e3d3ab6b4dfa949637".to_owned();
+        assert_eq!(
+            request.context.key(),
+            Ok(Some(RequestKey::Key { principal: String::new(), key: "k".into(), hash }))
+        );
     }
 
     #[test]

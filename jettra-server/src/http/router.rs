@@ -7,21 +7,23 @@ use axum::extract::State;
 use axum::routing::MethodRouter;
 use jettra_client::wire::ErrorCode;
 
-use super::gate::{finish, is_known, serve};
-use super::meter::Meter;
-use super::{App, answer, routes, rpc};
 use crate::error::Error;
+use crate::http::app::App;
+use crate::http::meter::Meter;
+use crate::http::middleware::{finish, is_known, serve};
+use crate::http::response;
+use crate::http::{routes, rpc};
 
 /// The router of all routes.
 pub fn router(app: Arc<App>) -> Router {
-    let mut paths: Vec<&'static str> = routes().map(|r| r.path).collect();
+    let mut paths: Vec<&'static str> = routes::all().map(|r| r.path).collect();
     paths.sort_unstable();
     paths.dedup();
     let mut router = Router::new();
     for path in paths {
         let mut methods = MethodRouter::new();
         let mut allowed = Vec::new();
-        for route in routes().filter(|r| r.path == path) {
+        for route in routes::all().filter(|r| r.path == path) {
             let meter = Arc::new(Meter::new(route));
             let enter = move |State(app): State<Arc<App>>, request: axum::extract::Request| {
                 // In a box: the layers of the router would each copy all of its state.
@@ -36,18 +38,18 @@ pub fn router(app: Arc<App>) -> Router {
         let other = move |State(app): State<Arc<App>>, request: axum::extract::Request| {
             let allowed = allowed.clone();
             async move {
-                let message = format!("{} does not go with {path}: use {allowed}", request.method());
+                let message = format!("{path} does not support {}: use {allowed}", request.method());
                 let error = Error::new(ErrorCode::Unsupported, message).with("allowed", allowed);
                 let known = is_known(&app, &request.into_parts().0).await;
-                finish(&app, answer::error(error), known)
+                finish(&app, response::error(error), known)
             }
         };
         router = router.route(path, methods.fallback(other));
     }
     let unknown = |State(app): State<Arc<App>>, request: axum::extract::Request| async move {
-        let message = format!("there is no {}: see GET /api/openapi.json", request.uri().path());
+        let message = format!("there is no route {}: see GET /api/openapi.json", request.uri().path());
         let known = is_known(&app, &request.into_parts().0).await;
-        finish(&app, answer::error(Error::new(ErrorCode::Unsupported, message)), known)
+        finish(&app, response::error(Error::new(ErrorCode::Unsupported, message)), known)
     };
     router.merge(rpc::router()).fallback(unknown).with_state(app)
 }

@@ -12,9 +12,9 @@ use axum::http::request::Parts;
 use tracing::Span;
 use tracing::field::Empty;
 
-use super::connection::ends;
-use super::{Kind, Route};
 use crate::auth::Principal;
+use crate::http::conn::connection::ends;
+use crate::http::route::{Kind, Route};
 
 /// Where a request and its answer carry the id.
 pub(super) const HEADER: &str = "x-request-id";

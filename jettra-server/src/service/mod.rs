@@ -1,3 +1,45 @@
 //! Database operations and access control, independent of the protocol.
+//!
+//! A protocol builds a [`Context`] for each request, calls a function of one of these modules, and renders the typed result.
+//!
+//! - [`access`]: the roles that operations require; every operation checks them itself
+//! - [`documents`], [`update_many`], [`query`], [`statements`], [`transactions`]: reads and writes
+//! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
+//! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
+//! - [`watch`]: the change feed
+//! - [`users`], [`admin`], [`health`]: administration
+//! - [`relay`]: operations of a transaction that another node owns
+//! - [`stream`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
 
+pub mod access;
+pub mod admin;
+pub mod backups;
+mod bulk_load;
+pub mod catalog;
+mod context;
+pub mod documents;
+pub mod export;
+pub mod health;
+pub mod import;
+pub mod indexes;
 pub mod limit_table;
+pub mod query;
+mod query_pool;
+pub mod quotas;
+pub mod relay;
+pub mod response_budget;
+pub mod restore;
+mod rules;
+mod shared;
+mod snapshots;
+pub mod statements;
+pub mod stream;
+pub mod transactions;
+mod ttl_report;
+pub mod update_many;
+pub mod users;
+pub mod violations;
+pub mod watch;
+
+pub use self::context::{Context, Namespace, ReadLevel, ReadOptions};
+pub use self::shared::Service;

@@ -3,12 +3,12 @@
 use jettra_client::wire::ErrorCode;
 use serde_json::{Map, Value, json};
 
-use super::{Access, Database, Kind, live, routes, watch};
+use super::{Access, Database, Kind, routes};
 
 /// What the answers of a route are.
 fn media(path: &str) -> &'static [&'static str] {
     match path {
-        watch::PATH | live::PATH => &["text/event-stream"],
+        "/api/watch" | "/api/cluster/stream" => &["text/event-stream"],
         "/" => &["text/html"],
         "/ui/{*file}" => &["*/*"],
         "/livez" | "/readyz" | "/metrics" => &["text/plain"],

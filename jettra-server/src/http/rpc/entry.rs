@@ -7,18 +7,18 @@ use axum::body::{Body, BodyDataStream};
 use axum::extract::{Path, State};
 use axum::http::header::{CONNECTION, ORIGIN, UPGRADE};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Response, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use bytes::Bytes;
 use hyper::upgrade::OnUpgrade;
 use jettra_client::wire::ErrorCode;
 use parking_lot::Mutex;
 
-use super::{Bound, Call, Caller, Handler, Who, unknown_call};
+use super::{Audience, Bound, Call, Caller, Handler, unknown_call};
 use crate::error::{Error, Result};
-use crate::http::App;
-use crate::http::answer::{self, Answer};
+use crate::http::app::App;
 use crate::http::body;
-use crate::http::connection::{Connection, Ends, Shown, ends};
+use crate::http::conn::connection::{AuthLevel, Connection, Ends, ends};
+use crate::http::response::{self, HttpResponse, Response};
 use crate::limits;
 use crate::peers::{Admitted, LINE, PEER_HEADER, Pace, Refused, SEALED, far_end_is_ours, not_let_in};
 use crate::raft::incoming;
@@ -31,11 +31,11 @@ const LITTLE: usize = 16 << 10;
 const MEMBERS_LITTLE: usize = 1 << 20;
 
 /// Somebody who has not proved anything.
-pub(super) struct Stranger {
+pub(super) struct Unauthenticated {
     pub(super) ends: Ends,
 }
 
-impl Stranger {
+impl Unauthenticated {
     /// Only for processes of this user on this machine.
     ///
     /// # Errors
@@ -72,10 +72,10 @@ impl SealedHead {
     /// # Errors
     /// As for every call that is not let in.
     pub(super) fn admit(&self, app: &App, head: Bytes) -> Result<(Admitted, Bytes)> {
-        let opened = app.cluster.sessions.admit(&self.header, &self.path, head).map_err(refused)?;
+        let opened = app.service.cluster.sessions.admit(&self.header, &self.path, head).map_err(refused)?;
         *self.by.lock() = Some(opened.0.clone());
         if let Some(connection) = &self.connection {
-            connection.shows(Shown::Node);
+            connection.shows(AuthLevel::Node);
         }
         end_if_removed(app, opened.0.from)?;
         Ok(opened)
@@ -94,44 +94,44 @@ pub(super) async fn enter(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
     request: axum::extract::Request,
-) -> Response<Body> {
+) -> HttpResponse {
     let (parts, body) = request.into_parts();
     let (peer, by) = (ends(&parts).map(|ends| ends.peer), Arc::default());
     let answered = answer_call(&app, &name, parts, body, &by).await;
     let by = by.lock().take();
     match answered {
-        Ok(Reply::Stream(stream)) => Response::new(stream),
+        Ok(Reply::Stream(stream)) => HttpResponse::new(stream),
         Ok(Reply::Line) => {
-            let mut response = Response::new(Body::empty());
+            let mut response = HttpResponse::new(Body::empty());
             *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("upgrade"));
             response.headers_mut().insert(UPGRADE, HeaderValue::from_static(LINE));
             response
         }
         Ok(Reply::Whole(body)) => match by {
-            Some(by) => sealed(Answer::raw_json(Bytes::new()).into_response(), &body, &by),
-            None => Answer::raw_json(body.into()).into_response(),
+            Some(by) => sealed(Response::raw_json(Bytes::new()).into_response(), &body, &by),
+            None => Response::raw_json(body.into()).into_response(),
         },
         Err(e) => {
             let (reason, why) = (e.code(), e.message().to_owned());
-            let response = answer::error(e);
+            let response = response::error(e);
             let Some(by) = by else {
                 // A stranger may repeat it at will.
-                app.cluster.sessions.refused.tell(move |times| {
+                app.service.cluster.sessions.refused.tell(move |times| {
                     let from = peer.map(|peer| peer.to_string()).unwrap_or_default();
-                    tracing::info!(times, from, code = reason.as_str(), why, "calls of strangers were refused");
+                    tracing::info!(times, from, code = reason.as_str(), why, "rejected unauthenticated node calls");
                 });
                 return response;
             };
             let (parts, body) = response.into_parts();
             let body = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
-            sealed(Response::from_parts(parts, Body::empty()), &body, &by)
+            sealed(HttpResponse::from_parts(parts, Body::empty()), &body, &by)
         }
     }
 }
 
 /// An answer in the session of who asked.
-fn sealed(mut response: Response<Body>, body: &[u8], by: &Admitted) -> Response<Body> {
+fn sealed(mut response: HttpResponse, body: &[u8], by: &Admitted) -> HttpResponse {
     let sealed = by.key.seal_answer(response.status().as_u16(), by.sequence, body);
     response.headers_mut().insert(PEER_HEADER, HeaderValue::from_static(SEALED));
     response.headers_mut().insert("content-type", HeaderValue::from_static("application/octet-stream"));
@@ -151,7 +151,7 @@ async fn answer_call(
         return Err(refused(Refused::WebPage));
     }
     let header = parts.headers.get(PEER_HEADER).map(|v| v.to_str().unwrap_or_default().to_owned());
-    let Some(header) = header.filter(|header| app.cluster.sessions.knows(header)) else {
+    let Some(header) = header.filter(|header| app.service.cluster.sessions.knows(header)) else {
         return answer_stranger(app, name, &parts, body).await;
     };
     let call = Call::named(name).ok_or_else(|| unknown_call(name))?;
@@ -162,13 +162,13 @@ async fn answer_call(
         let head = SealedHead { header, path, connection, by: by.clone() };
         return handler(app.clone(), Incoming { head, stream }).await.map(Reply::Whole);
     }
-    let is_known = connection.as_ref().is_some_and(|connection| connection.shown() == Shown::Node);
+    let is_known = connection.as_ref().is_some_and(|connection| connection.shown() == AuthLevel::Node);
     let mut read = read_members(app, call.bound, &parts.headers, body, is_known).await?;
     let sealed = std::mem::take(&mut read.bytes);
-    let (admitted, body) = app.cluster.sessions.admit(&header, &path, sealed).map_err(refused)?;
+    let (admitted, body) = app.service.cluster.sessions.admit(&header, &path, sealed).map_err(refused)?;
     *by.lock() = Some(admitted.clone());
     if let Some(connection) = &connection {
-        connection.shows(Shown::Node);
+        connection.shows(AuthLevel::Node);
     }
     end_if_removed(app, admitted.from)?;
     match call.handler {
@@ -176,20 +176,21 @@ async fn answer_call(
         Handler::Sends(handler) => handler(app.clone(), admitted, body).await.map(Reply::Stream),
         Handler::Connects(handler) => {
             let line = parts.extensions.remove::<OnUpgrade>();
-            let line = line.ok_or_else(|| Error::bad_request("this call is for a connection that can be upgraded"))?;
+            let line =
+                line.ok_or_else(|| Error::bad_request("this call requires a connection that can be upgraded"))?;
             handler(app.clone(), admitted, body, line).await.map(|()| Reply::Line)
         }
-        Handler::Receives(_) => Err(Error::internal("a call that was begun as another one")),
+        Handler::Receives(_) => Err(Error::internal("a streaming call was dispatched as an ordinary one")),
     }
 }
 
 /// A session ends with its member.
 fn end_if_removed(app: &App, from: u64) -> Result<()> {
-    app.cluster.peers.hearing.note(from);
-    let Some(consensus) = app.cluster.running() else { return Ok(()) };
+    app.service.cluster.peers.hearing.note(from);
+    let Some(consensus) = app.service.cluster.running() else { return Ok(()) };
     match incoming::removed(&consensus, from) {
         Some(index) => {
-            app.cluster.sessions.close(from);
+            app.service.cluster.sessions.close(from);
             Err(incoming::was_removed(from, index))
         }
         None => Ok(()),
@@ -198,7 +199,7 @@ fn end_if_removed(app: &App, from: u64) -> Result<()> {
 
 /// Bytes that one append may have. A command is its documents with names and ids around them.
 pub(super) fn append_bytes(app: &App) -> usize {
-    app.config.max_body_bytes.saturating_mul(2).max(32 << 20)
+    app.service.config.max_body_bytes.saturating_mul(2).max(32 << 20)
 }
 
 /// Whose name of a session it is shows when it is opened: until this connection has been a member's, its bodies are
@@ -209,7 +210,7 @@ async fn read_members(app: &App, bound: Bound, headers: &HeaderMap, body: Body, 
         Bound::Request | Bound::Replication => append_bytes(app),
     };
     if bound == Bound::Request || !is_known {
-        return body::read(&app.bodies, None, headers, body, limit).await;
+        return body::read(&app.service.request_budget, None, headers, body, limit).await;
     }
     let read = tokio::time::timeout(limits::BODY, axum::body::to_bytes(body, limit)).await;
     let read = read.map_err(|_| not_let_in("unreadable", Error::bad_request("the call did not arrive within 60 s")))?;
@@ -234,16 +235,16 @@ async fn answer_stranger(app: &Arc<App>, name: &str, parts: &Parts, body: Body) 
     }
     let call = Call::named(name).ok_or_else(|| unknown_call(name))?;
     let Handler::Whole(handler) = call.handler else { return Err(refused(Refused::UnknownSession)) };
-    let stranger = Stranger { ends: ends(parts)? };
+    let stranger = Unauthenticated { ends: ends(parts)? };
     match call.who {
-        Who::Stranger => {}
-        Who::SameUser if app.cluster.hands_out_secret() => stranger.is_same_user().await?,
-        Who::SameUser | Who::Member => return Err(refused(Refused::UnknownSession)),
+        Audience::Unauthenticated => {}
+        Audience::SameUser if app.service.cluster.hands_out_secret() => stranger.is_same_user().await?,
+        Audience::SameUser | Audience::Member => return Err(refused(Refused::UnknownSession)),
     }
     let read = tokio::time::timeout(STRANGER, axum::body::to_bytes(body, LITTLE)).await;
     let read = read.map_err(|_| not_let_in("slow", Error::bad_request("the call did not arrive in time")))?;
     let read = read.map_err(|e| unread(&e))?;
-    handler(app.clone(), Caller::Stranger(stranger), read).await.map(Reply::Whole)
+    handler(app.clone(), Caller::Unauthenticated(stranger), read).await.map(Reply::Whole)
 }
 
 /// What strangers are told where too many of them crowd in.

@@ -6,10 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::value::RawValue;
 
-use super::entry::{Stranger, busy, refused};
+use super::entry::{Unauthenticated, busy, refused};
 use super::{Caller, json_bytes, parse};
 use crate::error::{Error, Result};
-use crate::http::App;
+use crate::http::app::App;
 use crate::peers::{
     Handshake, IdentityAnswer, IdentityRequest, Nonce, ProveAnswer, ProveRequest, RPC_VERSION, Refused, Secret, Secrets,
 };
@@ -24,8 +24,8 @@ pub(super) async fn identity(app: &Arc<App>, _: Caller, body: Bytes) -> Result<V
     json_bytes(&IdentityAnswer {
         rpc_version: RPC_VERSION,
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        nonce: app.cluster.sessions.nonce(&caller).as_str().to_owned(),
-        secret: app.cluster.secrets().is_some(),
+        nonce: app.service.cluster.sessions.nonce(&caller).as_str().to_owned(),
+        secret: app.service.cluster.secrets().is_some(),
     })
 }
 
@@ -33,10 +33,10 @@ pub(super) async fn identity(app: &Arc<App>, _: Caller, body: Bytes) -> Result<V
 /// none.
 pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let request: ProveRequest = parse(&body)?;
-    let Caller::Stranger(stranger) = caller else {
+    let Caller::Unauthenticated(stranger) = caller else {
         return Err(Error::bad_request("there is a session already"));
     };
-    let cluster = &app.cluster;
+    let cluster = &app.service.cluster;
     if request.to == 0 {
         // A node that has just started may be about to begin a cluster of its own.
         cluster.wait_whose(WHOSE).await;
@@ -68,11 +68,11 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
 /// The secret that `request` proves. Wrong ones are counted, told, and taken at a pace that keeps members in.
 async fn proved<'a>(
     app: &App,
-    stranger: &Stranger,
+    stranger: &Unauthenticated,
     secrets: &'a Secrets,
     request: &ProveRequest,
 ) -> Result<&'a Secret> {
-    let (sessions, peer) = (&app.cluster.sessions, stranger.ends.peer);
+    let (sessions, peer) = (&app.service.cluster.sessions, stranger.ends.peer);
     if !sessions.is_under_way(request) {
         return Err(refused(Refused::UnknownSession));
     }
@@ -84,12 +84,12 @@ async fn proved<'a>(
     match checked {
         Ok(_) => lane.give_back(),
         Err(_) => sessions.guessed.tell(move |times| {
-            tracing::warn!(times, from = %peer, "proofs of a cluster secret that is not this one");
+            tracing::warn!(times, from = %peer, "rejected handshakes with a different cluster secret");
         }),
     }
     checked.map_err(refused)
 }
 
 fn own_info(app: &App) -> Result<Box<RawValue>> {
-    serde_json::value::to_raw_value(&app.cluster.info()).map_err(|e| Error::internal(e.to_string()))
+    serde_json::value::to_raw_value(&app.service.cluster.info()).map_err(|e| Error::internal(e.to_string()))
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Caller, between_members, json_bytes, parse};
 use crate::cluster::JoinRequest;
 use crate::error::{Error, Result};
-use crate::http::App;
+use crate::http::app::App;
 use crate::raft::Envelope;
 
 /// Where a node is.
@@ -45,26 +45,26 @@ struct Done {
 /// `join`: a leader tells this node which member it is.
 pub(super) async fn join(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let call: Envelope<JoinRequest> = parse(&body)?;
-    if app.cluster.secrets().is_some() {
+    if app.service.cluster.secrets().is_some() {
         caller.member()?;
     } else if call.body.secret.is_none() {
         return Err(Error::forbidden("this node has no cluster secret: set ClusterSecret in its config.json"));
     }
-    json_bytes(&app.cluster.join(call).await?)
+    json_bytes(&app.service.cluster.join(call).await?)
 }
 
 /// `register-me`: a node that is no member asks to become one.
 pub(super) async fn register_me(app: &Arc<App>, _: Caller, body: Bytes) -> Result<Vec<u8>> {
     let call: Envelope<Joiner> = parse(&body)?;
-    app.cluster.consensus()?;
-    app.cluster.register_soon(call.body.url, call.body.voter)?;
+    app.service.cluster.consensus()?;
+    app.service.cluster.register_soon(call.body.url, call.body.voter)?;
     json_bytes(&Done { status: "asked" })
 }
 
 /// `moved`: a member says where it is now.
 pub(super) async fn moved(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<At>(app, caller.member()?, &body)?;
-    app.cluster.check_move(call.from, &call.body.url).await?;
+    app.service.cluster.check_move(call.from, &call.body.url).await?;
     json_bytes(&Done { status: "noted" })
 }
 
@@ -73,15 +73,15 @@ pub(super) async fn removed(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
     let (_, call) = between_members::<Removed>(app, caller.member()?, &body)?;
     let index = call.body.index;
     tracing::warn!(from = call.from, index, "this node was removed from the cluster");
-    app.cluster.peers.note_removed(index);
+    app.service.cluster.peers.note_removed(index);
     json_bytes(&Done { status: "noted" })
 }
 
 /// `stop`: the leader was asked to stop this node.
 pub(super) async fn stop(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Nothing>(app, caller.member()?, &body)?;
-    tracing::info!(from = call.from, "asked to stop by the leader");
-    app.cluster.ask_to_stop();
+    tracing::info!(from = call.from, "the leader requested a shutdown");
+    app.service.cluster.ask_to_stop();
     json_bytes(&Done { status: "stopping" })
 }
 

@@ -20,7 +20,6 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::Response;
 use axum::routing::{get, post};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -29,21 +28,21 @@ use jettra_client::wire::ErrorCode;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::entry::Stranger;
-use super::App;
-use super::answer::{self, Answer};
-use super::gate::{authority, origin};
+use self::entry::Unauthenticated;
 use crate::auth::{Basis, Role, check_one_host, check_page};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::middleware::{authority, origin};
+use crate::http::response::{self, HttpResponse, Response};
 use crate::peers::Admitted;
 use crate::raft::{Consensus, Envelope, incoming};
 
 /// Who may make a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Who {
+enum Audience {
     /// Everybody who gets to the port.
-    Stranger,
+    Unauthenticated,
     /// A process of this user on this machine, as long as the cluster's secret was made and not configured; and members.
     SameUser,
     /// Who has proved the cluster's secret.
@@ -66,7 +65,7 @@ enum Caller {
     /// Who has proved the secret.
     Member(Admitted),
     /// Who has not; whether it is a process of this user was looked up where the row asks for it.
-    Stranger(Stranger),
+    Unauthenticated(Unauthenticated),
 }
 
 impl Caller {
@@ -74,7 +73,7 @@ impl Caller {
     fn member(&self) -> Result<u64> {
         match self {
             Caller::Member(admitted) => Ok(admitted.from),
-            Caller::Stranger(_) => Err(entry::refused(crate::peers::Refused::UnknownSession)),
+            Caller::Unauthenticated(_) => Err(entry::refused(crate::peers::Refused::UnknownSession)),
         }
     }
 }
@@ -97,7 +96,7 @@ enum Handler {
 /// One row of the table.
 struct Call {
     name: &'static str,
-    who: Who,
+    who: Audience,
     bound: Bound,
     handler: Handler,
 }
@@ -109,7 +108,7 @@ macro_rules! call {
     ($name:literal, $who:ident, $bound:ident, $kind:ident($app:ident $(, $argument:ident)*), $done:expr) => {
         Call {
             name: $name,
-            who: Who::$who,
+            who: Audience::$who,
             bound: Bound::$bound,
             handler: Handler::$kind(|$app $(, $argument)*| Box::pin(async move { $done.await })),
         }
@@ -118,8 +117,8 @@ macro_rules! call {
 
 /// Every call.
 const CALLS: &[Call] = &[
-    call!("identity", Stranger, Little, handshake::identity),
-    call!("prove", Stranger, Little, handshake::prove),
+    call!("identity", Unauthenticated, Little, handshake::identity),
+    call!("prove", Unauthenticated, Little, handshake::prove),
     call!("join", SameUser, Little, joining::join),
     call!("register-me", SameUser, Little, joining::register_me),
     call!("moved", Member, Little, joining::moved),
@@ -128,6 +127,7 @@ const CALLS: &[Call] = &[
     call!("forward", Member, Request, work::forward),
     call!("read-index", Member, Little, work::forward),
     call!("relay", Member, Request, work::relay),
+    call!("transaction", Member, Request, work::transaction),
     call!("machine", Member, Little, views::machine),
     call!("nodes", Member, Little, views::nodes),
     call!("digests", Member, Little, views::digests),
@@ -156,38 +156,38 @@ pub fn router() -> Router<Arc<App>> {
 }
 
 /// Every call is a POST.
-async fn no_such_call(Path(name): Path<String>) -> Response<Body> {
-    if Call::named(&name).is_some() { wrong_method("POST") } else { answer::error(unknown_call(&name)) }
+async fn no_such_call(Path(name): Path<String>) -> HttpResponse {
+    if Call::named(&name).is_some() { wrong_method("POST") } else { response::error(unknown_call(&name)) }
 }
 
-fn wrong_method(allowed: &str) -> Response<Body> {
-    let message = format!("this call is a {allowed}");
-    answer::error(Error::new(ErrorCode::Unsupported, message).with("allowed", allowed))
+fn wrong_method(allowed: &str) -> HttpResponse {
+    let message = format!("this call requires {allowed}");
+    response::error(Error::new(ErrorCode::Unsupported, message).with("allowed", allowed))
 }
 
 fn unknown_call(name: &str) -> Error {
-    let message = format!("this version knows no call named {}", shown(name));
+    let message = format!("this version does not support the call {}", shown(name));
     crate::peers::not_let_in("unknown_call", Error::new(ErrorCode::Unsupported, message))
 }
 
 /// `GET /raft/rpc/status`: the documents of `_clusternodes`, for administrators.
-async fn status(State(app): State<Arc<App>>, request: axum::extract::Request) -> Response<Body> {
+async fn status(State(app): State<Arc<App>>, request: axum::extract::Request) -> HttpResponse {
     let answered = async {
         let (parts, _) = request.into_parts();
         check_one_host(&parts.headers)?;
         check_page(&parts.headers, authority(&parts))?;
         let origin = origin(&app, &parts, false)?;
         let header = parts.headers.get("authorization").and_then(|v| v.to_str().ok());
-        app.auth.principal(header, &origin, Basis::ThisNode).await?.require(Role::Admin)?;
-        Answer::json(&app.cluster.shown_members()?)
+        app.service.auth.principal(header, &origin, Basis::ThisNode).await?.require(Role::Admin)?;
+        Response::json(&app.service.cluster.shown_members()?)
     };
-    answered.await.map_or_else(answer::error, Answer::into_response)
+    answered.await.map_or_else(response::error, Response::into_response)
 }
 
 /// A call between members, checked: from whom it says, and to this node.
 fn between_members<T: DeserializeOwned>(app: &App, from: u64, body: &[u8]) -> Result<(Arc<Consensus>, Envelope<T>)> {
     let call: Envelope<T> = parse(body)?;
-    let consensus = app.cluster.consensus()?;
+    let consensus = app.service.cluster.consensus()?;
     incoming::check(&consensus, &call, from)?;
     Ok((consensus, call))
 }
@@ -211,7 +211,7 @@ mod tests {
         names.dedup();
         assert_eq!(names.len(), CALLS.len());
         let of = |who| CALLS.iter().filter(|call| call.who == who).map(|call| call.name).collect::<Vec<_>>();
-        assert_eq!(of(Who::Stranger), ["identity", "prove"]);
-        assert_eq!(of(Who::SameUser), ["join", "register-me"]);
+        assert_eq!(of(Audience::Unauthenticated), ["identity", "prove"]);
+        assert_eq!(of(Audience::SameUser), ["join", "register-me"]);
     }
 }

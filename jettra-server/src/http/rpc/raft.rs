@@ -16,9 +16,9 @@ use tokio_util::either::Either;
 use super::entry::Incoming;
 use super::{Caller, between_members};
 use crate::error::{Error, Result};
-use crate::http::App;
-use crate::http::channel::{Channel, Encrypted};
-use crate::http::first_line::FirstLines;
+use crate::http::app::App;
+use crate::http::conn::request_line::RequestLineFilter;
+use crate::http::conn::tls::{Channel, Encrypted};
 use crate::limits;
 use crate::peers::{Admitted, Line, Receiver, Sender};
 use crate::raft::{fetch, incoming};
@@ -27,7 +27,7 @@ macro_rules! raft_calls {
     ($($(#[$doc:meta])* $name:ident = $call:literal;)*) => {
         $($(#[$doc])* pub(super) async fn $name(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
             // They are answered until the very end, so that leadership can move.
-            let consensus = app.cluster.running().map_or_else(|| app.cluster.consensus(), Ok)?;
+            let consensus = app.service.cluster.running().map_or_else(|| app.service.cluster.consensus(), Ok)?;
             incoming::call(&consensus, $call, &body, caller.member()?).await
         })*
     };
@@ -44,8 +44,8 @@ raft_calls! {
 
 /// `append`: entries of the log and heartbeats, over a connection of their own.
 pub(super) async fn append(app: &Arc<App>, by: Admitted, body: Bytes, upgrade: OnUpgrade) -> Result<()> {
-    let consensus = app.cluster.running().map_or_else(|| app.cluster.consensus(), Ok)?;
-    let (peers, from) = (app.cluster.peers.clone(), by.from);
+    let consensus = app.service.cluster.running().map_or_else(|| app.service.cluster.consensus(), Ok)?;
+    let (peers, from) = (app.service.cluster.peers.clone(), by.from);
     incoming::append(&consensus, &body, from, move || peers.hearing.note(from), line(upgrade, by))
 }
 
@@ -58,7 +58,7 @@ type Writing = Either<OwnedWriteHalf, WriteHalf<Encrypted>>;
 /// The connection, once it is the caller's. It belongs to the runtime that this is awaited on.
 async fn line(upgrade: OnUpgrade, by: Admitted) -> Option<Line<Reading, Writing>> {
     let upgraded = upgrade.await.ok()?;
-    let parts = downcast::<TokioIo<FirstLines<Channel>>>(upgraded).ok()?;
+    let parts = downcast::<TokioIo<RequestLineFilter<Channel>>>(upgraded).ok()?;
     let (channel, ahead) = parts.io.into_inner().into_parts();
     let came = [&parts.read_buf[..], &ahead[..]].concat();
     let (read, write) = match channel {
@@ -80,7 +80,7 @@ async fn line(upgrade: OnUpgrade, by: Admitted) -> Option<Line<Reading, Writing>
 
 /// `snapshot`: a whole state from the leader, in place of a log that it has purged.
 pub(super) async fn snapshot(app: &Arc<App>, call: Incoming) -> Result<Vec<u8>> {
-    let consensus = app.cluster.consensus()?;
+    let consensus = app.service.cluster.consensus()?;
     let (stream, head) = (call.stream, call.head);
     let mut was_let_in = false;
     let admit = |sealed: Bytes| {
@@ -105,7 +105,7 @@ pub(super) async fn fetch_state(app: &Arc<App>, admitted: Admitted, body: Bytes)
     let pin = tokio::task::spawn_blocking(move || pinned.pin()).await;
     let pin = pin.map_err(|e| Error::internal(e.to_string()))?;
     if pin.index().is_none_or(|index| index < call.body) {
-        return Err(Error::unavailable("this member's state is older than what the caller needs: ask another one"));
+        return Err(Error::unavailable("this member's state is older than the caller requires: try another member"));
     }
     tracing::info!(to = admitted.from, "sending the state to a member that has lost its own");
     Ok(Body::from_stream(fetch::stream(state, pin, admitted.key.stream(admitted.sequence))))

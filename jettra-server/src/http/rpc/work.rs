@@ -7,19 +7,26 @@ use bytes::Bytes;
 use super::{Caller, between_members, json_bytes};
 use crate::cluster::Forward;
 use crate::error::Result;
-use crate::http::App;
-use crate::http::relay::{self, Relayed};
+use crate::http::app::App;
+use crate::http::proxy::{self, Relayed};
+use crate::service::relay::{self, Collector};
 
 /// `forward`, `read-index`: the work that the body says. They are two so that a read's round is told from a write by its
 /// path, and needs no room of those.
 pub(super) async fn forward(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Forward>(app, caller.member()?, &body)?;
-    json_bytes(&app.cluster.do_forwarded(call.body).await?)
+    json_bytes(&app.service.cluster.do_forwarded(call.body).await?)
 }
 
 /// `relay`: a request that a client sent to another node.
 pub(super) async fn relay(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Relayed>(app, caller.member()?, &body)?;
-    let (reply, _held) = relay::answer(app, call.body).await?;
-    json_bytes(&reply)
+    let mut collector = Collector::default();
+    json_bytes(&proxy::server::serve(app, call.body, &mut collector).await?)
+}
+
+/// `transaction`: an operation of a transaction that this node owns.
+pub(super) async fn transaction(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
+    let (_, call) = between_members::<relay::Request>(app, caller.member()?, &body)?;
+    relay::server::execute(&app.service, call.body).await
 }

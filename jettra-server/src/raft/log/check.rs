@@ -141,11 +141,11 @@ fn unreadable(path: &Path, bytes: &[u8], at: usize, is_last: bool, error: &io::E
     let (path, rest) = (path.to_owned(), &bytes[at..]);
     let damaged = |why: String| End::Damaged { path: path.clone(), at: at as u64, why };
     if !is_last {
-        return damaged(format!("{error}, and the log goes on in the next file"));
+        return damaged(format!("{error}, and the log continues in the next file"));
     }
     // A vote is short, and much of it may be zeros.
     if has_a_flipped_bit(bytes, at, HEAD) {
-        return damaged("a bit has changed in a record that was whole".to_owned());
+        return damaged("a complete record has a flipped bit".to_owned());
     }
     // What stands behind it may be readable: it was written with it, and not synced either.
     if lacks_a_sector(bytes, at) {
@@ -158,10 +158,10 @@ fn unreadable(path: &Path, bytes: &[u8], at: usize, is_last: bool, error: &io::E
     // a record is passed over quickly.
     if (1..rest.len()).any(|later| rest[later..].starts_with(&[0, 0, 0]) && Record::decode(&mut &rest[later..]).is_ok())
     {
-        return damaged(format!("{error}, and readable records stand behind it"));
+        return damaged(format!("{error}, and readable records follow it"));
     }
     if has_a_flipped_bit(bytes, at, usize::MAX) {
-        return damaged("a bit has changed in a record that was whole".to_owned());
+        return damaged("a complete record has a flipped bit".to_owned());
     }
     End::Torn { path, at: at as u64 }
 }

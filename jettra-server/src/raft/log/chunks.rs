@@ -50,7 +50,7 @@ impl Chunks {
             tracing::warn!(
                 error = %e,
                 limit = ?fd_limit::PATIENCE,
-                "the log needs a new file and none can be opened: the next write waits for it, and the node ends if none comes in that time"
+                "the log needs a new file and none can be opened: writes wait, and the node exits if no file descriptor becomes free within the limit"
             );
         }
         Ok(())

@@ -136,7 +136,7 @@ impl Drop for Flushed {
             asked.answer(Err(why));
         };
         if let Err(e) = std::thread::Builder::new().spawn(answer) {
-            tracing::error!(error = %e, "those who wait for the log could not be told that it has stopped");
+            tracing::error!(error = %e, "failed to notify waiting writes that the log has stopped");
         }
     }
 }

@@ -33,7 +33,7 @@ impl Mark {
             return Err(crate::sys::checksummed::damaged(path));
         }
         if broken {
-            tracing::warn!(path = %path.display(), "one of the mark's two slots is damaged: going on with the other one");
+            tracing::warn!(path = %path.display(), "one copy of the durable-log watermark is corrupt; using the other");
         }
         let (sequence, current) = newest.unwrap_or((0, None));
         let mut mark = Mark { file, sequence, current };

@@ -224,7 +224,7 @@ impl LogStore {
                     let found = format!("{}: {e}, and it can be read up to {}", dir.display(), show(survey.last()));
                     return Err(damaged(&found, mark.get()));
                 }
-                tracing::warn!(dir = %dir.display(), error = %e, "the log's last record is incomplete: nobody was told of it, cutting it off");
+                tracing::warn!(dir = %dir.display(), error = %e, "truncating the log's last record, which is incomplete and was never acknowledged");
                 if let check::End::Torn { path, at } = &survey.end {
                     let file = File::options().write(true).open(path)?;
                     file.set_len(*at)?;
@@ -450,7 +450,7 @@ impl LogStore {
             return Ok(());
         }
         self.shared.recent.lock().cut(next);
-        tracing::info!(dir = %self.shared.dir.display(), next, "cutting off log entries that conflict with the leader's");
+        tracing::info!(dir = %self.shared.dir.display(), next, "truncating log entries that conflict with the leader's");
         self.synced(|log| log.truncate(next)).await?;
         // The sync took all before the cut along.
         self.shared.durable.send_modify(|durable| durable.last = durable.last.max(last));

@@ -148,8 +148,9 @@ impl Survey {
             }
             _ => None,
         };
-        let lost =
-            |mark: &PathBuf| format!("{} cannot be read, which says what this node has acknowledged", mark.display());
+        let lost = |mark: &PathBuf| {
+            format!("{}, which records the entries that this node has acknowledged, cannot be read", mark.display())
+        };
         self.end.damage().or_else(short).or_else(|| self.lost_mark.as_ref().map(lost))
     }
 }

@@ -1,0 +1,50 @@
+//! The state that HTTP handlers share.
+
+use std::sync::Arc;
+
+use metrics_exporter_prometheus::PrometheusHandle;
+use tokio::sync::Semaphore;
+
+use super::cluster_feed::ClusterFeed;
+use super::sse;
+use crate::auth::host_of;
+use crate::limits;
+use crate::service::Service;
+use crate::service::watch::Watches;
+
+/// The service, and the resources that only HTTP needs.
+pub struct App {
+    pub(super) service: Arc<Service>,
+    /// Renders `/metrics`.
+    pub(super) prometheus: PrometheusHandle,
+    /// The memory budget of unauthenticated request bodies, in KiB. It is separate so that they cannot block users.
+    pub(super) public_bodies: Arc<Semaphore>,
+    /// The memory budget of the bodies of reads, in KiB. It is separate so that they cannot block writes.
+    pub(super) read_bodies: Arc<Semaphore>,
+    pub(super) cluster_feed: Arc<ClusterFeed>,
+    pub(super) watches: Watches,
+    /// The host names that this node accepts in addition to loopback and its own addresses.
+    pub(super) hosts: Vec<String>,
+}
+
+impl App {
+    /// Creates the state and starts its background task.
+    pub fn start(service: Arc<Service>, prometheus: PrometheusHandle) -> Arc<Self> {
+        let (config, cluster) = (&service.config, &service.cluster);
+        let mut hosts: Vec<String> =
+            config.allowed_hosts.iter().map(|host| host_of(host).to_ascii_lowercase()).collect();
+        hosts.extend(url::Url::parse(cluster.url()).ok().and_then(|url| url.host_str().map(str::to_ascii_lowercase)));
+        let cluster_feed = Arc::<ClusterFeed>::default();
+        cluster.keep("the cluster feed of the web UI", cluster_feed.clone().run(cluster.clone()));
+        let read_bytes = config.max_body_bytes.max(config.max_in_flight_bytes / 4);
+        Arc::new(App {
+            prometheus,
+            public_bodies: Arc::new(Semaphore::new(limits::STRANGERS_KIB)),
+            read_bodies: Arc::new(Semaphore::new(read_bytes.div_ceil(1024))),
+            cluster_feed,
+            watches: Watches::new(&sse::CHANGE_FORMAT, config.max_connections),
+            hosts,
+            service,
+        })
+    }
+}

@@ -1,0 +1,198 @@
+//! The status of the cluster, collected once for all clients of `GET /api/cluster/stream`.
+//!
+//! One task a node looks, and only while somebody reads; what it sees stands in cells that hold the newest state and no
+//! more. A reader that is slow misses states in between, never the newest; one that takes nothing is cut off.
+//! The figures come from [`crate::cluster::Samples`], which every node keeps at all times.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use jettra_client::wire::{ClusterView, Diagnosis};
+use serde::Deserialize;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
+
+use super::sse::event;
+use crate::cluster::{Cluster, EventQuery, Stop};
+use crate::limits;
+use crate::storage::Order;
+
+/// Between two looks at the cluster, when nothing calls for one earlier.
+const LOOK: Duration = Duration::from_millis(250);
+/// And never sooner than this after the last one.
+const REST: Duration = Duration::from_millis(50);
+/// What moves all the time, such as indexes and the machines' figures, is told so often.
+const FIGURES: Duration = Duration::from_millis(750);
+/// Between two looks at the journal.
+const READ_JOURNAL: Duration = Duration::from_millis(500);
+/// Events of the journal that a reader gets at the start, and that are kept for those who read on.
+const JOURNAL: usize = 200;
+/// Between two questions to the doctor.
+const EXAMINE: Duration = Duration::from_secs(2);
+
+/// What all readers of a node share.
+pub struct ClusterFeed {
+    pub permits: Arc<Semaphore>,
+    /// Counts those who came, so that those who look wake up.
+    pub arrivals: watch::Sender<u64>,
+    /// The event `cluster`, written out; empty before the first look.
+    pub cluster: watch::Sender<Bytes>,
+    /// What the doctor said last.
+    pub doctor: watch::Sender<Option<Diagnosis>>,
+    /// The newest events of the journal, oldest first, with their revisions.
+    pub journal: watch::Sender<Arc<Vec<(u64, Bytes)>>>,
+}
+
+impl Default for ClusterFeed {
+    fn default() -> Self {
+        let permits = Arc::new(Semaphore::new(limits::PAGES));
+        let (arrivals, journal) = (watch::Sender::new(0), watch::Sender::new(Arc::default()));
+        ClusterFeed { permits, arrivals, cluster: watch::Sender::default(), doctor: watch::Sender::default(), journal }
+    }
+}
+
+impl ClusterFeed {
+    /// Looks at the cluster while somebody reads, until the node stops.
+    pub async fn run(self: Arc<Self>, cluster: Arc<Cluster>) {
+        let mut stop = cluster.stopped();
+        tokio::select! {
+            () = self.look(&cluster) => {}
+            () = self.read_journal(&cluster) => {}
+            () = self.examine(&cluster) => {}
+            _ = stop.wait_for(|stop| *stop != Stop::Running) => {}
+        }
+    }
+
+    /// Whether somebody reads; else forgets what is old by the time that somebody does, waits for that, and says so.
+    async fn is_read(&self, arrivals: &mut watch::Receiver<u64>, forget: impl Fn()) -> bool {
+        arrivals.mark_unchanged();
+        if self.cluster.receiver_count() > 0 {
+            return true;
+        }
+        forget();
+        // The sender lives as long as this.
+        arrivals.changed().await.ok();
+        false
+    }
+
+    async fn look(&self, cluster: &Arc<Cluster>) {
+        let mut arrivals = self.arrivals.subscribe();
+        let mut last: Option<(ClusterView, Instant)> = None;
+        loop {
+            if !self.is_read(&mut arrivals, || drop(self.cluster.send_replace(Bytes::new()))).await {
+                last = None;
+            }
+            match cluster.view().await {
+                Ok(view) => self.tell(view, &mut last),
+                Err(e) => tracing::debug!(error = %e, "failed to read the cluster status"),
+            }
+            tokio::time::sleep(REST).await;
+            match cluster.running() {
+                Some(consensus) => consensus.changed(LOOK - REST).await,
+                None => tokio::time::sleep(LOOK - REST).await,
+            }
+        }
+    }
+
+    async fn examine(&self, cluster: &Arc<Cluster>) {
+        let mut arrivals = self.arrivals.subscribe();
+        loop {
+            self.is_read(&mut arrivals, || drop(self.doctor.send_replace(None))).await;
+            let diagnosis = Some(cluster.doctor().await);
+            self.doctor.send_if_modified(|last| {
+                let is_new = *last != diagnosis;
+                *last = diagnosis;
+                is_new
+            });
+            tokio::time::sleep(EXAMINE).await;
+        }
+    }
+
+    async fn read_journal(&self, cluster: &Arc<Cluster>) {
+        let mut arrivals = self.arrivals.subscribe();
+        loop {
+            self.is_read(&mut arrivals, || drop(self.journal.send_replace(Arc::default()))).await;
+            let after = self.journal.borrow().last().map_or(0, |(rev, _)| *rev);
+            let order = if after == 0 { Order::Descending } else { Order::Ascending };
+            match cluster.events(EventQuery { after, order, offset: 0, limit: JOURNAL }, |_| true).await {
+                Ok(fresh) if !fresh.is_empty() => self.note(fresh, after == 0),
+                Ok(_) => {}
+                Err(e) => tracing::debug!(error = %e, "failed to read the cluster event log"),
+            }
+            tokio::time::sleep(READ_JOURNAL).await;
+        }
+    }
+
+    fn note(&self, mut fresh: Vec<Bytes>, newest_first: bool) {
+        #[derive(Deserialize)]
+        struct Event {
+            rev: u64,
+        }
+        if newest_first {
+            fresh.reverse();
+        }
+        let fresh = fresh.into_iter().filter_map(|text| Some((serde_json::from_slice::<Event>(&text).ok()?.rev, text)));
+        self.journal.send_modify(|journal| {
+            let all = journal.iter().cloned().chain(fresh).collect::<Vec<_>>();
+            *journal = Arc::new(all[all.len().saturating_sub(JOURNAL)..].to_vec());
+        });
+    }
+
+    fn tell(&self, view: ClusterView, last: &mut Option<(ClusterView, Instant)>) {
+        let due = match last {
+            None => true,
+            Some((before, at)) => *before != view && (at.elapsed() >= FIGURES || outline(before) != outline(&view)),
+        };
+        if due {
+            self.cluster.send_replace(event("cluster", None, &view));
+            *last = Some((view, Instant::now()));
+        }
+    }
+}
+
+/// A picture without what moves all the time.
+fn outline(view: &ClusterView) -> ClusterView {
+    let mut outline = ClusterView { applied_index: None, commit_index: None, uptime_ms: None, ..view.clone() };
+    for node in &mut outline.nodes {
+        (node.matched_index, node.lag_entries, node.last_contact_ms) = (None, None, None);
+        (node.joining, node.metrics) = (None, None);
+    }
+    outline
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn figures_wait_and_changes_do_not() {
+        let live = ClusterFeed::default();
+        let mut last = None;
+        let view = |term, applied| ClusterView {
+            enabled: true,
+            term: Some(term),
+            applied_index: Some(applied),
+            ..ClusterView::default()
+        };
+        let told = |live: &ClusterFeed| String::from_utf8_lossy(&live.cluster.borrow()).into_owned();
+        live.tell(view(1, 1), &mut last);
+        assert!(told(&live).starts_with("event: cluster\ndata: {\"enabled\":true,"), "{}", told(&live));
+        live.tell(view(1, 2), &mut last);
+        assert!(told(&live).contains("\"appliedIndex\":1"), "{}", told(&live));
+        live.tell(view(2, 3), &mut last);
+        assert!(told(&live).contains("\"appliedIndex\":3"), "{}", told(&live));
+        last = last.map(|(view, at)| (view, at - FIGURES));
+        live.tell(view(2, 4), &mut last);
+        assert!(told(&live).contains("\"appliedIndex\":4"), "{}", told(&live));
+    }
+    #[test]
+    fn the_journal_is_told_in_order_and_bounded() {
+        let live = ClusterFeed::default();
+        let entry = |rev: u64| Bytes::from(format!("{{\"rev\":{rev}}}"));
+        live.note((1..=3).rev().map(entry).collect(), true);
+        live.note((4..=JOURNAL as u64 + 1).map(entry).collect(), false);
+        let journal = live.journal.borrow().clone();
+        assert_eq!((journal.len(), journal[0].0, journal[JOURNAL - 1].0), (JOURNAL, 2, JOURNAL as u64 + 1));
+    }
+}

@@ -1,0 +1,49 @@
+//! What a connection speaks: TLS only, where the node has a certificate. Who speaks in the clear there is told so.
+
+use std::io;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::Response;
+use rustls::ServerConfig;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
+
+use crate::error::Error;
+use crate::http::conn::connection::Wire;
+use crate::http::response;
+use crate::peers::{SPEAKS_TLS, not_let_in};
+
+/// The bytes of requests and answers.
+pub type Channel = Either<Wire<TcpStream>, Encrypted>;
+/// The same, encrypted on their way.
+pub type Encrypted = Box<TlsStream<Wire<TcpStream>>>;
+
+/// The first byte of a TLS handshake; no request of HTTP begins with it.
+const HANDSHAKE: u8 = 0x16;
+
+/// Where a connection goes on: the flag says that it has to be told to speak TLS.
+///
+/// # Errors
+/// Those of the connection and of the handshake.
+pub async fn open(
+    stream: TcpStream,
+    tls: Option<Arc<ServerConfig>>,
+    wire: impl FnOnce(TcpStream) -> Wire<TcpStream>,
+) -> io::Result<(Channel, bool)> {
+    let Some(tls) = tls else { return Ok((Either::Left(wire(stream)), false)) };
+    let mut first = [0];
+    if stream.peek(&mut first).await? > 0 && first != [HANDSHAKE] {
+        return Ok((Either::Left(wire(stream)), true));
+    }
+    let encrypted = TlsAcceptor::from(tls).accept(wire(stream)).await?;
+    Ok((Either::Right(Box::new(encrypted)), false))
+}
+
+/// What is answered in the clear.
+pub fn speaks_tls() -> Response<Body> {
+    let message = "this port accepts only TLS: use https:// instead of http://";
+    response::error(not_let_in(SPEAKS_TLS, Error::bad_request(message)))
+}

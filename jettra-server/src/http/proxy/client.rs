@@ -1,0 +1,89 @@
+//! The sending side of the proxy.
+
+use std::time::Duration;
+
+use axum::http::{Method, StatusCode};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+
+use super::messages::{REQUEST_HEADERS, RESPONSE_HEADERS, Relayed, Reply, select};
+use crate::error::{Error, Result};
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::service::relay::{self, Caller, Owner};
+use crate::service::{Service, transactions};
+use crate::state::MemberDoc;
+
+/// The routes that take a body and change nothing.
+const READ_ONLY_POSTS: [&str; 4] = ["/api/query", "/api/aggregate", "/api/rules/check", "/api/backup/verify"];
+
+/// The node that owns the request's transaction, if it is another one and the service cannot relay to it yet.
+pub fn transaction_owner(service: &Service, request: &Request) -> Option<Box<Owner>> {
+    let id = request.query.get("tx").or_else(|| request.query.get("txID")).filter(|id| !id.is_empty())?;
+    Owner::of(service, id).filter(|_| !relay::is_supported(service))
+}
+
+/// Forwards a request of a transaction to its owner.
+///
+/// # Errors
+/// `not_found` if the owner has exited; `unavailable` or `timeout` if it does not respond.
+pub async fn to_owner(service: &Service, owner: &Owner, request: &Request) -> Result<Response> {
+    let context = &request.context;
+    let error = match send(service, &owner.member, request, None, context.call.left()).await {
+        Ok(response) => return Ok(response),
+        Err(error) => error,
+    };
+    match request.path.as_str() {
+        "/api/tx/commit" => {
+            let commit = transactions::resolve_relayed_commit(service, context, owner, error).await?;
+            Response::status_with_rev("committed", commit.rev)
+        }
+        "/api/tx/rollback" => {
+            transactions::resolve_relayed_rollback(service, context, owner, error).await?;
+            Response::status_only("rolledback")
+        }
+        _ => Err(owner.explain(error).await),
+    }
+}
+
+/// Forwards a request that `member` must serve from its own files, without consulting other nodes.
+///
+/// # Errors
+/// `unavailable` or `timeout` if it does not respond within `timeout`.
+pub async fn to_member(
+    service: &Service,
+    member: &MemberDoc,
+    request: &Request,
+    timeout: Duration,
+) -> Result<Response> {
+    send(service, member, request, Some(("here", "true")), timeout).await
+}
+
+async fn send(
+    service: &Service,
+    member: &MemberDoc,
+    request: &Request,
+    extra_parameter: Option<(&str, &str)>,
+    timeout: Duration,
+) -> Result<Response> {
+    let may_write = request.method != Method::GET && !READ_ONLY_POSTS.contains(&request.path.as_str());
+    let query = request.query.pairs().chain(extra_parameter).map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let relayed = Relayed {
+        method: request.method.to_string(),
+        path: request.path.clone(),
+        query: query.collect(),
+        headers: select(&request.headers, &REQUEST_HEADERS),
+        body: BASE64.encode(&request.body),
+        caller: Caller::new(&request.context, timeout),
+    };
+    let reply: Reply = relay::call_member(service, member, ("/raft/rpc/relay", relayed), timeout, may_write).await?;
+    let body = BASE64.decode(reply.body).map_err(|e| Error::internal(e.to_string()))?;
+    let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let mut response = Response::raw_json(body.into()).status(status);
+    for (name, value) in reply.headers {
+        if let Some(name) = RESPONSE_HEADERS.iter().find(|known| **known == name) {
+            response = response.header(name, value);
+        }
+    }
+    Ok(response)
+}

@@ -1,0 +1,8 @@
+//! Forwards a whole HTTP request to the node that must serve it: the one that has a backup file or, below feature level 8,
+//! the one that owns a transaction.
+
+pub mod client;
+mod messages;
+pub mod server;
+
+pub use self::messages::Relayed;

@@ -1,0 +1,281 @@
+//! A handler's response, and errors as JSON.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::header::{CONTENT_TYPE, RETRY_AFTER};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use jettra_client::wire::{ErrorCode, StatusAnswer};
+use serde::Serialize;
+
+use crate::error::{Error, Result};
+use crate::http::conn::connection::Connection;
+use crate::http::conn::response_body;
+use crate::peers::NOT_LET_IN;
+use crate::service::documents::Written;
+use crate::service::query::QueryResult;
+use crate::service::response_budget::{BudgetPermit, ResponseBudget};
+use crate::service::stream::{Chunk, ChunkStream, Output};
+
+/// A response as the HTTP library takes it.
+pub type HttpResponse = axum::http::Response<Body>;
+
+/// Headers that an answer has, with those of the gate and of HTTP itself.
+const USUAL_HEADERS: usize = 12;
+
+/// What a handler answers: with status 200, unless it is a page that the client has already.
+pub struct Response {
+    status: StatusCode,
+    pub(super) content_type: &'static str,
+    content: Content,
+    /// Its share of what answers may take, where it has one already.
+    permit: Option<BudgetPermit>,
+    pub(super) etag: Option<u64>,
+    /// The log index that the answer reflects; applied now, where absent.
+    pub(super) index: Option<u64>,
+    pub(super) headers: Vec<(&'static str, String)>,
+}
+
+/// What an answer says.
+enum Content {
+    Whole(Bytes),
+    /// Written while it is sent.
+    Stream(Body),
+}
+
+impl Response {
+    /// A value as compact JSON.
+    ///
+    /// # Errors
+    /// `internal` when it cannot be written.
+    pub fn json(value: &impl Serialize) -> Result<Self> {
+        let body =
+            serde_json::to_vec(value).map_err(|e| Error::internal(format!("failed to serialize the response: {e}")))?;
+        Ok(Self::raw("application/json", body.into()))
+    }
+
+    /// JSON that stands written already.
+    pub fn raw_json(body: Bytes) -> Self {
+        Self::raw("application/json", body)
+    }
+
+    /// `{"status": status}`.
+    pub fn status_only(status: &str) -> Result<Self> {
+        Self::json(&StatusAnswer { status: status.to_owned(), rev: None })
+    }
+
+    /// `{"status": status, "rev": rev}`.
+    pub fn status_with_rev(status: &str, rev: u64) -> Result<Self> {
+        Self::json(&StatusAnswer { status: status.to_owned(), rev: Some(rev) })
+    }
+
+    /// The result of a query, with its position and cursor in headers. `render` makes the body.
+    pub fn query<T>(result: QueryResult<T>, render: impl FnOnce(T) -> Result<Self>) -> Result<Self> {
+        let mut response = render(result.value)?;
+        if let Some(position) = result.position {
+            response.index = Some(position.index);
+            response.headers.extend(position.rev.map(|rev| ("x-jettra-rev", rev.to_string())));
+        }
+        response.headers.extend(result.next.map(|next| ("x-jettra-next", next)));
+        Ok(response)
+    }
+
+    /// The result of a query whose output is JSON.
+    pub fn query_output(result: QueryResult<Output>) -> Result<Self> {
+        Self::query(result, |output| Ok(Self::output(output)))
+    }
+
+    /// Adds the log index of a write, and the indexes that were created for it.
+    #[must_use]
+    pub fn written(self, written: &Written) -> Self {
+        let (response, created) = (self.index(written.index), &written.created_indexes);
+        if created.is_empty() { response } else { response.header("x-jettra-indexes", created.join(", ")) }
+    }
+
+    /// Bytes of any type.
+    pub fn raw(content_type: &'static str, body: Bytes) -> Self {
+        let status = StatusCode::OK;
+        let (content, headers) = (Content::Whole(body), Vec::new());
+        Response { status, content_type, content, permit: None, etag: None, index: None, headers }
+    }
+
+    /// That what was asked for is not there, as of `index`: who watches on from it is told when it comes.
+    ///
+    /// # Errors
+    /// `internal` when it cannot be written.
+    pub fn missing(why: Error, index: u64) -> Result<Self> {
+        Ok(Self::json(&why.into_body())?.status(StatusCode::NOT_FOUND).index(index))
+    }
+
+    /// Its body, where it is all there.
+    pub(super) fn whole(&self) -> Option<&Bytes> {
+        if let Content::Whole(body) = &self.content { Some(body) } else { None }
+    }
+
+    /// JSON that is complete, or that is produced while it is sent.
+    pub fn output(output: Output) -> Self {
+        match output {
+            Output::Complete(bytes) => Self::raw_json(bytes),
+            Output::Stream(chunks) => {
+                Response { content: Content::Stream(body(chunks)), ..Self::raw_json(Bytes::new()) }
+            }
+        }
+    }
+
+    /// Server-Sent Events.
+    pub fn events(chunks: ChunkStream) -> Self {
+        Response { content_type: "text/event-stream", ..Self::output(Output::Stream(chunks)) }
+            .header("cache-control", "no-cache")
+    }
+
+    /// The same, whose bytes are counted already.
+    #[must_use]
+    pub(super) fn permit(mut self, permit: Option<BudgetPermit>) -> Self {
+        self.permit = permit;
+        self
+    }
+
+    /// The same with `ETag: "<rev>"`.
+    #[must_use]
+    pub fn etag(mut self, rev: u64) -> Self {
+        self.etag = Some(rev);
+        self
+    }
+
+    /// The same with the log index that it reflects.
+    #[must_use]
+    pub fn index(mut self, index: u64) -> Self {
+        self.index = Some(index);
+        self
+    }
+
+    /// The same with another status.
+    #[must_use]
+    pub fn status(mut self, status: StatusCode) -> Self {
+        self.status = status;
+        self
+    }
+
+    /// The same with a further header.
+    #[must_use]
+    pub fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
+        self.headers.push((name, value.into()));
+        self
+    }
+
+    /// The response on a connection, counted among the answers under way where there is a `room` for it.
+    ///
+    /// # Errors
+    /// `busy` where there is no room for it, and it may be refused.
+    pub(super) fn into_response_on(
+        mut self,
+        by: &Arc<Connection>,
+        budget: Option<&ResponseBudget>,
+        may_refuse: bool,
+    ) -> Result<HttpResponse> {
+        let body = match std::mem::replace(&mut self.content, Content::Whole(Bytes::new())) {
+            Content::Whole(bytes) => response_body::whole(bytes, self.permit.take(), budget, may_refuse, by)?,
+            // A part of it would look whole, unless its length is told.
+            Content::Stream(_)
+                if !by.shows_breaks() && !self.headers.iter().any(|(name, _)| *name == "content-length") =>
+            {
+                return Err(Error::bad_request(
+                    "this response is streamed, which requires HTTP/1.1 (nginx: proxy_http_version 1.1)",
+                ));
+            }
+            Content::Stream(body) => response_body::written(body, by),
+        };
+        self.content = Content::Stream(body);
+        Ok(self.into_response())
+    }
+
+    pub(super) fn into_response(self) -> HttpResponse {
+        let mut response = HttpResponse::new(match self.content {
+            Content::Whole(bytes) => Body::from(bytes),
+            Content::Stream(body) => body,
+        });
+        *response.status_mut() = self.status;
+        let headers = response.headers_mut();
+        headers.reserve(USUAL_HEADERS);
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.content_type));
+        if let Some(rev) = self.etag {
+            insert(headers, "etag", format!("\"{rev}\""));
+        }
+        if let Some(index) = self.index {
+            insert(headers, "x-jettra-index", index.to_string());
+        }
+        for (name, value) in self.headers {
+            insert(headers, name, value);
+        }
+        response
+    }
+}
+
+/// Turns chunks into a body. Unless they end with [`Chunk::End`], the body fails, which breaks the connection: a client
+/// must not take a truncated response for a complete one.
+fn body(chunks: ChunkStream) -> Body {
+    Body::from_stream(futures_util::stream::unfold(Some(chunks), |chunks| async move {
+        let mut chunks = chunks?;
+        let reason = match chunks.next().await {
+            Some(Chunk::Bytes(bytes)) => return Some((Ok(bytes), Some(chunks))),
+            Some(Chunk::End) => return None,
+            Some(Chunk::Aborted(reason)) => reason,
+            None => "the response was aborted",
+        };
+        Some((Err(std::io::Error::other(reason)), None))
+    }))
+}
+
+/// Adds a header whose value may come from configuration; one that cannot be a header is left out.
+pub fn insert(headers: &mut HeaderMap, name: &'static str, value: impl Into<Bytes>) {
+    if let Ok(value) = HeaderValue::from_maybe_shared(value.into()) {
+        headers.insert(name, value);
+    }
+}
+
+/// An error as its JSON body, with the status of its code.
+pub fn error(e: Error) -> HttpResponse {
+    let e = if e.code() == ErrorCode::Internal { with_log_id(e) } else { e };
+    let method_exists = e.detail("allowed").is_some();
+    let status = if e.code() == ErrorCode::Unsupported && method_exists { 405 } else { e.code().status() };
+    let retry = match e.code() {
+        ErrorCode::Busy => Some(e.detail("retryAfter").and_then(serde_json::Value::as_u64).unwrap_or(1)),
+        ErrorCode::NoLeader | ErrorCode::Unavailable => Some(1),
+        _ => None,
+    };
+    let unauthorized = e.code() == ErrorCode::Unauthorized && e.detail(NOT_LET_IN).is_none();
+    let body = serde_json::to_vec(&e.into_body()).unwrap_or_default();
+    let mut response = HttpResponse::new(Body::from(body));
+    *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    if let Some(seconds) = retry {
+        headers.insert(RETRY_AFTER, seconds.into());
+    }
+    if unauthorized {
+        headers.insert("www-authenticate", HeaderValue::from_static("Basic realm=\"JettraDB\""));
+    }
+    response
+}
+
+/// What went wrong inside goes to the log; the caller gets the log line's id.
+fn with_log_id(e: Error) -> Error {
+    let id = crate::sys::random::hex::<6>();
+    tracing::error!(id, error = e.message(), "a request failed with an internal error");
+    Error::internal(format!("internal error: the node's log has the cause under the id {id}")).with("id", id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_streamed_body_is_complete_only_if_its_producer_ended_it() {
+        for (last, is_complete) in [(Some(Chunk::End), true), (Some(Chunk::Aborted("disk")), false), (None, false)] {
+            let chunks = futures_util::stream::iter([Chunk::Bytes(Bytes::from_static(b"[1"))].into_iter().chain(last));
+            assert_eq!(axum::body::to_bytes(body(chunks.boxed()), 100).await.is_ok(), is_complete);
+        }
+    }
+}

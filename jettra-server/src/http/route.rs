@@ -1,0 +1,194 @@
+//! A row of the route table, and the checks that follow from it.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use axum::http::header::CONTENT_ENCODING;
+use axum::http::{HeaderMap, Method};
+use jettra_client::nearest;
+
+use super::app::App;
+use super::request::{Query, Request};
+use super::response::Response;
+use crate::auth::Role;
+use crate::document::names::shown;
+use crate::error::{Error, Result};
+
+/// Who may use a route.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// Everybody.
+    Public,
+    /// The user that the node runs as, on this machine, without credentials, others as administrators, unless configured.
+    Machine,
+    /// Users with at least this role, which is one of [`crate::service::access`]. Others are rejected before their body is read.
+    Role(Role),
+}
+
+/// What a route does, and with it the query parameters that it takes beside its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// Files and probes: whatever parameters a browser or a load balancer adds are left alone.
+    Page,
+    /// Answers from this node alone.
+    Plain,
+    /// Reads the replicated state, as new as is asked for.
+    Read,
+    /// Changes the replicated state.
+    Write,
+    /// The same, from a body that is read piece by piece, however long it is.
+    Upload,
+    /// Changes one document; takes a condition in `If-Match` or `If-None-Match`.
+    WriteOne,
+    /// Changes who belongs to the cluster; may be asked what it would do.
+    Membership,
+}
+
+impl Kind {
+    /// The parameters that every route of this kind takes.
+    pub fn parameters(self) -> &'static [&'static str] {
+        match self {
+            Kind::Page => &[],
+            Kind::Plain | Kind::Write | Kind::Upload | Kind::WriteOne => &["timeout?", "forward?"],
+            Kind::Read => &["consistency?", "min_index?", "max_lag?", "timeout?", "forward?"],
+            Kind::Membership => &["dry_run?", "timeout?", "forward?"],
+        }
+    }
+}
+
+pub type Handler = fn(Arc<App>, Request) -> Pin<Box<dyn Future<Output = Result<Response>> + Send>>;
+
+/// One row of an area's table.
+pub struct Route {
+    pub method: Method,
+    pub path: &'static str,
+    pub access: Access,
+    pub kind: Kind,
+    /// For the OpenAPI document: what it does.
+    pub summary: &'static str,
+    /// The query parameters beside those of its kind; a trailing `?` marks an optional one. Others are refused.
+    pub own_parameters: &'static [&'static str],
+    /// The member of its body that names the database that it touches; empty where none does.
+    pub body_database: &'static str,
+    pub handler: Handler,
+}
+
+/// Where a request says which database it touches.
+pub enum Database {
+    None,
+    Path,
+    Query(&'static str),
+    Body(&'static str),
+}
+
+impl Route {
+    /// All query parameters that it takes; a trailing `?` marks an optional one.
+    pub fn parameters(&self) -> impl Iterator<Item = &'static str> {
+        self.own_parameters.iter().chain(self.kind.parameters()).copied()
+    }
+
+    /// Where it is said which database a request touches: for that one its user needs the right.
+    pub fn database(&self) -> Database {
+        let in_query = self.own_parameters.iter().map(|name| name.trim_end_matches('?'));
+        match in_query.clone().find(|name| matches!(*name, "db" | "database")) {
+            _ if self.path.contains("{db}") => Database::Path,
+            _ if !self.body_database.is_empty() => Database::Body(self.body_database),
+            Some(name) => Database::Query(name),
+            None => Database::None,
+        }
+    }
+
+    /// Refuses what the route does not know, so that nothing is ignored that a client asks for.
+    pub fn check(&self, query: &Query, headers: &HeaderMap) -> Result<()> {
+        if self.kind == Kind::Page {
+            return Ok(());
+        }
+        self.check_parameters(query)?;
+        let unheard = self.unsupported_conditions();
+        if let Some(name) = unheard.iter().find(|name| headers.contains_key(**name)) {
+            return Err(Error::bad_request(format!(
+                "{} {} does not support {name}: leave it out; only single-document writes accept a revision, in If-Match",
+                self.method, self.path
+            )));
+        }
+        // An upload decodes its body itself, and no route reads the body of a GET.
+        if self.kind == Kind::Upload || self.method == Method::GET {
+            return Ok(());
+        }
+        let encoding = headers.get_all(CONTENT_ENCODING).iter().find(|value| !is_unencoded(value.as_bytes()));
+        if let Some(encoding) = encoding {
+            return Err(Error::bad_request(format!(
+                "Content-Encoding: {} is not supported on this route: send the body uncompressed",
+                shown(&String::from_utf8_lossy(encoding.as_bytes()))
+            )));
+        }
+        Ok(())
+    }
+
+    /// The conditional headers that the route rejects, because ignoring them could lose data.
+    pub fn unsupported_conditions(&self) -> &'static [&'static str] {
+        match self.kind {
+            Kind::WriteOne => &["if-unmodified-since"],
+            // A resumed download would join the ranges of two different files.
+            _ if self.path == "/api/backup/download" => &["if-match", "if-unmodified-since"],
+            // A read returns the current state with its ETag, whatever the condition.
+            _ if self.method == Method::GET => &[],
+            _ => &["if-match", "if-none-match", "if-unmodified-since"],
+        }
+    }
+
+    /// Whether the route accepts a parameter that has no effect on it. Clients send these with every request, and the
+    /// first release accepted them everywhere.
+    fn tolerates(&self, name: &str) -> bool {
+        match name {
+            // A cache buster, and the options of reads, which cannot weaken a write or a cluster call.
+            "_" | "consistency" | "min_index" | "max_lag" => true,
+            // A count is the total of all pages of the same query.
+            "limit" | "offset" | "after" | "fields" if self.path == "/api/count" => true,
+            // Monitoring systems add parameters of their own.
+            _ => self.access == Access::Machine || self.path == "/api/openapi.json",
+        }
+    }
+
+    fn check_parameters(&self, query: &Query) -> Result<()> {
+        let known = || self.parameters().map(|name| name.trim_end_matches('?'));
+        let is_unknown = |name: &&str| known().all(|known| known != *name) && !self.tolerates(name);
+        let unknown = query.names().filter(is_unknown).min();
+        let Some(unknown) = unknown else { return Ok(()) };
+        let takes: Vec<&str> = known().collect();
+        Err(Error::bad_request(format!(
+            "{} {} takes no parameter {}{}; it takes {}",
+            self.method,
+            self.path,
+            shown(unknown),
+            nearest(unknown, known()).map_or_else(String::new, |name| format!(" (did you mean {name}?)")),
+            takes.join(", ")
+        )))
+    }
+}
+
+/// Whether a `Content-Encoding` leaves the body as it is. Some HTTP libraries send the charset in this header.
+fn is_unencoded(encoding: &[u8]) -> bool {
+    ["", "identity", "none", "utf-8", "utf8", "ascii", "us-ascii", "iso-8859-1"]
+        .iter()
+        .any(|name| encoding.eq_ignore_ascii_case(name.as_bytes()))
+}
+
+/// A row: `route!(GET "/api/count", Access::Role(READ), Read, ["db", "col"], "counts", count)`. Where the body names the database:
+/// `route!(POST "/api/cols" of "database", …)`.
+macro_rules! route {
+    ($method:ident $path:literal $(of $field:literal)?, $access:expr, $kind:ident, [$($parameter:literal),*], $summary:literal, $handler:path) => {
+        crate::http::route::Route {
+            method: axum::http::Method::$method,
+            path: $path,
+            access: $access,
+            kind: crate::http::route::Kind::$kind,
+            summary: $summary,
+            own_parameters: &[$($parameter),*],
+            body_database: [$($field,)? ""][0],
+            handler: |app, request| Box::pin(async move { $handler(&app, request).await }),
+        }
+    };
+}
+pub(crate) use route;

@@ -1,0 +1,158 @@
+//! Creates, lists, downloads, verifies, deletes and restores backups.
+
+mod peers;
+mod range;
+mod schedule;
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use self::peers::Location;
+use self::range::ByteRange;
+use crate::backup::file::Manifest;
+use crate::backup::shelf::by_time;
+use crate::document::DatabaseName;
+use crate::error::Result;
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::http::upload::Upload;
+use crate::service::access::ADMINISTER;
+use crate::service::backups;
+use crate::service::restore::{RestoreOptions, Restored};
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(POST "/api/backup", Access::Role(ADMINISTER), Plain, ["db?"], "writes a backup of a database, or of all, on this node", create),
+    route!(GET "/api/backups", Access::Role(ADMINISTER), Plain, ["detail?", "here?"], "the backups on all nodes, newest last", list),
+    route!(GET "/api/backup/download", Access::Role(ADMINISTER), Plain, ["file", "here?"], "a backup's bytes; takes Range", download),
+    route!(POST "/api/backup/verify", Access::Role(ADMINISTER), Plain, ["file", "here?"], "reads a backup to its end and checks all of it", verify),
+    route!(DELETE "/api/backup", Access::Role(ADMINISTER), Plain, ["file", "here?"], "removes a backup", delete),
+    route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], "when backups of all are made by themselves, and the last one", schedule::get),
+    route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], "has them made: {\"every\":\"6h\",\"keep\":28,\"to\":\"dir\"}, or copied to \"s3://bucket/folder\"; \"every\": null ends it", schedule::set),
+    route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], "puts a database of a backup in the place of the one that is there, in one step: {\"file\",\"db\",\"from\"?}; or one collection beside the others: \"col\", \"as\"?; as it was before: \"at\"; without TTL indexes: \"ttl\": false", restore),
+    route!(GET "/api/restore", Access::Role(ADMINISTER), Plain, [], "what is being restored: how many documents of each are there", restoring),
+    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], "the same from a backup that is sent", upload),
+];
+
+async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+    request.reject_idempotency_key()?;
+    let db = request.query.non_empty("db").map(|db| DatabaseName::parse(&db)).transpose()?;
+    Response::json(&backups::create(&app.service, &request.context, db).await?)
+}
+
+async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (detail, node) = (request.query.flag("detail")?, app.service.cluster.name());
+    let local = backups::list(&app.service, &request.context)?;
+    let describe =
+        |(name, bytes)| if detail { json!({ "file": name, "bytes": bytes, "node": node }) } else { json!(name) };
+    let mut all: Vec<Value> = local.files.into_iter().map(describe).collect();
+    if detail && let Some((name, records)) = local.in_progress {
+        all.push(json!({ "file": name, "node": node, "records": records, "state": "being written" }));
+    }
+    if !request.query.flag("here")? {
+        for member in peers::other_members(&app.service)? {
+            // The backups of an unreachable member could not be used now.
+            all.extend(peers::list(&app.service, &request, &member, detail).await.unwrap_or_default());
+        }
+        let name = |backup: &Value| backup.as_str().or_else(|| backup["file"].as_str()).unwrap_or_default().to_owned();
+        all.sort_by_cached_key(|backup| by_time(&name(backup)));
+        // Nodes may share a directory.
+        all.dedup_by(|a, b| name(a) == name(b) && a["bytes"] == b["bytes"]);
+    }
+    Response::json(&all)
+}
+
+async fn download(app: &Arc<App>, request: Request) -> Result<Response> {
+    let name = request.query.required("file")?.to_owned();
+    let backup = match peers::locate(&app.service, &request, &name).await? {
+        Location::Local(backup) => backup,
+        Location::Remote(member) => return peers::download(&app.service, *member, request, name).await,
+    };
+    let length = backup.size()?;
+    let Some(range) = ByteRange::of(request.header("range")?, length) else { return ByteRange::missing(length) };
+    let output = backup.read(&app.service, &request.context, range.from..range.end).await?;
+    Ok(range.head(Response::output(output), length, &name))
+}
+
+async fn verify(app: &Arc<App>, request: Request) -> Result<Response> {
+    match peers::locate(&app.service, &request, request.query.required("file")?).await? {
+        Location::Local(backup) => {
+            let Manifest { documents, rev, .. } = backup.verify().await?;
+            Response::json(&json!({ "status": "verified", "documents": documents, "rev": rev }))
+        }
+        Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
+    }
+}
+
+async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
+    match peers::locate(&app.service, &request, request.query.required("file")?).await? {
+        Location::Local(backup) => backup.delete(&app.service).await.and_then(|()| Response::status_only("deleted")),
+        Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RestoreBody {
+    file: String,
+    #[serde(alias = "database")]
+    db: String,
+    from: Option<String>,
+    #[serde(alias = "collection")]
+    col: Option<String>,
+    #[serde(rename = "as")]
+    name: Option<String>,
+    at: Option<Value>,
+    ttl: Option<bool>,
+}
+
+async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
+    let RestoreBody { file, db, from, col, name, at, ttl } = request.json()?;
+    let at = at.map(|at| at.as_str().map_or_else(|| at.to_string(), str::to_owned));
+    let collection = (col.as_deref(), name.as_deref());
+    let options = RestoreOptions::parse(DatabaseName::parse(&db)?, from, collection, at.as_deref(), ttl)?;
+    if backups::was_restored(&app.service, &request.context).await? {
+        return Response::status_only("restored");
+    }
+    match peers::locate(&app.service, &request, &file).await? {
+        Location::Local(backup) => restored(None, backup.restore(&app.service, &request.context, options).await?),
+        Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
+    }
+}
+
+async fn upload(app: &Arc<App>, request: Request) -> Result<Response> {
+    request.reject_idempotency_key()?;
+    let query = &request.query;
+    let (from, collection) = (query.get("from").map(str::to_owned), (query.get("col"), query.get("as")));
+    let ttl = query.parsed("ttl", "true or false")?;
+    let options = RestoreOptions::parse(query.database()?, from, collection, query.get("at"), ttl)?;
+    let (compression, file) =
+        (request.header("content-encoding")?.unwrap_or_default().to_owned(), Upload::of(&request)?);
+    let (name, result) = backups::restore_upload(&app.service, &request.context, options, compression, file).await?;
+    restored(Some(name), result)
+}
+
+fn restored(file: Option<String>, restored: Restored) -> Result<Response> {
+    let mut body = json!({ "status": "restored" });
+    if let Some(file) = file {
+        body["file"] = file.into();
+    }
+    body["documents"] = restored.documents.into();
+    body["versions"] = "left out".into();
+    if !restored.ttl_left_out.is_empty() {
+        body["ttlLeftOut"] = restored.ttl_left_out.into();
+    }
+    if restored.failed > 0 {
+        body["failed"] = restored.failed.into();
+        body["errors"] = restored.errors.into();
+    }
+    Response::json(&body)
+}
+
+async fn restoring(app: &Arc<App>, request: Request) -> Result<Response> {
+    let counts = backups::restores_in_progress(&app.service, &request.context)?;
+    Response::json(&counts.into_iter().map(|documents| json!({ "documents": documents })).collect::<Vec<_>>())
+}

@@ -1,0 +1,123 @@
+//! `POST /api/batch`: atomic writes to any collections.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
+use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+
+use crate::auth::Principal;
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch};
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::request::not_one_of;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::limits;
+use crate::service::access;
+use crate::service::access::WRITE;
+use crate::service::documents::{self, fresh_id};
+use crate::state::{Action, Condition, Write};
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(POST "/api/batch" of "db", Access::Role(WRITE), Write, ["tx?"], "writes documents of any collections, all or none", batch),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Batch {
+    operations: Vec<Operation>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Operation {
+    op: String,
+    db: String,
+    col: String,
+    id: Option<String>,
+    doc: Option<Box<RawValue>>,
+    if_rev: Option<u64>,
+    if_absent: Option<bool>,
+}
+
+async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
+    let batch: Batch = request.json()?;
+    let limit = limits::BULK_DOCUMENTS;
+    if batch.operations.len() > limit {
+        let message = format!(
+            "the batch has {} operations, and the limit is {limit}: send several batches",
+            batch.operations.len()
+        );
+        return Err(Error::too_large(message).with("limit", limit as u64));
+    }
+    let writes = batch.operations.into_iter().enumerate().map(|(n, operation)| {
+        let write = operation.write(&request.context.principal, app.service.config.max_body_bytes);
+        write.map_err(|e| Error::new(e.code(), format!("operation {n}: {}", e.message())).with("operation", n as u64))
+    });
+    let writes = writes.collect::<Result<Vec<_>>>()?;
+    if writes.is_empty() {
+        return Err(Error::bad_request("operations: the list is empty"));
+    }
+    let is_one = writes.len() == 1;
+    let written =
+        documents::write_batch(&app.service, &request.context, writes).await.map_err(|error| match error.code() {
+            ErrorCode::Conflict | ErrorCode::ValidationFailed | ErrorCode::NotFound | ErrorCode::TooLarge
+                if is_one && error.detail("operation").is_none() =>
+            {
+                error.with("operation", 0)
+            }
+            _ => error,
+        })?;
+    let results: Vec<_> = written.results.iter().map(|result| json!({ "id": result.id, "rev": result.rev })).collect();
+    let response = Response::json(&json!({ "rev": written.rev, "results": results }))?;
+    Ok(response.written(&written))
+}
+
+impl Operation {
+    fn write(self, principal: &Principal, max_bytes: usize) -> Result<Write> {
+        let (db, col) = (DatabaseName::parse(&self.db)?, CollectionName::parse(&self.col)?);
+        access::check_write(principal, &db, &col)?;
+        let condition = match (self.if_rev, self.if_absent) {
+            (Some(_), Some(true)) => return Err(Error::bad_request("give if_rev or if_absent, not both")),
+            (Some(rev), _) => Some(Condition::Rev(rev)),
+            (None, Some(true)) => Some(Condition::Absent),
+            (None, _) => None,
+        };
+        let id = self.id.as_deref().map(DocumentId::parse).transpose()?;
+        let named = |id: Option<DocumentId>| {
+            id.ok_or_else(|| Error::bad_request(format!("{} needs the id of a document", self.op)))
+        };
+        let json = || {
+            let raw = self.doc.as_ref().ok_or_else(|| Error::bad_request(format!("{} needs a doc", self.op)))?;
+            Ok::<_, Error>(Bytes::copy_from_slice(raw.get().as_bytes()))
+        };
+        let action = match self.op.as_str() {
+            "save" => {
+                let document = Document::parse(&json()?, max_bytes)?;
+                Action::Save(match id {
+                    Some(id) => document.with_id(id)?,
+                    None => document.with_own_id(fresh_id)?,
+                })
+            }
+            "replace" => Action::Save(Document::parse(&json()?, max_bytes)?.with_id(named(id)?)?),
+            "patch" => {
+                let id = named(id)?;
+                Action::Update { patch: MergePatch::parse(&json()?, &id)?, id }
+            }
+            "delete" => Action::Delete { id: named(id)? },
+            "check" if condition.is_none() => {
+                return Err(Error::bad_request("check needs if_rev or if_absent"));
+            }
+            "check" => Action::Check { id: named(id)? },
+            other => return Err(not_one_of("op", other, "save, replace, patch, delete, check")),
+        };
+        if matches!(action, Action::Delete { .. } | Action::Check { .. }) && self.doc.is_some() {
+            return Err(Error::bad_request(format!("{} takes no doc", self.op)));
+        }
+        Ok(Write { db, col, action, condition })
+    }
+}

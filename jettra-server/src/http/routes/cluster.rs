@@ -1,0 +1,134 @@
+//! The status of the cluster, membership changes and the replicated settings.
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+
+use crate::cluster::ClusterCall;
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::{ADMINISTER, READ};
+use crate::service::admin;
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(GET "/api/cluster", Access::Role(READ), Plain, [], "the cluster as this node sees it", show),
+    route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], "makes the node at a URL a member; voter=false in the body: a read replica", register),
+    route!(POST "/api/cluster/promote", Access::Role(ADMINISTER), Membership, [], "makes a read replica a voter", promote),
+    route!(POST "/api/cluster/demote", Access::Role(ADMINISTER), Membership, [], "makes a voter a read replica", demote),
+    route!(POST "/api/cluster/deregister", Access::Role(ADMINISTER), Membership, [], "makes a node a member no more", deregister),
+    route!(POST "/api/cluster/stop", Access::Role(ADMINISTER), Membership, [], "ends a node's process", stop),
+    route!(POST "/api/cluster/pause", Access::Role(ADMINISTER), Membership, [], "lets a node lead no more; it stays a member and votes", pause),
+    route!(POST "/api/cluster/resume", Access::Role(ADMINISTER), Membership, [], "lets a paused node lead again", resume),
+    route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], "raises the feature level to what all members support", upgrade),
+    route!(GET "/api/cluster/settings", Access::Role(ADMINISTER), Read, [], "the replicated settings", settings),
+    route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], "changes those settings that the body names", change_settings),
+    route!(POST "/api/cluster/transfer", Access::Role(ADMINISTER), Membership, [], "hands leadership to a node", transfer),
+    route!(GET "/api/cluster/safe-to-stop", Access::Role(ADMINISTER), Plain, ["node"], "200 if a node may stop without cost to the majority, else 409", safe_to_stop),
+];
+
+async fn show(app: &Arc<App>, _: Request) -> Result<Response> {
+    Response::json(&app.service.cluster.view().await?)
+}
+
+#[derive(Deserialize)]
+struct Register {
+    url: Option<String>,
+    description: Option<String>,
+    voter: Option<bool>,
+}
+
+#[derive(Deserialize)]
+struct Node {
+    #[serde(alias = "id")]
+    node: Option<String>,
+    url: Option<String>,
+    #[serde(default)]
+    force: bool,
+}
+
+impl Node {
+    fn named(self) -> Result<(String, bool)> {
+        let node = self.node.or(self.url);
+        let node =
+            node.ok_or_else(|| Error::bad_request("node is missing: give a node's id, URL or host:port as \"node\""))?;
+        Ok((node, self.force))
+    }
+}
+
+pub(super) async fn register(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: Register = request.json()?;
+    let url = body.url.ok_or_else(|| Error::bad_request("url is missing: give the new node's URL as \"url\""))?;
+    if body.description.as_ref().is_some_and(|d| d.len() > 1000) {
+        return Err(Error::bad_request("description: must be at most 1000 bytes"));
+    }
+    let asked = Some(app.service.cluster.url().to_owned());
+    let (description, voter) = (body.description, body.voter);
+    run(app, &request, ClusterCall::Register { url, description, asked, voter }).await
+}
+
+async fn promote(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (node, _) = request.json::<Node>()?.named()?;
+    run(app, &request, ClusterCall::Promote { node }).await
+}
+
+async fn demote(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (node, _) = request.json::<Node>()?.named()?;
+    run(app, &request, ClusterCall::Demote { node }).await
+}
+
+pub(super) async fn deregister(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (node, force) = request.json::<Node>()?.named()?;
+    run(app, &request, ClusterCall::Deregister { node, force }).await
+}
+
+pub(super) async fn stop(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (node, force) = request.json::<Node>()?.named()?;
+    run(app, &request, ClusterCall::Stop { node, force }).await
+}
+
+async fn pause(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (node, _) = request.json::<Node>()?.named()?;
+    run(app, &request, ClusterCall::Pause { node }).await
+}
+
+async fn resume(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (node, _) = request.json::<Node>()?.named()?;
+    run(app, &request, ClusterCall::Resume { node }).await
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Upgrade {
+    feature_level: Option<u64>,
+}
+
+async fn upgrade(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: Upgrade = if request.body.is_empty() { Upgrade { feature_level: None } } else { request.json()? };
+    run(app, &request, ClusterCall::Upgrade { level: body.feature_level }).await
+}
+
+async fn settings(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (settings, index) = admin::settings(&app.service, &request.context).await?;
+    Ok(Response::json(&*settings)?.index(index))
+}
+
+async fn change_settings(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (settings, index) = admin::change_settings(&app.service, &request.context, request.json()?).await?;
+    Ok(Response::json(&*settings)?.index(index))
+}
+
+async fn safe_to_stop(app: &Arc<App>, request: Request) -> Result<Response> {
+    Response::json(&admin::check_safe_to_stop(&app.service, &request.context, request.query.required("node")?).await?)
+}
+
+async fn transfer(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (node, _) = request.json::<Node>()?.named()?;
+    run(app, &request, ClusterCall::Transfer { node }).await
+}
+
+async fn run(app: &App, request: &Request, call: ClusterCall) -> Result<Response> {
+    Response::json(&admin::run(&app.service, &request.context, call, request.query.flag("dry_run")?).await?)
+}

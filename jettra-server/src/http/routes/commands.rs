@@ -1,0 +1,135 @@
+//! `POST /api/command`: a statement in SQL, JQL or mongosh syntax.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, de};
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use crate::dialect;
+use crate::error::Result;
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::request::required;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::READ;
+use crate::service::indexes::{CreationStatus, IndexCreation};
+use crate::service::query::JsonArray;
+use crate::service::statements::{self, StatementResult, WriteSummary};
+use crate::service::update_many::UpdateResult;
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(POST "/api/command", Access::Role(READ), Read, ["db", "tx?"], "SQL, JQL or Mongo shell text: {\"command\":\"…\",\"params\":[…]}", command),
+];
+
+#[derive(Deserialize)]
+struct Body {
+    command: Option<String>,
+    #[serde(default)]
+    params: Parameters,
+}
+
+/// The `params` of a command. Parsing stops at the limit, before a long list takes memory.
+#[derive(Default)]
+struct Parameters(Vec<Box<RawValue>>);
+
+impl<'de> Deserialize<'de> for Parameters {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Parameters::default())
+    }
+}
+
+impl<'de> de::Visitor<'de> for Parameters {
+    type Value = Parameters;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a sequence")
+    }
+
+    fn visit_seq<A: de::SeqAccess<'de>>(mut self, mut values: A) -> Result<Parameters, A::Error> {
+        while let Some(value) = values.next_element()? {
+            if self.0.len() == dialect::MAX_PARAMETERS {
+                let limit = dialect::MAX_PARAMETERS;
+                return Err(de::Error::custom(format!(
+                    "params has more than {limit} values, which no command can use"
+                )));
+            }
+            self.0.push(value);
+        }
+        Ok(self)
+    }
+}
+
+async fn command(app: &Arc<App>, request: Request) -> Result<Response> {
+    let db = request.query.database()?;
+    let Body { command, params } = request.json()?;
+    let (text, format) = (required(command, "command")?, JsonArray::default());
+    match statements::execute(&app.service, &request.context, db, text, params.0, format).await? {
+        StatementResult::Rows(output) | StatementResult::Value(output) => Response::query_output(output),
+        StatementResult::Count(count) => {
+            Response::query(count, |count| Response::json(&json!({ "message": count.to_string(), "count": count })))
+        }
+        StatementResult::Write(summary) => {
+            let (body, index) = render(summary);
+            Ok(index.into_iter().fold(Response::json(&body)?, Response::index))
+        }
+    }
+}
+
+/// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.
+fn render(summary: WriteSummary) -> (Value, Option<u64>) {
+    match summary {
+        WriteSummary::Inserted { ids, rev, index } => {
+            let message = if let [id] = &ids[..] { id.clone() } else { documents(ids.len() as u64) };
+            (json!({ "message": message, "count": ids.len(), "ids": ids, "rev": rev }), Some(index))
+        }
+        WriteSummary::Updated(result) => {
+            let body = match &result.upserted {
+                Some(id) => json!({ "message": "1 document inserted", "count": 0, "modified": 0, "upserted": id }),
+                None => {
+                    let message = format!("{} updated", documents(result.matched));
+                    json!({ "message": message, "count": result.matched, "modified": result.written })
+                }
+            };
+            with_rev(body, &result)
+        }
+        WriteSummary::Deleted(result) => {
+            let message = format!("{} deleted", documents(result.matched));
+            with_rev(json!({ "message": message, "count": result.matched }), &result)
+        }
+        WriteSummary::IndexCreated { target, creation: IndexCreation { status, index, ttl } } => {
+            let message = match status {
+                CreationStatus::Created => format!("Index created on {target}"),
+                _ => format!("Index on {target} is still being built: GET /api/index shows its progress"),
+            };
+            let body = match ttl {
+                Some(ttl) => json!({ "message": format!("{message}; {ttl}"), "ttl": ttl }),
+                None => json!({ "message": message }),
+            };
+            (body, Some(index))
+        }
+        WriteSummary::IndexDropped { collection, name, missing, index } => {
+            let message = match (missing, name) {
+                (Some(missing), _) => format!("There is no index {missing} on {collection}"),
+                (None, Some(name)) => format!("Index {name} dropped from {collection}"),
+                (None, None) => format!("Index dropped from {collection}"),
+            };
+            (json!({ "message": message }), index)
+        }
+        WriteSummary::CollectionDropped { collection, index } => {
+            (json!({ "message": format!("Collection {collection} dropped") }), Some(index))
+        }
+    }
+}
+
+fn documents(count: u64) -> String {
+    format!("{count} {}", if count == 1 { "document" } else { "documents" })
+}
+
+fn with_rev(mut body: Value, result: &UpdateResult) -> (Value, Option<u64>) {
+    if let Some(rev) = result.rev {
+        body["rev"] = rev.into();
+    }
+    (body, Some(result.index))
+}

@@ -1,0 +1,102 @@
+//! Databases and collections.
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::Result;
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::request::required;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, READ};
+use crate::service::catalog;
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(GET "/api/dbs", Access::Role(READ), Read, [], "the databases, by name", list),
+    route!(POST "/api/dbs", Access::Role(ADMINISTER), Write, [], "makes a database", create),
+    route!(DELETE "/api/dbs", Access::Role(ADMINISTER), Write, ["name"], "drops a database", delete),
+    route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], "renames a database", rename),
+    route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], "a database's collections", collections),
+    route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], "makes a collection", create_collection),
+    route!(DELETE "/api/cols", Access::Role(CHANGE_SCHEMA), Write, ["database", "collection"], "drops a collection", delete_collection),
+    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], "renames a collection", rename_collection),
+];
+
+async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (databases, index) = catalog::databases(&app.service, &request.context).await?;
+    Ok(Response::json(&databases)?.index(index))
+}
+
+async fn collections(app: &Arc<App>, request: Request) -> Result<Response> {
+    let name = request.path.strip_prefix("/api/dbs/").and_then(|rest| rest.strip_suffix("/cols")).unwrap_or_default();
+    let (names, index) = catalog::collections(&app.service, &request.context, &DatabaseName::parse(name)?).await?;
+    Ok(Response::json(&names.iter().map(CollectionName::as_str).collect::<Vec<_>>())?.index(index))
+}
+
+#[derive(Deserialize)]
+struct NewDatabase {
+    name: Option<String>,
+    engine: Option<String>,
+}
+
+async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: NewDatabase = request.json()?;
+    let name = DatabaseName::parse(&required(body.name, "name")?)?;
+    let index = catalog::create_database(&app.service, &request.context, name, body.engine).await?;
+    Ok(Response::status_only("created")?.index(index))
+}
+
+async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
+    let name = DatabaseName::parse(request.query.required("name")?)?;
+    let index = catalog::drop_database(&app.service, &request.context, name).await?;
+    Ok(Response::status_only("deleted")?.index(index))
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Rename {
+    database: Option<String>,
+    old_name: Option<String>,
+    new_name: Option<String>,
+}
+
+async fn rename(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: Rename = request.json()?;
+    let from = DatabaseName::parse(&required(body.old_name, "oldName")?)?;
+    let to = DatabaseName::parse(&required(body.new_name, "newName")?)?;
+    let index = catalog::rename_database(&app.service, &request.context, from, to).await?;
+    Ok(Response::status_only("renamed")?.index(index))
+}
+
+#[derive(Deserialize)]
+struct NewCollection {
+    database: Option<String>,
+    collection: Option<String>,
+}
+
+async fn create_collection(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: NewCollection = request.json()?;
+    let db = DatabaseName::parse(&required(body.database, "database")?)?;
+    let name = CollectionName::parse(&required(body.collection, "collection")?)?;
+    let index = catalog::create_collection(&app.service, &request.context, db, name).await?;
+    Ok(Response::status_only("created")?.index(index))
+}
+
+async fn delete_collection(app: &Arc<App>, request: Request) -> Result<Response> {
+    let db = DatabaseName::parse(request.query.required("database")?)?;
+    let name = CollectionName::parse(request.query.required("collection")?)?;
+    let index = catalog::drop_collection(&app.service, &request.context, db, name).await?;
+    Ok(Response::status_only("deleted")?.index(index))
+}
+
+async fn rename_collection(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: Rename = request.json()?;
+    let db = DatabaseName::parse(&required(body.database, "database")?)?;
+    let from = CollectionName::parse(&required(body.old_name, "oldName")?)?;
+    let to = CollectionName::parse(&required(body.new_name, "newName")?)?;
+    let index = catalog::rename_collection(&app.service, &request.context, db, (from, to)).await?;
+    Ok(Response::status_only("renamed")?.index(index))
+}

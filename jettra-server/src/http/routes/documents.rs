@@ -1,0 +1,180 @@
+//! Documents by id: save, get, replace, patch, delete, bulk save, and previous versions.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use jettra_client::wire::{BulkSaved, Saved};
+use serde::Deserialize;
+
+use crate::document::names::shown;
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, IdentifiedDocument, MergePatch};
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::request::required;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::limits;
+use crate::service::access;
+use crate::service::access::{READ, WRITE};
+use crate::service::documents::{self, Lookup, Written, fresh_id};
+use crate::state::{Action, Version, Write};
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(POST "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "tx?"], "saves a document under its own _id or a fresh one", save),
+    route!(GET "/api/doc", Access::Role(READ), Read, ["db", "col", "id", "tx?"], "a document", get),
+    route!(PUT "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], "replaces or creates a document", put),
+    route!(PATCH "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], "merges a patch (RFC 7396) into a document", patch),
+    route!(DELETE "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], "deletes a document", delete),
+    route!(POST "/api/docs", Access::Role(WRITE), Write, ["db", "col", "tx?"], "saves many documents, all or none: NDJSON or an array", bulk),
+    route!(GET "/api/versions", Access::Role(READ), Read, ["db", "col", "id"], "a document's superseded states, newest first", versions),
+    route!(GET "/api/version", Access::Role(READ), Read, ["db", "col", "id", "version"], "one of them", version),
+    route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], "makes a superseded state the newest again", restore),
+];
+
+fn document(app: &App, request: &Request) -> Result<Document> {
+    if request.body.is_empty() {
+        return Err(Error::bad_request("the body is missing: send a JSON object"));
+    }
+    Document::parse(&request.body, app.service.config.max_body_bytes)
+}
+
+async fn write(app: &App, request: &Request, action: Action) -> Result<Written> {
+    let (db, col) = request.query.namespace()?;
+    documents::write_one(&app.service, &request.context, Write { db, col, action, condition: request.precondition()? })
+        .await
+}
+
+async fn save(app: &Arc<App>, request: Request) -> Result<Response> {
+    let document = document(app, &request)?.with_own_id(fresh_id)?;
+    let written = write(app, &request, Action::Save(document)).await?;
+    let saved = written.single()?;
+    Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
+}
+
+async fn put(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (document, id) = (document(app, &request)?, request.query.id()?);
+    // A numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
+    let numeric = |error| document.clone().with_imported_id(fresh_id).ok().filter(|own| own.id == id).ok_or(error);
+    let document = document.clone().with_id(id.clone()).or_else(numeric)?;
+    ok(&write(app, &request, Action::Save(document)).await?)
+}
+
+async fn patch(app: &Arc<App>, request: Request) -> Result<Response> {
+    let id = request.query.id()?;
+    let patch = MergePatch::parse(&request.body, &id)?;
+    ok(&write(app, &request, Action::Update { id, patch }).await?)
+}
+
+fn ok(written: &Written) -> Result<Response> {
+    let rev = written.single()?.rev;
+    Ok(Response::status_with_rev("ok", rev)?.etag(rev).written(written))
+}
+
+async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
+    let written = write(app, &request, Action::Delete { id: request.query.id()? }).await?;
+    Ok(Response::status_only("deleted")?.written(&written))
+}
+
+async fn bulk(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (db, col) = request.query.namespace()?;
+    access::check_write(&request.context.principal, &db, &col)?;
+    let documents = bulk_documents(&request.body, app.service.config.max_body_bytes)?;
+    let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
+    let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
+    Ok(written.iter().fold(response, Response::written))
+}
+
+/// The documents of a JSON array, or of lines with one each.
+fn bulk_documents(body: &Bytes, max_bytes: usize) -> Result<Vec<IdentifiedDocument>> {
+    let is_array = body.iter().find(|b| !b.is_ascii_whitespace()) == Some(&b'[');
+    let pieces: Vec<Bytes> = if is_array {
+        let raws: Vec<&serde_json::value::RawValue> =
+            serde_json::from_slice(body).map_err(|e| Error::bad_request(format!("the body: {e}")))?;
+        raws.into_iter().map(|raw| body.slice_ref(raw.get().as_bytes())).collect()
+    } else {
+        let lines = body.split(|b| *b == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
+        lines.map(|line| body.slice_ref(line)).collect()
+    };
+    if pieces.len() > limits::BULK_DOCUMENTS {
+        return Err(Error::too_large(format!(
+            "the request has {} documents, and the limit is {}: send several requests",
+            pieces.len(),
+            limits::BULK_DOCUMENTS
+        )));
+    }
+    pieces
+        .iter()
+        .enumerate()
+        .map(|(i, piece)| {
+            let parsed = Document::parse(piece, max_bytes).and_then(|document| document.with_own_id(fresh_id));
+            parsed.map_err(|e| Error::new(e.code(), format!("document {} of the request: {}", i + 1, e.message())))
+        })
+        .collect()
+}
+
+async fn get(app: &Arc<App>, request: Request) -> Result<Response> {
+    let ((db, col), id) = (request.query.namespace()?, request.query.id()?);
+    let lookup = documents::get(&app.service, &request.context, (db.clone(), col.clone()), id.clone()).await?;
+    found(lookup, || format!("there is no document {} in {db}/{col}", shown(id.as_str())))
+}
+
+fn found(Lookup { index, document }: Lookup, missing: impl FnOnce() -> String) -> Result<Response> {
+    match document {
+        Some(document) => Ok(Response::raw_json(document.body).etag(document.rev).index(index).permit(document.permit)),
+        None => Response::missing(Error::not_found(missing()), index),
+    }
+}
+
+async fn versions(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (namespace, id) = (request.query.namespace()?, request.query.id()?);
+    let (versions, index) = documents::versions(&app.service, &request.context, namespace, id).await?;
+    Ok(Response::json(&versions.iter().map(Version::to_string).collect::<Vec<_>>())?.index(index))
+}
+
+async fn version(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (namespace, id) = (request.query.namespace()?, request.query.id()?);
+    let version: Version = request.query.required("version")?.parse()?;
+    let lookup = documents::version(&app.service, &request.context, namespace, id, version).await?;
+    found(lookup, || format!("there is no version {version}: see GET /api/versions"))
+}
+
+#[derive(Deserialize)]
+struct RestoreBody {
+    db: Option<String>,
+    col: Option<String>,
+    id: Option<String>,
+    version: Option<String>,
+}
+
+async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: RestoreBody = request.json()?;
+    let db = DatabaseName::parse(&required(body.db, "db")?)?;
+    let col = CollectionName::parse(&required(body.col, "col")?)?;
+    access::check_write(&request.context.principal, &db, &col)?;
+    let action = Action::RestoreVersion {
+        id: DocumentId::parse(&required(body.id, "id")?)?,
+        version: required(body.version, "version")?.parse()?,
+    };
+    let write = Write { db, col, action, condition: request.precondition()? };
+    let written = documents::write_one(&app.service, &request.context, write).await?;
+    Ok(Response::status_with_rev("restored", written.single()?.rev)?.index(written.index))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bulk_takes_lines_or_an_array() {
+        let ids = |text: &'static str| -> Vec<String> {
+            let documents = bulk_documents(&Bytes::from_static(text.as_bytes()), 1000).unwrap();
+            documents.iter().map(|d| d.id.to_string()).collect()
+        };
+        assert_eq!(ids("{\"_id\":\"a\"}\n\r\n  {\"_id\":\"b\"}  "), ["a", "b"]);
+        assert_eq!(ids(" [ {\"_id\":\"a\"} , {\"_id\":\"b\"} ]"), ["a", "b"]);
+        assert!(ids("[]").is_empty() && ids("").is_empty());
+        let wrong = bulk_documents(&Bytes::from_static(b"{\"_id\":\"a\"}\n{]"), 1000).unwrap_err();
+        assert!(wrong.message().contains("document 2"), "{wrong}");
+    }
+}

@@ -1,0 +1,70 @@
+//! The routes and response shapes of JettraDBVM's federated mode.
+
+use std::sync::Arc;
+
+use jettra_client::wire::{FederatedView, Status};
+
+use super::{cluster, sessions};
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::{ADMINISTER, READ};
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(GET "/api/federated", Access::Role(READ), Plain, [], "the cluster, in the shape that old clients read", federated),
+    route!(GET "/api/federated/node-leader", Access::Role(READ), Plain, [], "the leader's entry of it", node_leader),
+    route!(GET "/api/federated/config", Access::Role(READ), Plain, [], "the URLs of the members", federated_config),
+    route!(GET "/federated/status", Access::Role(READ), Plain, [], "the same as GET /api/federated, with Raft states in raftPeerStates", status),
+    route!(GET "/federated/node-leader", Access::Role(READ), Plain, [], "the same as GET /api/federated/node-leader", node_leader),
+    route!(POST "/federated/login", Access::Public, Plain, [], "the same as POST /api/login", sessions::login),
+    route!(POST "/federated/addPeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/register", cluster::register),
+    route!(POST "/federated/removePeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
+    route!(POST "/federated/stop", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/stop; without a body, stops this node", stop),
+    route!(POST "/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/register", cluster::register),
+    route!(POST "/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
+    route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/register", cluster::register),
+    route!(POST "/api/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
+];
+
+/// JettraDBVM's Java programs read `raftPeerStates` of this route as Raft states, and the Rust client can decode only
+/// a [`Status`] there. The `User-Agent` tells them apart.
+async fn federated(app: &Arc<App>, request: Request) -> Result<Response> {
+    let view = app.service.cluster.federated().await?;
+    let is_java = request.headers.get("user-agent").is_some_and(|agent| agent.as_bytes().starts_with(b"Java"));
+    let answer = if is_java { with_raft_states(&view) } else { Response::json(&view) };
+    Ok(answer?.header("vary", "User-Agent"))
+}
+
+async fn status(app: &Arc<App>, _: Request) -> Result<Response> {
+    with_raft_states(&app.service.cluster.federated().await?)
+}
+
+/// The view with the Raft state of each reachable peer in `raftPeerStates`. Unreachable peers stay `INACTIVE`.
+fn with_raft_states(view: &FederatedView) -> Result<Response> {
+    let mut json = serde_json::to_value(view).map_err(|e| Error::internal(e.to_string()))?;
+    for node in view.nodes.iter().filter(|node| node.status != Status::Inactive) {
+        if let Some(state) = json["raftPeerStates"].get_mut(&node.url) {
+            *state = node.role.of_three().as_str().into();
+        }
+    }
+    Response::json(&json)
+}
+
+async fn stop(app: &Arc<App>, mut request: Request) -> Result<Response> {
+    if request.body.trim_ascii().is_empty() {
+        request.body = serde_json::json!({ "node": app.service.cluster.name() }).to_string().into();
+    }
+    cluster::stop(app, request).await
+}
+
+async fn node_leader(app: &Arc<App>, _: Request) -> Result<Response> {
+    let view = app.service.cluster.federated().await?;
+    let leader = view.nodes.into_iter().find(|n| Some(&n.id) == view.leader_id.as_ref());
+    Response::json(&leader.ok_or_else(|| Error::not_found("there is no leader now: try again in a moment"))?)
+}
+
+async fn federated_config(app: &Arc<App>, _: Request) -> Result<Response> {
+    Response::json(&app.service.cluster.federated_config()?)
+}

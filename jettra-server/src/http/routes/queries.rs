@@ -1,0 +1,135 @@
+//! Queries, counts, aggregation pipelines, and the check of validation rules.
+
+use std::sync::Arc;
+
+use jettra_client::wire::CountAnswer;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::request::Query;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::READ;
+use crate::service::query::{self, CountSpec, FindSpec, JsonArray, NEWEST};
+use crate::service::{Namespace, violations};
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], "documents that pass a filter, by _id unless sort says otherwise; limit ≤ 0: all; after: X-Jettra-Next of the page before", query),
+    route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], "the same, with what is asked for in the body", query_of_body),
+    route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], "how a query is answered, and what that takes", explained),
+    route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "at?", "tx?"], "how many documents pass a filter", counted),
+    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "tx?"], "what a pipeline makes of a collection", aggregate),
+    route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], "the documents that break these rules, or without a body those of the database; changes nothing", check_rules),
+];
+
+/// The body of `POST /api/query`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Body {
+    db: Option<String>,
+    col: Option<String>,
+    filter: Option<Box<RawValue>>,
+    sort: Option<Box<RawValue>>,
+    fields: Option<Box<RawValue>>,
+    limit: Option<i64>,
+    offset: Option<usize>,
+    after: Option<String>,
+    hint: Option<String>,
+    explain: Option<bool>,
+}
+
+/// The query that the parameters of a URL describe.
+pub(super) fn find_spec(query: &Query) -> Result<FindSpec> {
+    Ok(FindSpec {
+        filter: query.non_empty("filter"),
+        sort: query.non_empty("sort"),
+        fields: query.non_empty("fields"),
+        limit: query.parsed("limit", "a number")?,
+        offset: query.parsed("offset", "a non-negative number")?,
+        after: query.non_empty("after"),
+        hint: query.non_empty("hint"),
+        at: snapshot(query)?,
+    })
+}
+
+fn snapshot(query: &Query) -> Result<Option<u64>> {
+    match query.get("at") {
+        Some("newest") => Ok(Some(NEWEST)),
+        _ => query.parsed("at", "a revision, or newest"),
+    }
+}
+
+async fn query(app: &Arc<App>, request: Request) -> Result<Response> {
+    find(app, &request, request.query.namespace()?, find_spec(&request.query)?, request.query.flag("explain")?).await
+}
+
+async fn explained(app: &Arc<App>, request: Request) -> Result<Response> {
+    request.query.flag("explain")?;
+    find(app, &request, request.query.namespace()?, find_spec(&request.query)?, true).await
+}
+
+async fn query_of_body(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: Body = request.json()?;
+    let name = |name: &str, value: Option<String>| match value {
+        Some(value) => Ok(value),
+        None => request.query.required(name).map(str::to_owned),
+    };
+    let namespace = (DatabaseName::parse(&name("db", body.db)?)?, CollectionName::parse(&name("col", body.col)?)?);
+    let spec = FindSpec {
+        filter: body.filter.map(|filter| filter.get().to_owned()),
+        sort: Some(object_or_text("sort", body.sort)?),
+        fields: Some(object_or_text("fields", body.fields)?),
+        limit: body.limit,
+        offset: body.offset,
+        after: body.after,
+        hint: body.hint,
+        at: snapshot(&request.query)?,
+    };
+    find(app, &request, namespace, spec, body.explain.unwrap_or(false)).await
+}
+
+/// A field of the body that is a JSON object, or a string with the same text as in a URL.
+fn object_or_text(name: &str, value: Option<Box<RawValue>>) -> Result<String> {
+    match value {
+        None => Ok(String::new()),
+        Some(value) if value.get().starts_with('{') => Ok(value.get().to_owned()),
+        Some(value) => {
+            serde_json::from_str::<Option<String>>(value.get()).map(Option::unwrap_or_default).map_err(|_| {
+                Error::bad_request(format!(
+                    "{name} must be an object such as {{\"age\":1}}, or a string such as \"age,name\""
+                ))
+            })
+        }
+    }
+}
+
+async fn find(app: &App, request: &Request, namespace: Namespace, spec: FindSpec, explains: bool) -> Result<Response> {
+    if explains {
+        let plan = query::explain(&app.service, &request.context, namespace, spec).await?;
+        return Response::query(plan, |json| Ok(Response::raw_json(json)));
+    }
+    Response::query_output(query::find(&app.service, &request.context, namespace, spec, JsonArray::default()).await?)
+}
+
+async fn counted(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (parameters, namespace) = (&request.query, request.query.namespace()?);
+    let (filter, hint) = (parameters.non_empty("filter"), parameters.non_empty("hint"));
+    let spec = CountSpec { filter, hint, at: snapshot(parameters)? };
+    let count = query::count(&app.service, &request.context, namespace, spec).await?;
+    Response::query(count, |count| Response::json(&CountAnswer { count }))
+}
+
+async fn aggregate(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (namespace, format) = (request.query.namespace()?, JsonArray::default());
+    Response::query_output(query::aggregate(&app.service, &request.context, namespace, &request.body, format).await?)
+}
+
+async fn check_rules(app: &Arc<App>, request: Request) -> Result<Response> {
+    let rules = Some(&request.body[..]).filter(|body| !body.is_empty());
+    let violations = violations::check(&app.service, &request.context, request.query.database()?, rules).await?;
+    Response::query(violations, |violations| Response::json(&violations))
+}

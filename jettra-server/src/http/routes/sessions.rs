@@ -1,0 +1,88 @@
+//! Login, logout, tokens and passwords.
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+
+use crate::error::Result;
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::{ADMINISTER, READ};
+use crate::service::users;
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(POST "/api/login", Access::Public, Plain, [], "gives a token for a name and a password", login),
+    route!(POST "/api/logout", Access::Role(READ), Plain, [], "ends the token that it is sent with, on every node; with {\"everywhere\":true} all tokens of the user", logout),
+    route!(GET "/api/tokens", Access::Role(ADMINISTER), Read, ["limit?"], "who is logged in, newest first", logins),
+    route!(DELETE "/api/tokens", Access::Role(ADMINISTER), Write, ["id"], "ends the login with this id, on every node; id=all ends all, and replaces the key that signs tokens", end_login),
+    route!(POST "/api/change-password", Access::Role(READ), Plain, [], "sets a password", change_password),
+];
+
+#[derive(Deserialize)]
+struct Login {
+    username: String,
+    password: String,
+}
+
+pub(super) async fn login(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: Login = request.json()?;
+    Response::json(&app.service.auth.login(&body.username, &body.password, &request.origin).await?)
+}
+
+#[derive(Default, Deserialize)]
+struct Logout {
+    #[serde(default)]
+    everywhere: bool,
+}
+
+async fn logout(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: Logout = if request.body.is_empty() { Logout::default() } else { request.json()? };
+    if body.everywhere {
+        app.service.auth.logout_everywhere(&request.context.principal, &request.context.call).await?;
+    } else {
+        app.service.auth.logout(&request.context.principal, &request.context.call).await?;
+    }
+    Response::status_only("Logged out")
+}
+
+async fn logins(app: &Arc<App>, request: Request) -> Result<Response> {
+    let limit = request.query.parsed::<i64>("limit", "a number")?;
+    let limit = limit.and_then(|limit| usize::try_from(limit).ok()).filter(|limit| *limit > 0);
+    let (logins, index) = users::logins(&app.service, &request.context, limit).await?;
+    Ok(Response::json(&logins)?.index(index))
+}
+
+async fn end_login(app: &Arc<App>, request: Request) -> Result<Response> {
+    match request.query.required("id")? {
+        "all" => users::revoke_all_logins(&app.service, &request.context).await?,
+        id => users::revoke_login(&app.service, &request.context, id).await?,
+    }
+    Response::status_only("Logged out")
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ChangePassword {
+    username: Option<String>,
+    old_password: Option<String>,
+    new_password: String,
+}
+
+async fn change_password(app: &Arc<App>, request: Request) -> Result<Response> {
+    let body: ChangePassword = request.json()?;
+    let (user, old) = (body.username.as_deref(), body.old_password.as_deref());
+    app.service
+        .auth
+        .change_password(
+            &request.context.principal,
+            &request.context.call,
+            user,
+            old,
+            &body.new_password,
+            &request.origin,
+        )
+        .await?;
+    Response::status_only("Password updated")
+}

@@ -1,0 +1,67 @@
+//! Probes, metrics, the configuration and the OpenAPI document.
+
+use std::sync::Arc;
+use std::sync::LazyLock;
+
+use bytes::Bytes;
+
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::openapi;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::ADMINISTER;
+use crate::service::{admin, health};
+
+/// The liveness probe.
+pub const LIVEZ: &str = "/livez";
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(GET "/livez", Access::Public, Page, [], "200 while the process serves", livez),
+    route!(GET "/readyz", Access::Public, Page, [], "200 when the node can serve requests, else 503; a line a check", readyz),
+    route!(GET "/metrics", Access::Machine, Plain, [], "Prometheus text", prometheus),
+    route!(GET "/api/metrics", Access::Machine, Plain, [], "the machine that the node runs on", machine),
+    route!(GET "/api/config", Access::Role(ADMINISTER), Plain, [], "the effective configuration, secrets masked", config),
+    route!(GET "/api/openapi.json", Access::Public, Plain, [], "this API as an OpenAPI document", document),
+];
+
+const TEXT: &str = "text/plain; charset=utf-8";
+
+async fn livez(_: &Arc<App>, _: Request) -> Result<Response> {
+    Ok(Response::raw(TEXT, "ok\n".into()))
+}
+
+async fn readyz(app: &Arc<App>, request: Request) -> Result<Response> {
+    // Unauthenticated clients learn which check fails, but no ids or addresses.
+    let shows_details = !request.context.principal.is_nobody();
+    let (mut text, mut is_ready) = (String::new(), true);
+    for health::Check { name, is_required, result } in health::readiness(&app.service) {
+        let (mark, details) = match result {
+            Ok(details) => ('+', details),
+            Err(details) => (if is_required { '-' } else { '!' }, details),
+        };
+        is_ready &= mark != '-';
+        text += &if shows_details { format!("[{mark}] {name}: {details}\n") } else { format!("[{mark}] {name}\n") };
+    }
+    if is_ready { Ok(Response::raw(TEXT, text.into())) } else { Err(Error::unavailable(text.trim_end())) }
+}
+
+async fn prometheus(app: &Arc<App>, _: Request) -> Result<Response> {
+    health::update_gauges(&app.service).await;
+    Ok(Response::raw("text/plain; version=0.0.4; charset=utf-8", app.prometheus.render().into()))
+}
+
+async fn machine(app: &Arc<App>, _: Request) -> Result<Response> {
+    Response::json(&app.service.cluster.machine().await)
+}
+
+async fn config(app: &Arc<App>, request: Request) -> Result<Response> {
+    Response::json(&admin::configuration(&app.service, &request.context)?)
+}
+
+async fn document(_: &Arc<App>, _: Request) -> Result<Response> {
+    // Written once: whoever takes it slowly holds no copy.
+    static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| openapi::document().to_string().into());
+    Ok(Response::raw_json(DOCUMENT.clone()))
+}

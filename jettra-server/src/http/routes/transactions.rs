@@ -1,0 +1,34 @@
+//! Begin, commit and rollback. Other routes join a transaction with `tx=`.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use crate::error::Result;
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::READ;
+use crate::service::transactions;
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(POST "/api/tx/begin", Access::Role(READ), Write, [], "begins a transaction", begin),
+    route!(POST "/api/tx/commit", Access::Role(READ), Write, ["txID"], "carries a transaction out, if nothing that it read has changed", commit),
+    route!(POST "/api/tx/rollback", Access::Role(READ), Write, ["txID"], "ends a transaction without a trace", rollback),
+];
+
+async fn begin(app: &Arc<App>, request: Request) -> Result<Response> {
+    let started = transactions::begin(&app.service, &request.context).await?;
+    Response::json(&json!({ "txID": started.id, "rev": started.rev, "expires": started.expires_ms }))
+}
+
+async fn commit(app: &Arc<App>, request: Request) -> Result<Response> {
+    let commit = transactions::commit(&app.service, &request.context, request.query.required("txID")?).await?;
+    Ok(commit.index.into_iter().fold(Response::status_with_rev("committed", commit.rev)?, Response::index))
+}
+
+async fn rollback(app: &Arc<App>, request: Request) -> Result<Response> {
+    transactions::rollback(&app.service, &request.context, request.query.required("txID")?).await?;
+    Response::status_only("rolledback")
+}

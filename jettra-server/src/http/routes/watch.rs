@@ -1,0 +1,38 @@
+//! `GET /api/watch`: committed changes as Server-Sent Events.
+
+use std::sync::Arc;
+
+use jettra_client::wire::Position;
+
+use crate::document::names::shown;
+use crate::document::{CollectionName, Filter};
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::READ;
+use crate::service::watch::WatchSpec;
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(GET "/api/watch", Access::Role(READ), Read, ["db", "col?", "from?", "filter?"], "committed changes as Server-Sent Events, in log order; filter: of saved documents only those that pass; from, or the header Last-Event-ID: after this position (<rev> or <rev>.<n>), from now on without; timeout: for the start", watch),
+];
+
+async fn watch(app: &Arc<App>, request: Request) -> Result<Response> {
+    let spec = WatchSpec {
+        db: request.query.database()?,
+        col: request.query.get("col").map(CollectionName::parse).transpose()?,
+        resume_after: resume_after(&request)?,
+        filter: request.query.non_empty("filter").map(|json| Filter::parse(json.as_bytes())).transpose()?,
+    };
+    let (events, index) = app.watches.open(&app.service, &request.context, spec).await?;
+    Ok(Response::events(events).index(index))
+}
+
+/// The position to resume after, and the header or parameter that gave it.
+fn resume_after(request: &Request) -> Result<Option<(&'static str, Position)>> {
+    let header = request.header("last-event-id")?.map(|text| ("Last-Event-ID", text));
+    let Some((name, text)) = header.or(request.query.get("from").map(|text| ("from", text))) else { return Ok(None) };
+    let invalid = |e| Error::bad_request(format!("{name}: {} is not a position: {e}", shown(text)));
+    Ok(Some((name, text.parse().map_err(invalid)?)))
+}

@@ -1,0 +1,101 @@
+//! Server-Sent Events.
+
+use bytes::Bytes;
+use jettra_client::wire::{ChangeData, ChangeOp, CollectionPath, CompactedData, Position, ProgressData};
+use serde::Serialize;
+
+use crate::document::value;
+use crate::service::watch::EventFormat;
+use crate::state::{Change, Changed};
+
+/// The events of `GET /api/watch`.
+pub static CHANGE_FORMAT: EventFormat = EventFormat {
+    change,
+    document,
+    progress: |position, index| event("progress", Some(position), &ProgressData { index }),
+    compacted: |oldest| event("compacted", None, &CompactedData { oldest }),
+    lagging: b"event: lagging\ndata: {}\n\n",
+};
+
+/// The document in an encoded change.
+fn document(event: &[u8]) -> Option<&[u8]> {
+    let data = event.split(|byte| *byte == b'\n').find_map(|line| line.strip_prefix(b"data: "))?;
+    value::member(data, "doc")
+}
+
+/// A change as an event.
+fn change(changed: &Changed) -> Bytes {
+    let (op, id, to) = match &changed.change {
+        Change::Saved { id } => (ChangeOp::Save, Some(id.clone()), None),
+        Change::Deleted { id } | Change::Expired { id } => (ChangeOp::Delete, Some(id.clone()), None),
+        Change::Dropped => (ChangeOp::DeleteCollection, None, None),
+        Change::Renamed { db, col } => {
+            (ChangeOp::RenameCollection, None, Some(CollectionPath { db: db.clone(), col: col.clone() }))
+        }
+    };
+    let rev = changed.position.rev;
+    let by = matches!(changed.change, Change::Expired { .. }).then(|| "ttl".to_owned());
+    let data = ChangeData { op, db: changed.db.clone(), col: changed.col.clone(), id, rev, to, by, doc: None };
+    let fields = json(&data);
+    let mut out = Vec::with_capacity(fields.len() + changed.doc.as_ref().map_or(0, Bytes::len) + 64);
+    out.extend_from_slice(format!("id: {}\ndata: ", changed.position).as_bytes());
+    out.extend_from_slice(&fields);
+    if let Some(doc) = &changed.doc {
+        // Documents are JSON without blanks between tokens, so there is no line end in them.
+        out.pop();
+        out.extend_from_slice(b",\"doc\":");
+        out.extend_from_slice(doc);
+        out.push(b'}');
+    }
+    out.extend_from_slice(b"\n\n");
+    out.into()
+}
+
+/// An event of another kind than a change.
+pub fn event(kind: &str, id: Option<Position>, data: &impl Serialize) -> Bytes {
+    let id = id.map_or(String::new(), |id| format!("id: {id}\n"));
+    let data = String::from_utf8(json(data)).unwrap_or_default();
+    format!("{id}event: {kind}\ndata: {data}\n\n").into()
+}
+
+/// These types are always JSON.
+fn json(data: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(data).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_have_their_fields_in_the_contracts_order() {
+        let changed = |kind: Change, doc: Option<&'static str>| Changed {
+            position: Position { rev: 812, n: 3 },
+            db: "shop".to_owned(),
+            col: "users".to_owned(),
+            change: kind,
+            doc: doc.map(|doc| Bytes::from_static(doc.as_bytes())),
+        };
+        let id = || "a\"\n".to_owned();
+        let shown = |changed| String::from_utf8(change(&changed).to_vec()).unwrap();
+        assert_eq!(
+            shown(changed(Change::Saved { id: id() }, Some(r#"{"_id":"a\"\n","n":1}"#))),
+            "id: 812.3\ndata: {\"op\":\"save\",\"db\":\"shop\",\"col\":\"users\",\"id\":\"a\\\"\\n\",\"rev\":812,\
+             \"doc\":{\"_id\":\"a\\\"\\n\",\"n\":1}}\n\n"
+        );
+        assert!(shown(changed(Change::Saved { id: id() }, None)).ends_with("\"rev\":812}\n\n"));
+        assert!(shown(changed(Change::Deleted { id: id() }, None)).contains(r#"{"op":"delete","db":"shop""#));
+        assert_eq!(
+            shown(changed(Change::Dropped, None)),
+            "id: 812.3\ndata: {\"op\":\"delete_collection\",\"db\":\"shop\",\"col\":\"users\",\"rev\":812}\n\n"
+        );
+        let renamed = Change::Renamed { db: "shop".to_owned(), col: "people".to_owned() };
+        assert!(
+            shown(changed(renamed, None)).ends_with("\"rev\":812,\"to\":{\"db\":\"shop\",\"col\":\"people\"}}\n\n")
+        );
+        assert_eq!(
+            event("progress", Some(Position::after(7)), &ProgressData { index: 7 }),
+            "id: 7\nevent: progress\ndata: {\"index\":7}\n\n"
+        );
+    }
+}

@@ -1,0 +1,273 @@
+//! The backups in this node's backup directory, and the backup schedule.
+
+use std::fs::File;
+use std::io::{Read, Seek as _, SeekFrom, Write as _};
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::BackupMade;
+use serde_json::Map;
+
+use super::access::{ADMINISTER, Grant};
+use super::admin;
+use super::context::Context;
+use super::restore::{self, RestoreOptions, Restored};
+use super::shared::{Service, blocking, internal};
+use super::stream::{Output, Sink, StreamError};
+use crate::backup::bucket::Bucket;
+use crate::backup::file::{Backup, Manifest};
+use crate::backup::shelf::{failed, stamp};
+use crate::cluster::{Call, Consistency};
+use crate::document::DatabaseName;
+use crate::document::names::shown;
+use crate::error::{Error, Result};
+use crate::formats::compressed;
+use crate::state::{BACKUP_TO, RESTORING};
+use crate::sys::supervise::{DropGuard, Waiting};
+
+/// How long an operation on a backup file waits for the leader before it continues without one.
+const LEADER_WAIT: Duration = Duration::from_secs(1);
+/// The default number of scheduled backups to keep.
+const DEFAULT_KEEP: u64 = 28;
+
+/// Writes a backup of one database, or of everything, on this node.
+pub async fn create(service: &Service, context: &Context, db: Option<DatabaseName>) -> Result<BackupMade> {
+    context.principal.require(ADMINISTER)?;
+    if db.as_ref().is_some_and(|db| db.as_str().starts_with('_')) {
+        return Err(Error::bad_request("db: system databases are included only in a full backup: leave db out"));
+    }
+    let cluster = &service.cluster;
+    cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
+    let consensus = cluster.consensus()?;
+    let state = consensus.state();
+    if let Some(db) = &db
+        && state.list_collections(db).is_empty()
+    {
+        return Err(Error::not_found(format!("there is no database {db}; GET /api/dbs lists them")));
+    }
+    let (label, is_full) = (db.as_ref().map_or("all", |db| db.as_str()).to_owned(), db.is_none());
+    let backup = cluster.backups.write(state, consensus.cluster().to_owned(), db, &label, cluster.time_ms()).await?;
+    if is_full {
+        cluster.replace_missing_backups(&backup.file).await;
+    }
+    Ok(backup)
+}
+
+/// The contents of this node's backup directory.
+pub struct Listing {
+    /// The name and size of each backup.
+    pub files: Vec<(String, u64)>,
+    /// The name of the backup that is being written, and its number of records so far.
+    pub in_progress: Option<(String, u64)>,
+}
+
+pub fn list(service: &Service, context: &Context) -> Result<Listing> {
+    context.principal.require(ADMINISTER)?;
+    let directory = &service.cluster.backups;
+    let files = directory.names().into_iter().map(|name| {
+        let bytes = directory.size(&name).unwrap_or(0);
+        (name, bytes)
+    });
+    Ok(Listing { files: files.collect(), in_progress: directory.under_way() })
+}
+
+/// A backup file on this node that the caller is authorized to use.
+pub struct LocalBackup {
+    path: PathBuf,
+}
+
+impl LocalBackup {
+    /// Finds a backup on this node. This works without a quorum, because deleting a backup may be what frees the disk.
+    pub async fn find(service: &Service, context: &Context, name: &str) -> Result<Option<Self>> {
+        context.principal.require(ADMINISTER)?;
+        let cluster = &service.cluster;
+        if let Err(error) = cluster.ready_to_read(&Call::internal(LEADER_WAIT), Consistency::Linearizable, None).await {
+            tracing::debug!(%error, "accessing a backup without a leader");
+        }
+        // A node that has halted still serves its backups.
+        if let Some(consensus) = cluster.running() {
+            Grant::of(&context.principal).check(&consensus.state())?;
+        }
+        let path = cluster.backups.path(name)?;
+        Ok(path.is_file().then_some(LocalBackup { path }))
+    }
+
+    pub fn size(&self) -> Result<u64> {
+        Ok(std::fs::metadata(&self.path).map_err(|e| failed(&self.path, &e))?.len())
+    }
+
+    /// Streams a range of the file's bytes.
+    pub async fn read(self, service: &Service, context: &Context, range: Range<u64>) -> Result<Output> {
+        let grant = Grant::of(&context.principal);
+        let is_authorized = service.cluster.running().map(|consensus| grant.periodic_check(consensus.state()));
+        let copy = move |sink: &mut Sink<()>| {
+            let failed = |e: std::io::Error| StreamError::Failed(e.to_string());
+            let mut file = File::open(&self.path).map_err(failed)?;
+            file.seek(SeekFrom::Start(range.start)).map_err(failed)?;
+            sink.start(());
+            let (mut rest, mut buffer) = (file.take(range.end - range.start), vec![0; 64 << 10]);
+            loop {
+                is_authorized.as_ref().map_or(Ok(()), |check| check())?;
+                match rest.read(&mut buffer).map_err(failed)? {
+                    0 => return Ok(()),
+                    read => sink.write(|out| out.extend_from_slice(&buffer[..read]))?,
+                }
+            }
+        };
+        Ok(service.stream(copy).await?.1)
+    }
+
+    /// Reads the whole file and checks its checksums and digests.
+    ///
+    /// # Errors
+    /// `conflict` if it is corrupt.
+    pub async fn verify(self) -> Result<Manifest> {
+        blocking(move || {
+            let mut backup = Backup::open(&self.path).map_err(Error::conflict)?;
+            backup.verify().map_err(Error::conflict)?;
+            Ok(backup.manifest)
+        })
+        .await
+    }
+
+    pub async fn delete(self, service: &Service) -> Result<()> {
+        std::fs::remove_file(&self.path).map_err(|e| failed(&self.path, &e))?;
+        // Without a majority the alarm cannot be written now; the periodic check raises it later.
+        tokio::time::timeout(LEADER_WAIT, service.cluster.check_backups()).await.ok();
+        Ok(())
+    }
+
+    /// Restores a database or a collection from the file.
+    pub async fn restore(self, service: &Arc<Service>, context: &Context, options: RestoreOptions) -> Result<Restored> {
+        // An upload may have used all of the request's time.
+        let call = Call { deadline: Instant::now() + service.config.request_timeout, ..context.call.clone() };
+        service.cluster.ready_to_read(&call, Consistency::Linearizable, None).await?;
+        let (_waiting, is_cancelled) = Waiting::new();
+        let (service, call, key) = (service.clone(), context.call.clone(), context.key()?);
+        blocking(move || {
+            let (steps, name) = (Call { is_step: true, ..call.clone() }, options.to_string());
+            let options = RestoreOptions { key, ..options };
+            let restored = restore::restore(&service, &steps, &self.path, &options, is_cancelled);
+            service.cluster.audit(&call, ("restore_db", name), &restored);
+            restored
+        })
+        .await
+    }
+}
+
+/// Whether an earlier attempt of a restore request has completed.
+pub async fn was_restored(service: &Service, context: &Context) -> Result<bool> {
+    service.was_applied(context).await
+}
+
+/// Stores an uploaded backup and restores from it. Returns the file's name. The file is kept only if the restore succeeds.
+pub async fn restore_upload(
+    service: &Arc<Service>,
+    context: &Context,
+    options: RestoreOptions,
+    compression: String,
+    upload: impl Read + Send + 'static,
+) -> Result<(String, Restored)> {
+    context.principal.require(ADMINISTER)?;
+    let directory = &service.cluster.backups;
+    directory.open()?;
+    let (name, mut file) = directory.begin(&format!("uploaded_{}", stamp(service.cluster.time_ms())))?;
+    let (path, partial) = (directory.path(&name)?, directory.unfinished(&name));
+    let cleanup = DropGuard::new(|| drop(std::fs::remove_file(&path)));
+    let (waiting, is_cancelled) = Waiting::new();
+    let target = path.clone();
+    let receive = move || {
+        let receive = || {
+            std::io::copy(&mut compressed::reader(&compression, upload).map_err(std::io::Error::other)?, &mut file)?;
+            file.flush()?;
+            file.sync_all()?;
+            crate::sys::files::replace(&partial, &target)?;
+            // If the client is gone, `cleanup` may have run before the file got its name.
+            if is_cancelled.load(Ordering::Relaxed) {
+                std::fs::remove_file(&target)?;
+            }
+            Ok::<_, std::io::Error>(())
+        };
+        receive().inspect_err(|_| drop(std::fs::remove_file(&partial)))
+    };
+    tokio::task::spawn_blocking(receive).await.map_err(internal)?.map_err(|e| match e.kind() {
+        std::io::ErrorKind::StorageFull => failed(&path, &e),
+        _ => Error::bad_request(format!("the backup upload failed: {e}")),
+    })?;
+    drop(waiting);
+    let restored = LocalBackup { path: path.clone() }.restore(service, context, options).await?;
+    cleanup.done();
+    Ok((name, restored))
+}
+
+/// The number of documents that each running restore has written.
+pub fn restores_in_progress(service: &Service, context: &Context) -> Result<Vec<u64>> {
+    context.principal.require(ADMINISTER)?;
+    let (state, mut counts) = (service.cluster.state()?, Vec::new());
+    for database in state.list_databases() {
+        let Ok(db) = DatabaseName::parse(&database.name) else { continue };
+        let is_staging = database.name.starts_with(RESTORING);
+        let mut collections = state.list_collections(&db);
+        collections.retain(|col| is_staging || col.as_str().starts_with(RESTORING));
+        if is_staging || !collections.is_empty() {
+            counts.push(collections.iter().map(|col| state.count(&db, col)).sum());
+        }
+    }
+    Ok(counts)
+}
+
+/// Waits until the schedule can be read as the context requires, and returns the log index that it reflects.
+pub async fn prepare_schedule_read(service: &Service, context: &Context) -> Result<u64> {
+    context.principal.require(ADMINISTER)?;
+    service.wait_until_readable(context).await
+}
+
+/// Sets the backup schedule. `every` is a duration, or `never`; `to` is `dir` or the URL of a bucket.
+pub async fn set_schedule(
+    service: &Service,
+    context: &Context,
+    every: Option<&str>,
+    keep: Option<u64>,
+    to: Option<String>,
+) -> Result<()> {
+    context.principal.require(ADMINISTER)?;
+    if keep == Some(0) {
+        return Err(Error::bad_request("keep: must be at least 1, because the newest backup is always kept"));
+    }
+    let to = to.filter(|to| to != "dir").unwrap_or_default();
+    if !to.is_empty() {
+        check_bucket(&to, context.call.left()).await.map_err(|problem| {
+            Error::bad_request(format!(
+                "to: {}: {problem}; use \"dir\" to keep backups in the BackupDir of the node that writes them",
+                shown(&to)
+            ))
+        })?;
+    }
+    let every_ms = match every {
+        None | Some("never") => 0,
+        Some(text) => {
+            let every = humantime::parse_duration(text).ok().map(|every| every.as_millis());
+            every.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0).ok_or_else(|| {
+                Error::bad_request(format!("every: {} is not a duration like \"6h\", \"30m\" or \"1d\"", shown(text)))
+            })?
+        }
+    };
+    let mut changes = Map::new();
+    changes.insert("backupEveryMs".to_owned(), every_ms.into());
+    changes.insert("backupKeep".to_owned(), keep.unwrap_or(DEFAULT_KEEP).into());
+    changes.insert(BACKUP_TO.to_owned(), to.into());
+    admin::change_settings(service, context, changes).await.map(drop)
+}
+
+/// Finds a wrong URL or missing credentials now rather than when the first backup is due.
+async fn check_bucket(url: &str, timeout: Duration) -> Result<(), String> {
+    let bucket = Bucket::open(url)?;
+    tokio::time::timeout(timeout, bucket.look()).await.map_err(|_| {
+        "the bucket does not respond; outside its cloud, each node needs AWS_ACCESS_KEY_ID and the related variables in \
+         its environment"
+            .to_owned()
+    })?
+}

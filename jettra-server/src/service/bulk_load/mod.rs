@@ -1,0 +1,553 @@
+//! Writes many documents into a collection, in batches: those of a file that is imported, and of a backup that is restored.
+
+mod reservation;
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
+use serde::Serialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use xxhash_rust::xxh3::xxh3_64;
+
+pub(super) use self::reservation::Reservation;
+use crate::cluster::{Call, Consistency};
+use crate::document::names::shown;
+use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch};
+use crate::error::{Error, Result};
+use crate::feature;
+use crate::formats::documents::Entry;
+use crate::formats::encoding::NOT_TEXT;
+use crate::raft::Committed;
+use crate::service::documents::fresh_id;
+use crate::service::rules::create_needed_indexes;
+use crate::service::shared::Service;
+use crate::state::{Action, Answer, Command, Condition, Op, RULES, RequestKey, Stats, Write};
+
+/// Documents and bytes that are written together: all else waits while they are applied.
+const BATCH: usize = 4_000;
+const BATCH_BYTES: usize = 2 << 20;
+/// The fewest that are written at once where some cannot be.
+const LEAST: usize = 16;
+/// Documents that may be sent in vain for one batch, until those before a wrong one are not kept together any more.
+const REFUSED: usize = 16 * BATCH;
+/// Documents that are shown of a file which is only tried, and bytes of the longest of them.
+const SAMPLED: usize = 5;
+const SAMPLED_BYTES: usize = 64 << 10;
+/// A dry run remembers this many ids to find those that the file repeats.
+pub(super) const MAX_DRY_RUN_IDS: usize = 400_000;
+/// Errors that are told.
+const MAX_REPORTED_ERRORS: usize = 100;
+/// How long one batch may take, through a change of leader too.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a batch waits for room in the write buffer at most, and between two looks.
+const CROWDED: Duration = Duration::from_millis(500);
+const LOOK: Duration = Duration::from_millis(2);
+
+/// What becomes of a document that is there already.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// It is replaced.
+    Upsert,
+    /// That is an error.
+    Insert,
+    /// The new one is merged into it, as by a patch.
+    Merge,
+}
+
+/// What has become of an import.
+#[derive(Default)]
+pub(super) struct Report {
+    pub count: u64,
+    /// The part of `count` that replaced an existing document or was merged into one.
+    pub replaced: u64,
+    /// Documents whose `_id` was a number and became text.
+    pub numeric_ids: u64,
+    pub failed: u64,
+    /// The first of those that failed.
+    pub errors: Vec<RowError>,
+    pub index: Option<u64>,
+    pub trial: Option<DryRun>,
+    /// Count, size and digest of the documents as they were saved, if [`Loader::with_digest`] asked for them.
+    pub written: Option<Stats>,
+}
+
+impl Report {
+    /// Counts another one in.
+    pub fn add(&mut self, other: Report) {
+        self.count += other.count;
+        self.failed += other.failed;
+        self.errors.extend(other.errors);
+        self.errors.truncate(MAX_REPORTED_ERRORS);
+    }
+}
+
+/// A document that could not be written.
+#[derive(Serialize)]
+pub struct RowError {
+    pub line: u64,
+    pub message: String,
+    /// How it begins.
+    text: String,
+}
+
+/// What would come of an import.
+#[derive(Default, Serialize)]
+pub struct DryRun {
+    /// Documents that are there already.
+    existing: u64,
+    /// The first ones, as they would be.
+    sample: Vec<Box<RawValue>>,
+    #[serde(skip)]
+    id_hashes: HashSet<u64>,
+}
+
+/// A document, and the line where it stood.
+type Lined = (u64, IdentifiedDocument);
+
+/// Documents of a batch that was refused, in their order; with the error, those that are not tried again.
+type Waiting = VecDeque<(Lined, Option<Error>)>;
+
+/// Writes documents in batches. Each has a number, so that it is written once, whatever becomes of leaders and answers.
+pub(super) struct Loader {
+    service: Arc<Service>,
+    call: Call,
+    place: (DatabaseName, CollectionName),
+    mode: Mode,
+    skips: bool,
+    session: String,
+    sequence: u64,
+    batch: Vec<Lined>,
+    bytes: usize,
+    /// Documents that were found to be there when they were to be merged.
+    known: HashSet<String>,
+    /// How many are written at once where some cannot be: each of those has the others behind it written once more.
+    piece: usize,
+    /// The batch before, while it is written.
+    under_way: Option<(Vec<Lined>, JoinHandle<Result<Committed>>)>,
+    /// Whether the report must count replaced documents, which can take a lookup for each.
+    counts_replaced: bool,
+    /// The documents of the latest command that exist already, for commands whose result does not count them.
+    expected_replaced: u64,
+    /// Where nothing is to be written.
+    trial: Option<DryRun>,
+    report: Report,
+}
+
+impl Loader {
+    /// One that stops at the first document that cannot be written, unless it `skips` those.
+    pub(super) fn new(
+        service: Arc<Service>,
+        call: Call,
+        place: (DatabaseName, CollectionName),
+        mode: Mode,
+        skips: bool,
+    ) -> Self {
+        let session = uuid::Uuid::new_v4().to_string();
+        let (sequence, bytes, piece, under_way, trial) = (0, 0, BATCH, None, None);
+        let (batch, known, report) = (Vec::new(), HashSet::new(), Report::default());
+        Loader {
+            service,
+            call,
+            place,
+            mode,
+            skips,
+            session,
+            sequence,
+            batch,
+            bytes,
+            known,
+            piece,
+            under_way,
+            counts_replaced: false,
+            expected_replaced: 0,
+            trial,
+            report,
+        }
+    }
+
+    /// One that writes nothing, and says what would come of it.
+    pub(super) fn dry(self) -> Self {
+        Loader { trial: Some(DryRun::default()), skips: true, ..self }
+    }
+
+    /// Makes it report the digest of the documents that it saves.
+    pub(super) fn with_digest(mut self) -> Self {
+        self.report.written = Some(Stats::default());
+        self
+    }
+
+    /// Writes all documents of a file. A large document is written before the next one is read, to release its memory.
+    pub(super) fn load(
+        mut self,
+        entries: impl Iterator<Item = Result<Entry>>,
+        reservation: &Reservation,
+    ) -> Result<Report> {
+        self.counts_replaced = true;
+        for entry in entries {
+            // The documents before an error are written, whatever the error is.
+            match entry {
+                Ok(entry) => self.load_entry(entry)?,
+                Err(error) => return Err(self.stopped(error)),
+            }
+            if reservation.is_held() {
+                self.flush()?;
+                self.settle()?;
+                reservation.release();
+            }
+        }
+        self.finish()
+    }
+
+    fn load_entry(&mut self, entry: Entry) -> Result<()> {
+        let json = entry.json.map(Bytes::from);
+        let document = match &json {
+            Ok(json) => self.identified(json, entry.line, entry.needs_fresh_id),
+            Err(why) => Err(Error::bad_request(why.clone())),
+        };
+        match document.and_then(|document| self.unknown(document)).and_then(|document| self.tried(document)) {
+            Ok(Some(document)) => self.add(entry.line, document),
+            Ok(None) => Ok(()),
+            Err(error) => {
+                if !self.skips {
+                    self.flush()?;
+                    self.settle()?;
+                }
+                self.refuse(entry.line, &excerpt(json.as_deref().unwrap_or(&entry.text)), &error)
+            }
+        }
+    }
+
+    fn identified(&mut self, json: &Bytes, line: u64, needs_fresh_id: bool) -> Result<IdentifiedDocument> {
+        let document = Document::parse(json, self.service.config.max_body_bytes).map_err(|error| {
+            if std::str::from_utf8(json).is_err() {
+                Error::bad_request(NOT_TEXT)
+            } else if line == 1 && !json.trim_ascii_start().starts_with(b"{") {
+                Error::new(error.code(), format!("{}; if the file is CSV, use format=csv", error.message()))
+            } else {
+                error
+            }
+        })?;
+        self.report.numeric_ids += u64::from(document.has_numeric_id());
+        if needs_fresh_id { document.with_id(fresh_id()?) } else { document.with_imported_id(fresh_id) }
+    }
+
+    /// In a dry run, records what would happen to a document. Otherwise returns the document.
+    fn tried(&mut self, document: IdentifiedDocument) -> Result<Option<IdentifiedDocument>> {
+        let Some(trial) = &mut self.trial else { return Ok(Some(document)) };
+        let ((db, col), state) = (&self.place, self.service.cluster.state()?);
+        let known = state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?;
+        let (exists, id_hash) = (known.is_some(), xxh3_64(document.id.as_str().as_bytes()));
+        let is_repeated = trial.id_hashes.contains(&id_hash);
+        if is_repeated && self.mode == Mode::Insert {
+            return Err(Error::conflict(format!("the id {} occurs earlier in the file", shown(document.id.as_str()))));
+        }
+        trial.existing += u64::from(exists);
+        let json = match known {
+            _ if self.mode != Mode::Merge => document.json,
+            Some(known) => merged(document.json, &known.body)?,
+            None => merged(document.json, b"{}")?,
+        };
+        state.check_rules(db, col, &json)?;
+        if trial.sample.len() < SAMPLED && json.len() <= SAMPLED_BYTES {
+            trial.sample.extend(serde_json::from_slice::<Box<RawValue>>(&json));
+        }
+        if trial.id_hashes.len() < MAX_DRY_RUN_IDS {
+            trial.id_hashes.insert(id_hash);
+        }
+        self.report.count += 1;
+        self.report.replaced += u64::from(exists || is_repeated);
+        Ok(None)
+    }
+
+    /// Refuses a document that is to be new, where this node knows it.
+    fn unknown(&self, document: IdentifiedDocument) -> Result<IdentifiedDocument> {
+        let (db, col) = &self.place;
+        let state = self.service.cluster.state()?;
+        if self.mode == Mode::Insert && state.count(db, col) > 0 {
+            let known = state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?;
+            Condition::Absent.check(known.map(|known| known.rev), &document.id)?;
+        }
+        Ok(document)
+    }
+
+    /// Adds a document, and writes the batch where it is full.
+    pub(super) fn add(&mut self, line: u64, document: IdentifiedDocument) -> Result<()> {
+        self.bytes += document.json.len();
+        self.batch.push((line, document));
+        if self.batch.len() >= BATCH || self.bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    /// Waits for what is being written, and writes nothing more.
+    pub(super) fn give_up(mut self) {
+        if let Some((_, written)) = self.under_way.take() {
+            Handle::current().block_on(written).ok();
+        }
+    }
+
+    /// Writes what is left.
+    pub(super) fn finish(mut self) -> Result<Report> {
+        self.flush()?;
+        self.settle()?;
+        self.report.trial = self.trial.take();
+        self.report.errors.sort_by_key(|error| error.line);
+        Ok(self.report)
+    }
+
+    /// Notes a document that cannot be written, or stops for it.
+    fn refuse(&mut self, line: u64, text: &str, error: &Error) -> Result<()> {
+        if !self.skips {
+            let told = format!(
+                "line {line}: {}{}",
+                error.message(),
+                if text.is_empty() { String::new() } else { format!(": {text}") }
+            );
+            return Err(self.stop(Error::new(ErrorCode::ValidationFailed, told).with("line", line)));
+        }
+        self.report.failed += 1;
+        if self.report.errors.len() < MAX_REPORTED_ERRORS {
+            self.report.errors.push(RowError { line, message: error.message().to_owned(), text: text.to_owned() });
+        }
+        Ok(())
+    }
+
+    /// The error that ends it: says how much was written.
+    fn stop(&self, error: Error) -> Error {
+        let (count, done) = match &self.trial {
+            Some(_) => (0, "nothing was written".to_owned()),
+            None => (self.report.count, format!("{} documents before it were imported", self.report.count)),
+        };
+        let message = format!("{} ({done})", error.message());
+        let mut told = Error::new(error.code(), message).with("count", count);
+        for name in ["line", "index", "id", "leader", "leaderUrl"] {
+            told = error.detail(name).cloned().into_iter().fold(told, |told, value| told.with(name, value));
+        }
+        told
+    }
+
+    fn stopped(&mut self, error: Error) -> Error {
+        match self.flush().and_then(|()| self.settle()) {
+            Ok(()) => self.stop(error),
+            Err(first) => first,
+        }
+    }
+
+    /// Begins to write the batch, once the one before is written.
+    fn flush(&mut self) -> Result<()> {
+        self.settle()?;
+        if self.batch.is_empty() {
+            return Ok(());
+        }
+        // A file would fill the buffer, and then the writes of all others stand still.
+        let (state, until) = (self.service.cluster.state()?, Instant::now() + CROWDED);
+        while state.is_crowded() && Instant::now() < until {
+            std::thread::sleep(LOOK);
+        }
+        self.bytes = 0;
+        let batch = std::mem::take(&mut self.batch);
+        let written = self.write(&batch)?;
+        self.under_way = Some((batch, written));
+        Ok(())
+    }
+
+    /// What writes the batch.
+    fn op_of(&self, batch: &[Lined]) -> Result<Op> {
+        let (level, are_rules) = (self.service.cluster.state()?.feature_level(), self.place.1.as_str() == RULES);
+        if self.mode == Mode::Upsert && level >= feature::BULK && !are_rules {
+            let (db, col) = self.place.clone();
+            return Ok(Op::Load { db, col, documents: batch.iter().map(|(_, document)| document.clone()).collect() });
+        }
+        let mut before = HashSet::new();
+        let writes = batch.iter().map(|(_, document)| {
+            let is_again = self.mode == Mode::Merge && !before.insert(document.id.as_str());
+            self.write_of(document, is_again)
+        });
+        let writes = writes.collect::<Result<Vec<_>>>()?;
+        if are_rules {
+            Handle::current().block_on(create_needed_indexes(&self.service, &self.call, &writes))?;
+        }
+        // A transaction that has read nothing: of its answer, nothing is kept but that it was done.
+        let knows = level >= feature::TRANSACTIONS;
+        Ok(if knows { Op::Commit { since: 0, reads: Vec::new(), writes } } else { Op::Batch(writes) })
+    }
+
+    /// Counts the documents that `op` will replace, unless its result will.
+    fn count_existing(&self, op: &Op, batch: &[Lined]) -> Result<u64> {
+        let ((db, col), state) = (&self.place, self.service.cluster.state()?);
+        match op {
+            _ if !self.counts_replaced || self.mode == Mode::Insert => return Ok(0),
+            Op::Load { .. } if state.feature_level() >= feature::LOAD_COUNTS => return Ok(0),
+            Op::Commit { writes, .. } | Op::Batch(writes) if self.mode == Mode::Merge => {
+                return Ok(writes.iter().filter(|write| matches!(write.action, Action::Update { .. })).count() as u64);
+            }
+            _ => {}
+        }
+        // A follower may not have applied the previous batch yet. If it cannot catch up, only the count suffers.
+        let call = Call { deadline: Instant::now() + 2 * self.service.config.election_max, ..self.call.clone() };
+        let local = Consistency::Local { max_lag: None };
+        Handle::current().block_on(self.service.cluster.ready_to_read(&call, local, self.report.index)).ok();
+        let (mut earlier, mut existing) = (HashSet::new(), 0);
+        for (_, document) in batch {
+            let exists = !earlier.insert(document.id.as_str())
+                || state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?.is_some();
+            existing += u64::from(exists);
+        }
+        Ok(existing)
+    }
+
+    fn write(&mut self, batch: &[Lined]) -> Result<JoinHandle<Result<Committed>>> {
+        let op = self.op_of(batch)?;
+        self.expected_replaced = self.count_existing(&op, batch)?;
+        self.sequence += 1;
+        let request = RequestKey::Session {
+            principal: self.call.principal.clone(),
+            session: self.session.clone(),
+            sequence: self.sequence,
+            acked: self.sequence - 1,
+        };
+        let command = Command { request: Some(request), op };
+        let (cluster, call) = (self.service.cluster.clone(), self.call.clone());
+        Ok(Handle::current().spawn(async move {
+            let until = Instant::now() + PATIENCE;
+            let call = Call { deadline: until, ..call };
+            loop {
+                match cluster.write(&call, &command).await {
+                    Err(e) if e.code() == ErrorCode::Busy && Instant::now() < until => {
+                        tokio::time::sleep(Duration::from_millis(50)).await;
+                    }
+                    done => return done,
+                }
+            }
+        }))
+    }
+
+    /// `is_again`: the same batch has it before.
+    fn write_of(&self, document: &IdentifiedDocument, is_again: bool) -> Result<Write> {
+        let (db, col) = self.place.clone();
+        let (mut action, mut condition) = (Action::Save(document.clone()), None);
+        match self.mode {
+            Mode::Upsert => {}
+            Mode::Insert => condition = Some(Condition::Absent),
+            Mode::Merge => {
+                let known = || {
+                    self.service
+                        .cluster
+                        .state()?
+                        .get(&db, &col, &document.id)
+                        .map_err(|e| Error::internal(e.to_string()))
+                };
+                if is_again || self.known.contains(document.id.as_str()) || known()?.is_some() {
+                    let patch = MergePatch::trusted(document.json.clone());
+                    action = Action::Update { id: document.id.clone(), patch };
+                } else {
+                    // This node may not know of it yet. What is null is left out, as it is the next time.
+                    let json = merged(document.json.clone(), b"{}")?;
+                    action = Action::Save(IdentifiedDocument { json, ..document.clone() });
+                    condition = Some(Condition::Absent);
+                }
+            }
+        }
+        Ok(Write { db, col, action, condition })
+    }
+
+    /// Waits until the batch under way is written. What keeps it from that is told or passed over, and the rest written.
+    fn settle(&mut self) -> Result<()> {
+        let Some((mut batch, mut written)) = self.under_way.take() else { return Ok(()) };
+        let (mut waiting, mut refused) = (Waiting::new(), 0);
+        loop {
+            let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
+            let next = match done
+                .and_then(|done| done.outcome.result.map(|result| (result, done.index, done.outcome.rev)))
+            {
+                Ok((result, index, rev)) => {
+                    if let Some(written) = &mut self.report.written {
+                        batch.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
+                    }
+                    self.report.replaced += match result {
+                        Answer::Loaded { replaced } => replaced,
+                        _ => self.expected_replaced,
+                    };
+                    self.report.count += batch.len() as u64;
+                    self.report.index = Some(index);
+                    if batch.len() >= self.piece {
+                        self.piece = (2 * self.piece).min(BATCH);
+                    }
+                    self.piece
+                }
+                Err(error) => {
+                    self.piece = (self.piece / 2).max(LEAST);
+                    refused += batch.len();
+                    match self.pass_over(batch, error, &mut waiting)? {
+                        0 => self.piece,
+                        // They may refer to each other. But where each refers to the next, one after the other would fail.
+                        before if refused <= REFUSED => before,
+                        before => before.min(self.piece),
+                    }
+                }
+            };
+            while let Some(((line, document), Some(error))) = waiting.pop_front_if(|(_, error)| error.is_some()) {
+                self.refuse(line, &excerpt(&document.json), &error)?;
+            }
+            if waiting.is_empty() {
+                return Ok(());
+            }
+            let next = waiting.iter().take(next).take_while(|(_, error)| error.is_none()).count();
+            batch = waiting.drain(..next).map(|(one, _)| one).collect();
+            written = self.write(&batch)?;
+        }
+    }
+
+    /// Has the documents of a batch wait, with the error for the one for which it was refused. Says how many stand before that.
+    fn pass_over(&mut self, batch: Vec<Lined>, error: Error, waiting: &mut Waiting) -> Result<usize> {
+        let is_of_one = matches!(
+            error.code(),
+            ErrorCode::Conflict
+                | ErrorCode::ValidationFailed
+                | ErrorCode::BadRequest
+                | ErrorCode::NotFound
+                | ErrorCode::TooLarge
+        );
+        let place = error.detail("operation").and_then(Value::as_u64).map(|place| place as usize);
+        // Of two with the same unique key the first is written first, whichever of them is named.
+        let other = error.detail("id").and_then(Value::as_str).filter(|_| error.detail("index").is_some());
+        let other = other.and_then(|other| batch.iter().rposition(|(_, document)| document.id.as_str() == other));
+        let later = other.filter(|other| place.is_some_and(|place| *other > place));
+        let place =
+            later.or(place).or((batch.len() == 1).then_some(0)).filter(|place| is_of_one && *place < batch.len());
+        let Some(place) = place else { return Err(self.stop(error)) };
+        let is_tried_again = match error.code() {
+            _ if later.is_some() => true,
+            // It is there after all.
+            ErrorCode::Conflict if self.mode == Mode::Merge => {
+                error.detail("rev").is_some() && self.known.insert(batch[place].1.id.to_string())
+            }
+            // Those before it may have too much together with it.
+            ErrorCode::TooLarge => place > 0,
+            _ => false,
+        };
+        batch.into_iter().rev().for_each(|one| waiting.push_front((one, None)));
+        waiting[place].1 = (!is_tried_again).then_some(error);
+        Ok(place)
+    }
+}
+
+/// What becomes of a document that `patch` is merged into.
+fn merged(patch: Bytes, into: &[u8]) -> Result<Bytes> {
+    let merged = MergePatch::trusted(patch).merged_into(into);
+    merged.map(Bytes::from).map_err(|e| Error::bad_request(e.to_string()))
+}
+
+/// The beginning of a document, for people.
+fn excerpt(json: &[u8]) -> String {
+    let text = String::from_utf8_lossy(&json[..json.len().min(400)]);
+    let mut short: String = text.chars().take(100).collect();
+    if short.len() < json.len() {
+        short.push('…');
+    }
+    short
+}

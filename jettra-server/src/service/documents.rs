@@ -1,0 +1,218 @@
+//! Reads and writes of documents by id, and their previous versions.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::context::{Context, Namespace};
+use super::relay::{self, Operation, RelayedDocument};
+use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
+use super::shared::{Service, blocking, internal};
+use super::{access, rules, transactions};
+use crate::auth::Principal;
+use crate::document::{DocumentId, IdentifiedDocument};
+use crate::error::{Error, Result};
+use crate::state::{Action, Answer, Doc, Halt, Op, State, Version, Write, WriteResult};
+
+/// Generates a document id: a UUID of version 7, which sorts by time.
+pub fn fresh_id() -> Result<DocumentId> {
+    DocumentId::parse(&uuid::Uuid::now_v7().to_string())
+}
+
+/// The result of a write or a batch.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Written {
+    /// One result per write, in order.
+    pub results: Vec<WriteResult>,
+    /// The revision of the write; 0 in a transaction, which has none before its commit.
+    pub rev: u64,
+    /// The log index that the result reflects.
+    pub index: u64,
+    /// The indexes that were created for new rules, as `collection.field`.
+    pub created_indexes: Vec<String>,
+}
+
+impl Written {
+    /// The result of a single write.
+    pub fn single(&self) -> Result<&WriteResult> {
+        self.results.last().ok_or_else(unexpected_result)
+    }
+}
+
+/// The result of a read by id.
+pub struct Lookup {
+    /// The log index that the result reflects.
+    pub index: u64,
+    pub document: Option<StoredDocument>,
+}
+
+/// A document and its revision.
+pub struct StoredDocument {
+    pub rev: u64,
+    pub body: Bytes,
+    /// The memory that is reserved for a large body. Keep it until the body is sent.
+    pub permit: Option<BudgetPermit>,
+}
+
+pub(super) fn unexpected_result() -> Error {
+    Error::internal("a write returned a result of the wrong kind")
+}
+
+/// Saves, patches, restores or deletes one document.
+pub async fn write_one(service: &Service, context: &Context, write: Write) -> Result<Written> {
+    apply(service, context, Op::Write(write)).await
+}
+
+/// Applies all of the writes or none.
+pub async fn write_batch(service: &Service, context: &Context, writes: Vec<Write>) -> Result<Written> {
+    apply(service, context, Op::Batch(writes)).await
+}
+
+/// Saves documents atomically and returns their ids in order. Of several documents with one id, only the last is written.
+/// There is no [`Written`] for an empty list.
+pub async fn save_many(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    documents: Vec<IdentifiedDocument>,
+) -> Result<(Vec<String>, Option<Written>)> {
+    access::check_write(&context.principal, &db, &col)?;
+    if documents.is_empty() {
+        return Ok((Vec::new(), None));
+    }
+    let mut ids: Vec<String> = documents.iter().map(|document| document.id.to_string()).collect();
+    let last_position: HashMap<&str, usize> = ids.iter().enumerate().map(|(n, id)| (id.as_str(), n)).collect();
+    let (positions, writes): (Vec<usize>, Vec<Write>) = documents
+        .into_iter()
+        .enumerate()
+        .filter(|(n, document)| last_position.get(document.id.as_str()) == Some(n))
+        .map(|(n, document)| {
+            (n, Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None })
+        })
+        .unzip();
+    let mut written = write_batch(service, context, writes).await?;
+    // A retry returns the ids that the first attempt generated.
+    for (position, result) in positions.into_iter().zip(written.results.drain(..)) {
+        ids[position] = result.id;
+    }
+    Ok((ids, Some(written)))
+}
+
+/// Applies an `Op::Write` or `Op::Batch`, or adds it to the context's transaction.
+pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Result<Written> {
+    let writes = match &op {
+        Op::Write(write) => std::slice::from_ref(write),
+        Op::Batch(writes) => writes,
+        _ => return Err(Error::internal("the command is not a document write")),
+    };
+    for run in writes.chunk_by(|a, b| a.db == b.db && a.col == b.col) {
+        access::check_write(&context.principal, &run[0].db, &run[0].col)?;
+    }
+    if let Some(owner) = relay::owner(service, context) {
+        return owner.call(service, context, Operation::write(op)?).await;
+    }
+    if let Some(entered) = transactions::enter(service, context).await? {
+        // No index is created for new rules here, because it would outlive a rollback.
+        rules::check_new(service, writes)?;
+        let (writes, index, key) = (writes.to_vec(), entered.pin.index().unwrap_or(0), context.key()?);
+        let (_, results) = blocking(move || {
+            let session = entered.session();
+            session.once(key.as_ref(), || Ok((0, session.write(&writes)?)))
+        })
+        .await?;
+        return Ok(Written { results, rev: 0, index, created_indexes: Vec::new() });
+    }
+    let created_indexes = rules::prepare_new(service, &context.call, writes).await?;
+    let committed = service.propose(context, op).await?;
+    let rev = committed.outcome.rev;
+    match committed.outcome.into_result()? {
+        Answer::Written(results) => Ok(Written { results, rev, index: committed.index, created_indexes }),
+        _ => Err(unexpected_result()),
+    }
+}
+
+/// Reads a document.
+pub async fn get(service: &Service, context: &Context, (db, col): Namespace, id: DocumentId) -> Result<Lookup> {
+    access::check_read(&context.principal, &db)?;
+    if let Some(owner) = relay::owner(service, context) {
+        let operation = Operation::Get { db: db.to_string(), col: col.to_string(), id: id.to_string() };
+        let RelayedDocument { index, document } = owner.call(service, context, operation).await?;
+        let document = document.map(|(rev, json)| StoredDocument { rev, body: relay::bytes_of(json), permit: None });
+        return Ok(Lookup { index, document });
+    }
+    if let Some(entered) = transactions::enter(service, context).await? {
+        let index = entered.pin.index().unwrap_or(0);
+        let found = blocking(move || entered.session().document(&(db, col), id.as_str())).await?;
+        return Ok(Lookup { index, document: found.map(|(rev, body)| StoredDocument { rev, body, permit: None }) });
+    }
+    let mut index = service.wait_until_readable(context).await?;
+    let overlay = service.cluster.laid_over(&db, &col)?.remove(id.as_str());
+    let mut document = read_within_budget(service, &context.principal, move |state| state.get(&db, &col, &id)).await?;
+    if let Some(document) = &mut document {
+        // The document may have been written after the wait.
+        index = index.max(service.cluster.state()?.index_of(document.rev));
+        if let Some(body) = overlay {
+            document.body = body;
+        }
+    }
+    Ok(Lookup { index, document })
+}
+
+/// Lists a document's previous versions, newest first, with the log index that the list reflects.
+pub async fn versions(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    id: DocumentId,
+) -> Result<(Vec<Version>, u64)> {
+    access::check_read(&context.principal, &db)?;
+    let index = service.wait_until_readable(context).await?;
+    Ok((service.read_state(move |state| state.versions(&db, &col, &id)).await?, index))
+}
+
+/// Reads a previous version of a document.
+pub async fn version(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    id: DocumentId,
+    version: Version,
+) -> Result<Lookup> {
+    access::check_read(&context.principal, &db)?;
+    let index = service.wait_until_readable(context).await?;
+    let read = move |state: &State| state.version(&db, &col, &id, version);
+    let document = read_within_budget(service, &context.principal, read).await?;
+    Ok(Lookup { index, document: document.map(|document| StoredDocument { rev: version.rev, ..document }) })
+}
+
+/// Reads a document and reserves its memory. If the budget is exhausted, drops the document, waits, and reads it again.
+async fn read_within_budget(
+    service: &Service,
+    principal: &Principal,
+    read: impl Fn(&State) -> Result<Option<Doc>, Halt> + Clone + Send + 'static,
+) -> Result<Option<StoredDocument>> {
+    let (budget, quota) = (&service.response_budget, &service.quotas.responses);
+    let mut reserved: Option<(usize, BudgetPermit)> = None;
+    loop {
+        let state = service.cluster.state()?;
+        let found =
+            if state.is_busy() { service.read_state(read.clone()).await? } else { read(&state).map_err(internal)? };
+        let Some(Doc { rev, body, .. }) = found else { return Ok(None) };
+        let (bytes, kib) = (body.len(), body.len().div_ceil(1024));
+        if bytes <= SMALL_RESPONSE_BYTES {
+            return Ok(Some(StoredDocument { rev, body, permit: None }));
+        }
+        // A reservation that is too small, because the document grew, is released here.
+        let permit = reserved.take().filter(|(size, _)| *size >= bytes).map(|(_, permit)| permit).or_else(|| {
+            let quota = quota.try_acquire(principal, kib).ok()?;
+            Some(budget.try_acquire(bytes)?.with_quota(quota))
+        });
+        if permit.is_some() {
+            return Ok(Some(StoredDocument { rev, body, permit }));
+        }
+        drop(body);
+        let quota = quota.acquire(principal, kib, MAX_WAIT).await?;
+        reserved = Some((bytes, budget.acquire(bytes, MAX_WAIT).await?.with_quota(quota)));
+    }
+}

@@ -1,0 +1,133 @@
+//! Exports a collection as a JSON, NDJSON or CSV file.
+
+use super::context::{Context, Namespace};
+use super::query::rows::{QueryResult, project};
+use super::query::spec::{FindSpec, ParsedFind};
+use super::query::view::{self, Head, QueryError, Scope, View};
+use super::shared::Service;
+use super::stream::{Output, Sink};
+use crate::document::{Projection, value};
+use crate::error::{Error, Result};
+use crate::formats::compressed::Packer;
+use crate::formats::table::{ExportOptions, TableWriter};
+use crate::formats::{Format, json};
+use crate::query::find;
+use crate::query::source::Found;
+
+/// Text is compressed and sent in blocks of this size.
+const BLOCK_BYTES: usize = 16 << 10;
+
+/// The form of an exported file.
+pub struct FileOptions {
+    pub format: Format,
+    pub csv: ExportOptions,
+    pub compressor: Packer,
+}
+
+/// An exported file.
+pub struct Export {
+    pub file: QueryResult<Output>,
+    /// Names what the file cannot represent exactly.
+    pub warning: Option<String>,
+}
+
+/// Exports all documents that match `spec`; its limit is ignored.
+pub async fn export(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    spec: FindSpec,
+    FileOptions { format, csv, compressor }: FileOptions,
+) -> Result<Export> {
+    let fields = spec.fields.clone();
+    let mut query = ParsedFind::parse(FindSpec { limit: Some(0), ..spec })?;
+    let mut table = table_writer(format, csv, fields.as_deref())?;
+    // Named columns are looked up in the stored document, because a projection drops positions in arrays.
+    if table.as_ref().is_some_and(TableWriter::has_given_columns) {
+        query.fields = Projection::default();
+    }
+    let (send_warning, warning) = std::sync::mpsc::channel();
+    let scope = Scope { is_full_scan: true, ..Scope::new((db, col.clone())) };
+    let file = view::stream(service, context, scope, move |sink, view| {
+        let mut text = Vec::new();
+        if let Some(table) = &mut table {
+            // The header needs a first pass over the documents.
+            let budget = view.budget(sink);
+            find(view.database.source(col.as_str()), &query.as_find(), &budget)?
+                .try_for_each(|found| table.observe(&project(&query.fields, found?.body)))?;
+            table.write_header(&mut text);
+            send_warning.send(table.warning()).ok();
+        }
+        FileWriter { format, table, compressor, text }.write(sink, view, col.as_str(), &query)
+    })
+    .await?;
+    Ok(Export { file, warning: warning.try_recv().ok().flatten() })
+}
+
+struct FileWriter {
+    format: Format,
+    table: Option<TableWriter>,
+    compressor: Packer,
+    /// Output that is not compressed yet.
+    text: Vec<u8>,
+}
+
+impl FileWriter {
+    fn write(self, sink: &mut Sink<Head>, view: &View, collection: &str, query: &ParsedFind) -> Result<(), QueryError> {
+        let FileWriter { format, mut table, mut compressor, mut text } = self;
+        let budget = view.budget(sink);
+        let found = find(view.database.source(collection), &query.as_find(), &budget)?;
+        let mut documents = found.map(|found: Result<Found>| Ok::<_, Error>(project(&query.fields, found?.body)));
+        // An error before the first document is an error response rather than a truncated file.
+        let first = documents.next().transpose()?;
+        sink.start(view.head());
+        let mut is_first = true;
+        for document in first.into_iter().map(Ok).chain(documents) {
+            let document = document?;
+            if let Some(table) = &mut table {
+                table.write_row(&document, &mut text)?;
+            } else if format == Format::Json {
+                text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
+                text.extend_from_slice(&json::exported(&document));
+            } else {
+                text.extend_from_slice(&json::exported(&document));
+                text.push(b'\n');
+            }
+            is_first = false;
+            if text.len() >= BLOCK_BYTES {
+                let block = compressor.put(&text);
+                text.clear();
+                sink.write(|out| out.extend_from_slice(&block))?;
+            }
+        }
+        if format == Format::Json {
+            text.extend_from_slice(if is_first { b"[]\n" } else { b"\n]\n" });
+        }
+        let block = compressor.put(&text);
+        sink.write(|out| out.extend_from_slice(&block))?;
+        Ok(sink.write(|out| out.extend_from_slice(&compressor.finish()))?)
+    }
+}
+
+/// The writer of a CSV export; `None` for the other formats.
+fn table_writer(format: Format, options: ExportOptions, fields: Option<&str>) -> Result<Option<TableWriter>> {
+    if format != Format::Csv {
+        if options.typed || options.raw {
+            return Err(Error::bad_request("typed and raw apply only to format=csv"));
+        }
+        return Ok(None);
+    }
+    // A typed file holds the projected documents, whatever columns those need.
+    let paths = fields.filter(|_| !options.typed).map(columns).unwrap_or_default();
+    Ok(Some(TableWriter::new(paths, options)))
+}
+
+/// The paths that a projection includes, in its order.
+fn columns(fields: &str) -> Vec<String> {
+    if !fields.trim_start().starts_with('{') {
+        return fields.split(',').map(|name| name.trim().to_owned()).filter(|name| !name.is_empty()).collect();
+    }
+    let projection = crate::document::json::compact(fields.as_bytes()).unwrap_or_default();
+    let is_included = |flag: &[u8]| flag != b"false" && !value::equal(flag, b"0");
+    value::members(&projection).filter(|(_, flag)| is_included(flag)).map(|(name, _)| name.into_owned()).collect()
+}

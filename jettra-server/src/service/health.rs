@@ -1,0 +1,142 @@
+//! The health of the node and the cluster: readiness, gauges, the doctor and the event log.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use jettra_client::wire::Diagnosis;
+use parking_lot::Mutex;
+
+use super::access;
+use super::context::Context;
+use super::shared::Service;
+use crate::cluster::EventQuery;
+use crate::error::Result;
+use crate::raft::ServerState;
+
+/// A node with more committed entries than this left to apply is not ready.
+const MAX_APPLY_LAG: u64 = 10_000;
+
+/// The members whose lag is exported as a gauge.
+static LAGS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+/// One readiness check.
+pub struct Check {
+    pub name: &'static str,
+    /// Whether a failure makes the node unready. Other failures affect only some operations.
+    pub is_required: bool,
+    /// A description of the good or the bad state.
+    pub result: Result<String, String>,
+}
+
+/// Checks whether this node can serve requests.
+pub fn readiness(service: &Service) -> Vec<Check> {
+    let mut checks = Vec::new();
+    let mut add = |name, is_required, result| checks.push(Check { name, is_required, result });
+    let cluster = &service.cluster;
+    let consensus = match cluster.consensus() {
+        Ok(consensus) => consensus,
+        Err(error) => {
+            add("member", true, Err(error.message().to_owned()));
+            return checks;
+        }
+    };
+    let status = consensus.picture();
+    let member = if status.member(consensus.id()).is_none() && !status.voters().is_empty() {
+        Err("this node was removed from the cluster".to_owned())
+    } else if status.state == ServerState::Shutdown {
+        Err("raft has stopped".to_owned())
+    } else {
+        Ok(format!("raft id {} of cluster {}", consensus.id(), consensus.cluster()))
+    };
+    add("member", true, member);
+    if service.auth.is_being_set() {
+        add("administrator", true, Err("the configured password is not set yet".to_owned()));
+    }
+    if cluster.claim().is_some() {
+        let problem = "this node has bootstrapped its own cluster, but another cluster lists it as a member";
+        add("cluster", true, Err(problem.to_owned()));
+    }
+    let disk = if cluster.is_disk_full() {
+        Err("nearly full: only writes that free space are accepted".to_owned())
+    } else {
+        Ok("has free space".to_owned())
+    };
+    add("disk", false, disk);
+    add("raft", true, status.halted.as_ref().map_or(Ok("running".to_owned()), |fault| Err(fault.to_string())));
+    let leader = match status.believed.and_then(|id| status.member(id)) {
+        Some(leader) => Ok(format!("{} at {}", leader.name, leader.url)),
+        None => Err(cluster.why_no_leader(&consensus).unwrap_or_else(|| "none is known".to_owned())),
+    };
+    add("leader", true, leader);
+    if let Some(problem) = cluster.incompatible_members(&consensus) {
+        // Without a leader this is the cause; with one, this node still serves requests.
+        add("version", status.believed.is_none(), Err(problem));
+    }
+    let lag = status.committed.saturating_sub(consensus.applied_index());
+    let applied = format!("index {} applied, {lag} behind", consensus.applied_index());
+    add("state", true, if lag <= MAX_APPLY_LAG { Ok(applied) } else { Err(applied) });
+    checks
+}
+
+/// The doctor's findings that the user may see.
+pub async fn doctor(service: &Service, context: &Context) -> Diagnosis {
+    access::visible_findings(&context.principal, service.cluster.doctor().await)
+}
+
+/// Reads the cluster events that the user may see, as JSON, with the log index that they reflect. The context's read
+/// options apply only if `waits` is set, because the event log must stay readable without a leader.
+pub async fn events(service: &Service, context: &Context, query: EventQuery, waits: bool) -> Result<(Vec<Bytes>, u64)> {
+    let index =
+        if waits { service.wait_until_readable(context).await? } else { service.cluster.consensus()?.applied_index() };
+    let principal = context.principal.clone();
+    let is_visible = move |event: &[u8]| access::is_event_visible(&principal, event);
+    Ok((service.cluster.events(query, is_visible).await?, index))
+}
+
+/// Updates the gauges that are measured only when metrics are scraped.
+pub async fn update_gauges(service: &Service) {
+    if let Some(bytes) = crate::sys::host_metrics::resident_bytes() {
+        metrics::gauge!("process_resident_memory_bytes").set(bytes as f64);
+    }
+    let dir = service.config.data_dir.clone();
+    let measure = move || ["state", "log"].map(|part| (part, crate::sys::files::disk_bytes(&dir.join(part))));
+    for (part, bytes) in tokio::task::spawn_blocking(measure).await.into_iter().flatten() {
+        // A node that waits to be registered has neither yet.
+        metrics::gauge!("jettra_data_bytes", "part" => part).set(bytes.unwrap_or(0) as f64);
+    }
+    update_raft_gauges(service);
+}
+
+fn update_raft_gauges(service: &Service) {
+    if let Some(consensus) = service.cluster.running() {
+        let picture = consensus.picture();
+        let number = |n: u64| n as f64;
+        metrics::gauge!("jettra_raft_term").set(number(picture.term));
+        let (part, _) = consensus.standing();
+        for (state, name) in [
+            (ServerState::Leader, "leader"),
+            (ServerState::Follower, "follower"),
+            (ServerState::Candidate, "candidate"),
+            (ServerState::Learner, "learner"),
+        ] {
+            metrics::gauge!("jettra_raft_state", "state" => name).set(f64::from(u8::from(part == state)));
+        }
+        metrics::gauge!("jettra_raft_last_index").set(number(picture.last));
+        metrics::gauge!("jettra_raft_committed_index").set(number(picture.committed));
+        metrics::gauge!("jettra_raft_applied_index").set(number(consensus.applied_index()));
+        metrics::gauge!("jettra_raft_durable_index").set(number(picture.snapshot));
+        metrics::gauge!("jettra_log_first_index").set(number(consensus.log().bounds().0));
+        metrics::gauge!("jettra_log_disk_bytes").set(number(consensus.log().disk_bytes()));
+        let matched = picture.matched.iter().filter_map(|(id, at)| Some((id, (*at)?)));
+        let name = |id: &u64| picture.member(*id).map_or_else(|| id.to_string(), |m| m.name.clone());
+        let lags: BTreeMap<String, u64> =
+            matched.map(|(id, matched)| (name(id), picture.last.saturating_sub(matched))).collect();
+        let mut shown = LAGS.lock();
+        // A peer that is no longer reported must not keep its last value.
+        let gone = shown.iter().filter(|peer| !lags.contains_key(*peer)).map(|peer| (peer, &0));
+        for (peer, lag) in lags.iter().chain(gone) {
+            metrics::gauge!("jettra_raft_lag_entries", "peer" => peer.clone()).set(number(*lag));
+        }
+        *shown = lags.into_keys().collect();
+    }
+}

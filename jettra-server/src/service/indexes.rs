@@ -1,0 +1,206 @@
+//! Lists, creates and drops indexes.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+
+use super::access;
+use super::context::{Context, Namespace};
+use super::shared::Service;
+pub use super::ttl_report::ExpiryReport;
+use crate::cluster::Call;
+use crate::document::names::shown;
+use crate::document::sort::SortPart;
+use crate::document::{IndexDefinition, date_literal};
+use crate::error::{Error, Result};
+use crate::state::{Answer, Command, Index, IndexBy, IndexState, Op, RequestKey};
+use crate::{feature, limits};
+
+/// The interval at which a request checks the progress of its index build.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The secondary indexes of a collection.
+pub struct IndexList {
+    /// Each index with its number of entries.
+    pub indexes: Vec<(Arc<Index>, u64)>,
+    /// The number of documents in the collection.
+    pub documents: u64,
+    /// The log index that the list reflects.
+    pub index: u64,
+}
+
+pub async fn list(service: &Service, context: &Context, (db, col): &Namespace) -> Result<IndexList> {
+    access::check_read(&context.principal, db)?;
+    let index = service.wait_until_readable(context).await?;
+    let state = service.cluster.state()?;
+    Ok(IndexList { indexes: state.indexes(db, col), documents: state.count(db, col), index })
+}
+
+/// The state of an index when the request to create it returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CreationStatus {
+    Created,
+    Building,
+    DryRun,
+}
+
+/// The result of a request to create an index.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct IndexCreation {
+    pub status: CreationStatus,
+    /// The log index that the result reflects.
+    pub index: u64,
+    /// The effect of a new TTL index on the existing documents.
+    pub ttl: Option<ExpiryReport>,
+}
+
+/// Creates an index and waits up to [`limits::INDEX_BUILD`] for it. No definition stands for the `_id` index, which always
+/// exists.
+pub async fn create(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    definition: Option<IndexDefinition>,
+    is_dry_run: bool,
+) -> Result<IndexCreation> {
+    access::check_schema_change(&context.principal, &db, &col)?;
+    let unchanged = |ttl: Option<ExpiryReport>| -> Result<IndexCreation> {
+        let index = service.cluster.state()?.applied().index.unwrap_or(0);
+        let status = if is_dry_run { CreationStatus::DryRun } else { CreationStatus::Created };
+        Ok(IndexCreation { status, index, ttl })
+    };
+    let Some(definition) = definition else { return unchanged(None) };
+    let mut definition = definition.settled()?;
+    let mut ttl = None;
+    if definition.expire_after.is_some() || definition.filter.is_some() {
+        service.wait_until_readable(context).await?;
+        let indexes = service.cluster.state()?.indexes(&db, &col);
+        let existing = indexes.iter().map(|(index, _)| index).find(|index| index.definition.name == definition.name);
+        if let Some(existing) = existing.filter(|index| is_untyped_form(&index.definition, &definition)) {
+            definition = IndexDefinition::clone(&existing.definition);
+        }
+        if definition.expire_after.is_some() && (is_dry_run || existing.is_none_or(|index| !index.is_kept())) {
+            let place = (db.clone(), col.clone());
+            let report = ExpiryReport::scan(service, place, definition.clone(), context.call.left()).await?;
+            report.check()?;
+            ttl = Some(report);
+        }
+    }
+    if is_dry_run {
+        return unchanged(ttl);
+    }
+    let (status, index) = build(service, &context.call, context.key()?, (db, col), definition).await?;
+    Ok(IndexCreation { status, index, ttl })
+}
+
+/// Whether `existing` is what the request for `wanted` created when date literals were still stored as plain strings.
+/// Programs repeat such a request at every start, and it must keep succeeding.
+fn is_untyped_form(existing: &IndexDefinition, wanted: &IndexDefinition) -> bool {
+    let untyped = |definition: &IndexDefinition| {
+        let stored = date_literal::stored(&definition.to_json()).ok()?;
+        IndexDefinition::parse(&date_literal::canonical(&stored)).ok()
+    };
+    let has_date = |definition: &IndexDefinition| definition.filter.as_ref().is_some_and(|filter| filter.has_date());
+    let (Some(old), Some(new)) = (untyped(existing), untyped(wanted)) else { return false };
+    let is_equivalent = || match (&old.filter, &new.filter) {
+        (Some(old_filter), Some(new_filter)) => old_filter.implies(new_filter) && new_filter.implies(old_filter),
+        _ => false,
+    };
+    let unfiltered = |definition: &IndexDefinition| IndexDefinition { filter: None, ..definition.clone() };
+    has_date(wanted) && !has_date(existing) && unfiltered(&old) == unfiltered(&new) && is_equivalent()
+}
+
+/// Proposes an index and waits for its build, without an access check. Returns its status and the log index of the command.
+pub(super) async fn build(
+    service: &Service,
+    call: &Call,
+    key: Option<RequestKey>,
+    (db, col): Namespace,
+    definition: IndexDefinition,
+) -> Result<(CreationStatus, u64)> {
+    let name = definition.name.clone();
+    let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition.settled()?) };
+    let done = service.cluster.write(call, &Command { request: key, op }).await?;
+    let is_repeated = done.outcome.replayed;
+    done.outcome.into_result()?;
+    let until = Instant::now() + limits::INDEX_BUILD;
+    // This node may still have to apply what the leader has.
+    service.cluster.consensus()?.wait_applied(done.index, limits::INDEX_BUILD).await;
+    let status = loop {
+        let indexes = service.cluster.state()?.indexes(&db, &col);
+        match indexes.iter().find(|(index, _)| index.definition.name == name).map(|(index, _)| &index.state) {
+            Some(IndexState::Ready) => break CreationStatus::Created,
+            Some(IndexState::Failed { why, ids }) => {
+                return Err(
+                    Error::conflict(format!("the index {name} could not be created: {why}")).with("ids", ids.clone())
+                );
+            }
+            // It was made, whatever became of it since.
+            None if is_repeated => break CreationStatus::Created,
+            None => return Err(Error::conflict(format!("the index {name} was dropped while it was being built"))),
+            Some(IndexState::Building { .. }) if Instant::now() > until => break CreationStatus::Building,
+            Some(IndexState::Building { .. }) => tokio::time::sleep(POLL_INTERVAL).await,
+        }
+    };
+    Ok((status, done.index))
+}
+
+/// Drops an index by its name or its fields. Returns whether it existed, and the log index of the change.
+pub async fn drop(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    name: String,
+    by: IndexBy,
+) -> Result<(bool, u64)> {
+    access::check_schema_change(&context.principal, &db, &col)?;
+    let name = if by == IndexBy::Name {
+        resolve_name(service, context, &(db.clone(), col.clone()), name).await?
+    } else {
+        name
+    };
+    let by = (service.cluster.state()?.feature_level() >= feature::INDEX_NAMES).then_some(by);
+    let committed = service.propose(context, Op::DeleteIndex { db, col, name, by }).await?;
+    let existed = !matches!(committed.outcome.into_result()?, Answer::Done { changed: false });
+    Ok((existed, committed.index))
+}
+
+/// The name of the index that has exactly these keys, for a caller who wants to drop it.
+pub(super) async fn name_by_keys(
+    service: &Service,
+    context: &Context,
+    (db, col): &Namespace,
+    keys: &[SortPart],
+) -> Result<String> {
+    access::check_schema_change(&context.principal, db, col)?;
+    service.wait_until_readable(context).await?;
+    let describe = |keys: &[SortPart]| {
+        let key = |key: &SortPart| format!("{}:{}", key.path, if key.is_descending { -1 } else { 1 });
+        keys.iter().map(key).collect::<Vec<_>>().join(",")
+    };
+    let (indexes, wanted) = (service.cluster.state()?.indexes(db, col), describe(keys));
+    let mut matches = indexes.iter().filter(|(index, _)| describe(&index.definition.keys) == wanted);
+    match (matches.next(), matches.next()) {
+        (Some((index, _)), None) => Ok(index.definition.name.clone()),
+        (None, _) => Err(Error::not_found(format!("{db}/{col} has no index on {}", shown(&wanted)))),
+        _ => Err(Error::conflict(format!("several indexes are on {}: drop them by name", shown(&wanted)))),
+    }
+}
+
+/// Resolves MongoDB's default name, such as `a_1_b_-1`, to the index on those keys that was created without a name.
+async fn resolve_name(service: &Service, context: &Context, (db, col): &Namespace, name: String) -> Result<String> {
+    if !name.ends_with("_1") && !name.ends_with("_-1") {
+        return Ok(name);
+    }
+    service.wait_until_readable(context).await?;
+    let indexes = service.cluster.state()?.indexes(db, col);
+    let definitions = || indexes.iter().map(|(index, _)| &*index.definition);
+    let is_meant = |definition: &&IndexDefinition| {
+        let keys = definition.keys.iter().map(|key| format!("{}_{}", key.path, if key.is_descending { -1 } else { 1 }));
+        definition.name == definition.field() && keys.collect::<Vec<_>>().join("_") == name
+    };
+    let found = definitions().find(|definition| definition.name == name).or_else(|| definitions().find(is_meant));
+    Ok(found.map_or_else(|| name.clone(), |definition| definition.name.clone()))
+}

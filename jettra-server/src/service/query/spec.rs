@@ -1,0 +1,71 @@
+//! The options of a query.
+
+use serde::{Deserialize, Serialize};
+
+use crate::document::{Filter, Projection, Sort};
+use crate::error::Result;
+use crate::query::{Cursor, Find};
+
+/// The number of documents that a query returns by default.
+const DEFAULT_LIMIT: i64 = 100;
+
+/// A query as the client wrote it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct FindSpec {
+    /// A filter as JSON.
+    pub filter: Option<String>,
+    /// A JSON object, or a list of paths such as `age,-name`.
+    pub sort: Option<String>,
+    /// The projection: a JSON object or a list of paths.
+    pub fields: Option<String>,
+    /// Zero or less returns all documents.
+    pub limit: Option<i64>,
+    pub offset: Option<usize>,
+    /// The cursor that the previous page returned.
+    pub after: Option<String>,
+    /// The name of the index to use.
+    pub hint: Option<String>,
+    /// The revision to read, or [`NEWEST`](crate::service::snapshots::NEWEST) to open a snapshot for later pages.
+    pub at: Option<u64>,
+}
+
+/// A count as the client wrote it; the fields are those of [`FindSpec`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct CountSpec {
+    pub filter: Option<String>,
+    pub hint: Option<String>,
+    pub at: Option<u64>,
+}
+
+/// A parsed [`FindSpec`].
+pub struct ParsedFind {
+    pub filter: Filter,
+    pub sort: Sort,
+    pub fields: Projection,
+    pub offset: usize,
+    /// `None` returns all documents.
+    pub limit: Option<usize>,
+    after: Option<Cursor>,
+    hint: Option<String>,
+}
+
+impl ParsedFind {
+    pub fn parse(spec: FindSpec) -> Result<Self> {
+        let filter = parse_filter(spec.filter.as_deref())?;
+        let sort = Sort::parse(spec.sort.as_deref().unwrap_or_default())?;
+        let fields = Projection::parse(spec.fields.as_deref())?;
+        let limit = usize::try_from(spec.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
+        let after = spec.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
+        Ok(ParsedFind { filter, sort, fields, offset: spec.offset.unwrap_or(0), limit, after, hint: spec.hint })
+    }
+
+    /// The input of the query engine.
+    pub fn as_find(&self) -> Find<'_> {
+        let (after, hint) = (self.after.as_ref(), self.hint.as_deref());
+        Find { filter: &self.filter, sort: &self.sort, offset: self.offset, limit: self.limit, after, hint }
+    }
+}
+
+pub(super) fn parse_filter(json: Option<&str>) -> Result<Filter> {
+    json.map_or(Ok(Filter::all()), |json| Filter::parse(json.as_bytes()))
+}

@@ -1,0 +1,216 @@
+//! The read path: access check, consistency, snapshot, quota and deadline around a function that reads one revision.
+
+use std::collections::HashMap;
+use std::rc::Rc;
+use std::time::Instant;
+
+use bytes::{BufMut as _, Bytes, BytesMut};
+use tokio::sync::oneshot;
+
+use super::rows::{QueryResult, ReadPosition, RowFormat};
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::query::source::Source;
+use crate::query::{Budget, Database, Held};
+use crate::service::access::{self, Grant};
+use crate::service::context::{Context, Namespace};
+use crate::service::shared::{Service, internal};
+use crate::service::snapshots::{NEWEST, Snapshots};
+use crate::service::stream::{Output, Sink, StreamError};
+use crate::service::transactions;
+use crate::state::{Pin, State};
+use crate::transaction::Entered;
+
+/// Results are buffered up to this size before the response starts, so that most failures become error responses.
+pub const BUFFERED_BYTES: usize = 1 << 20;
+
+/// The part of a result that precedes its bytes: the log index and the cursor of the next page, or an error.
+pub type Head = Result<(Option<u64>, Option<String>)>;
+
+/// The data that a query reads.
+pub struct Scope {
+    /// The database, and the collection that a snapshot or an overlay refers to.
+    pub namespace: Namespace,
+    /// The revision to read; the newest by default.
+    pub at: Option<u64>,
+    /// Whether the query reads a whole collection, and so gets a longer default timeout.
+    pub is_full_scan: bool,
+}
+
+impl Scope {
+    pub fn new(namespace: Namespace) -> Self {
+        Scope { namespace, at: None, is_full_scan: false }
+    }
+}
+
+/// One revision of a database, open for a query.
+pub struct View {
+    pub database: Database,
+    pub pin: Pin,
+    deadline: Instant,
+    state: State,
+    grant: Grant,
+}
+
+impl View {
+    /// A work budget that stops the query at its deadline, or when its client is gone or no longer authorized.
+    pub fn budget(&self, sink: &Sink<Head>) -> Budget<'static> {
+        let is_wanted = sink.cancellation_check(self.deadline);
+        let is_authorized = self.grant.clone().periodic_check(self.state.clone());
+        Budget::new(move || is_wanted().and_then(|()| is_authorized()))
+    }
+
+    /// The head of a result that has no next page.
+    pub fn head(&self) -> Head {
+        Ok((self.pin.index(), None))
+    }
+
+    /// Writes rows that are JSON texts.
+    pub fn write_rows(
+        &self,
+        sink: &mut Sink<Head>,
+        mut format: impl RowFormat,
+        rows: impl Iterator<Item = Result<impl AsRef<[u8]>>>,
+    ) -> Result<(), QueryError> {
+        let mut buffer = BytesMut::new();
+        format.start(&mut buffer);
+        for row in rows {
+            let row = row?;
+            format.row(&mut buffer, |out| out.put_slice(row.as_ref()));
+            if sink.has_started() || buffer.len() > BUFFERED_BYTES {
+                sink.start(self.head());
+                sink.write(|out| out.put(buffer.split()))?;
+            }
+        }
+        format.finish(&mut buffer);
+        Ok(sink.complete(self.head(), buffer)?)
+    }
+}
+
+/// The reason that a query produced no result, or only a part of it.
+pub enum QueryError {
+    /// Returned to the client if the response has not started; otherwise the response is aborted.
+    Failed(Error),
+    Stream(StreamError),
+}
+
+impl From<Error> for QueryError {
+    fn from(error: Error) -> Self {
+        QueryError::Failed(error)
+    }
+}
+
+impl From<StreamError> for QueryError {
+    fn from(error: StreamError) -> Self {
+        QueryError::Stream(error)
+    }
+}
+
+/// Runs `produce` on one revision of a database, on a thread that may block, and returns the output that it writes.
+pub async fn stream(
+    service: &Service,
+    context: &Context,
+    Scope { namespace, at, is_full_scan }: Scope,
+    produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
+) -> Result<QueryResult<Output>> {
+    access::check_read(&context.principal, &namespace.0)?;
+    let entered = transactions::enter(service, context).await?;
+    if entered.is_none() {
+        service.wait_until_readable(context).await?;
+    }
+    // In a transaction, its own revision and the newest one both mean the transaction's view.
+    let at = at.filter(|rev| entered.as_ref().is_none_or(|entered| entered.pin.rev() != *rev && *rev != NEWEST));
+    let new_snapshot = (at == Some(NEWEST)).then(|| namespace.clone());
+    let at = at.map(|rev| (rev, service.snapshots.clone(), context.principal.name.clone()));
+    let (state, overlay) = (service.cluster.state()?, service.cluster.laid_over(&namespace.0, &namespace.1)?);
+    let timeout = match (context.has_timeout, is_full_scan) {
+        (true, _) => context.call.left(),
+        (false, true) => limits::SCAN,
+        (false, false) => limits::QUERY,
+    };
+    let grant = Grant::of(&context.principal);
+    let quota = service.quotas.queries.acquire(&context.principal, 1, limits::SCAN_TURN).await?;
+    let job = move |sink: &mut Sink<Head>| {
+        let _quota = quota;
+        let view = open(&state, namespace, &overlay, at, entered).and_then(|(database, pin)| {
+            // Another database may have been renamed to this name since the access check.
+            grant.check(&state)?;
+            Ok(View { database, pin, deadline: Instant::now() + timeout, state, grant })
+        });
+        match view.map_err(QueryError::Failed).and_then(|view| produce(sink, &view)) {
+            Err(QueryError::Failed(error)) if !sink.has_started() => {
+                sink.start(Err(error));
+                Ok(())
+            }
+            Err(QueryError::Failed(error)) => Err(error.into()),
+            Err(QueryError::Stream(error)) => Err(error),
+            Ok(()) => Ok(()),
+        }
+    };
+    let (head, output) = service.stream(job).await?;
+    let (index, next) = head?;
+    let Some(index) = index else { return Ok(QueryResult { value: output, position: None, next }) };
+    let rev = service.cluster.state()?.rev_of(index);
+    if let Some((db, col)) = new_snapshot.filter(|_| next.is_none()) {
+        service.snapshots.release((&db, &col), rev);
+    }
+    Ok(QueryResult { value: output, position: Some(ReadPosition { index, rev: Some(rev) }), next })
+}
+
+/// Like [`stream`], for a small result that is returned as a value.
+pub async fn compute<T: Send + 'static>(
+    service: &Service,
+    context: &Context,
+    scope: Scope,
+    compute: impl FnOnce(&View, &Budget<'_>) -> Result<T> + Send + 'static,
+) -> Result<QueryResult<T>> {
+    let (sender, mut receiver) = oneshot::channel();
+    let result = stream(service, context, scope, move |sink, view| {
+        sender.send(compute(view, &view.budget(sink))?).ok();
+        Ok(sink.complete(view.head(), BytesMut::new())?)
+    });
+    result.await?.try_map(|_| receiver.try_recv().map_err(internal))
+}
+
+/// Opens a database at the newest revision, at the revision of a snapshot, or as a transaction sees it. `overlay` replaces
+/// stored documents of the namespace's collection, by id.
+fn open(
+    state: &State,
+    (db, col): Namespace,
+    overlay: &HashMap<String, Bytes>,
+    at: Option<(u64, Snapshots, String)>,
+    entered: Option<Entered>,
+) -> Result<(Database, Pin)> {
+    let pin = match (&entered, &at) {
+        (_, Some((rev, snapshots, user))) => snapshots.at(state, (&db, &col), *rev, user)?,
+        (Some(entered), None) => entered.pin.clone(),
+        (None, None) => state.pin(),
+    };
+    let database = Database::new(state.clone(), db.clone(), pin.clone());
+    if !overlay.is_empty() {
+        return Ok((database.with(col.as_str(), overlaid(state, (&db, &col), overlay, &pin)?), pin));
+    }
+    // Another revision contains none of the transaction's writes and never changes, so it is not part of the read set.
+    let Some(session) = entered.filter(|_| at.is_none()).map(Entered::session) else { return Ok((database, pin)) };
+    let source = move |col: &str| match CollectionName::parse(col) {
+        Ok(col) => session.source(&(db.clone(), col)),
+        Err(_) => Rc::new(Held::new([])),
+    };
+    Ok((database.seen(Box::new(source)), pin))
+}
+
+fn overlaid(
+    state: &State,
+    (db, col): (&DatabaseName, &CollectionName),
+    overlay: &HashMap<String, Bytes>,
+    pin: &Pin,
+) -> Result<Rc<dyn Source>> {
+    let documents = state.scan(db, col, None, pin).map(|doc| {
+        let doc = doc.map_err(internal)?;
+        let id = doc.id.to_string();
+        let body = overlay.get(&id).cloned().unwrap_or(doc.body);
+        Ok((id, body))
+    });
+    Ok(Rc::new(Held::new(documents.collect::<Result<Vec<_>>>()?)))
+}

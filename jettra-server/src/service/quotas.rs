@@ -1,0 +1,145 @@
+//! Per-user quotas on shared resources, so that one greedy or slow user cannot block the others. Only the quota on queries
+//! applies to administrators.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::auth::{Principal, Role};
+use crate::config::Config;
+use crate::error::{Error, Result};
+use crate::limits;
+
+/// So many users are looked through before those are forgotten who have nothing.
+const KNOWN: usize = 1_000;
+
+/// The shares of all users, by what they are of.
+pub struct Quotas {
+    pub queries: Quota,
+    /// KiB of long bodies.
+    pub bodies: Quota,
+    /// KiB of bodies from one network whose sender nobody knows yet.
+    pub unauthenticated: Quota,
+    /// KiB of long answers.
+    pub responses: Quota,
+    pub connections: Quota,
+    pub watchers: Quota,
+    pub ui_streams: Quota,
+}
+
+impl Quotas {
+    /// Those of a node that is configured so.
+    pub fn new(config: &Config) -> Self {
+        // What is left lets others in.
+        let most_of = |all: usize| (all / 4 * 3).max(1);
+        Quotas {
+            queries: Quota { is_for_admins: true, ..Quota::new(limits::SCANS_OF_ONE, "queries") },
+            bodies: Quota::new(most_of(config.max_in_flight_bytes / 1024), "KiB of requests"),
+            unauthenticated: Quota::new(limits::STRANGERS_KIB / 4, "KiB of requests"),
+            responses: Quota::new(most_of(config.max_answer_bytes / 1024), "KiB of responses"),
+            connections: Quota::new(most_of(config.max_connections), "connections"),
+            watchers: Quota::new(most_of(limits::WATCHERS.min(config.max_connections / 2)), "watchers"),
+            ui_streams: Quota::new(most_of(limits::PAGES), "web UI streams"),
+        }
+    }
+}
+
+/// Some of a share, until dropped; nothing for who is held to none.
+pub type QuotaPermit = Option<OwnedSemaphorePermit>;
+
+/// What each user may have of one thing.
+pub struct Quota {
+    per_user: usize,
+    what: &'static str,
+    is_for_admins: bool,
+    users: Mutex<HashMap<String, Weak<Semaphore>>>,
+}
+
+impl Quota {
+    fn new(per_user: usize, what: &'static str) -> Self {
+        Quota { per_user: per_user.min(Semaphore::MAX_PERMITS), what, is_for_admins: false, users: Mutex::default() }
+    }
+
+    /// So many for a user, once he has not too many others. What is more than his share takes all of it.
+    ///
+    /// # Errors
+    /// `busy` where that is not so within `limit`.
+    pub async fn acquire(&self, who: &Principal, count: usize, limit: Duration) -> Result<QuotaPermit> {
+        if self.exempts(who) {
+            return Ok(None);
+        }
+        let turn = tokio::time::timeout(limit, self.own(&who.name).acquire_many_owned(self.bounded(count))).await;
+        turn.ok().and_then(std::result::Result::ok).ok_or_else(|| self.all_taken()).map(Some)
+    }
+
+    /// The same, now or not at all.
+    ///
+    /// # Errors
+    /// `busy`.
+    pub fn try_acquire(&self, who: &Principal, count: usize) -> Result<QuotaPermit> {
+        if self.exempts(who) { Ok(None) } else { self.try_acquire_for(&who.name, count).map(Some) }
+    }
+
+    /// The same for who has no name, such as a network.
+    ///
+    /// # Errors
+    /// `busy`.
+    pub fn try_acquire_for(&self, name: &str, count: usize) -> Result<OwnedSemaphorePermit> {
+        self.own(name).try_acquire_many_owned(self.bounded(count)).map_err(|_| self.all_taken())
+    }
+
+    /// Whether somebody may have as much as there is.
+    pub fn exempts(&self, who: &Principal) -> bool {
+        !self.is_for_admins && who.role >= Role::Admin
+    }
+
+    /// What one may have.
+    pub fn per_user(&self) -> usize {
+        self.per_user
+    }
+
+    fn bounded(&self, count: usize) -> u32 {
+        u32::try_from(count.min(self.per_user)).unwrap_or(u32::MAX)
+    }
+
+    fn all_taken(&self) -> Error {
+        let Quota { per_user, what, .. } = self;
+        Error::busy(format!("this user has reached the limit of {per_user} concurrent {what}: try again in a moment"))
+    }
+
+    fn own(&self, user: &str) -> Arc<Semaphore> {
+        let mut users = self.users.lock();
+        if let Some(own) = users.get(user).and_then(Weak::upgrade) {
+            return own;
+        }
+        if users.len() >= KNOWN {
+            users.retain(|_, own| own.strong_count() > 0);
+        }
+        let own = Arc::new(Semaphore::new(self.per_user));
+        users.insert(user.to_owned(), Arc::downgrade(&own));
+        own
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn one_user_holds_up_no_other() {
+        let (share, soon) = (Quota::new(2, "queries"), Duration::from_millis(10));
+        let user = |name: &str| Principal { name: name.to_owned(), ..Principal::nobody() };
+        let (ann, bob) = (user("ann"), user("bob"));
+        let held = [share.acquire(&ann, 1, soon).await.unwrap(), share.try_acquire(&ann, 1).unwrap()];
+        assert!(share.acquire(&ann, 1, soon).await.is_err() && share.try_acquire(&ann, 1).is_err());
+        drop(share.try_acquire(&bob, 1).unwrap());
+        let admin = Principal { role: Role::Admin, ..user("admin") };
+        assert!(share.try_acquire(&admin, 9).unwrap().is_none(), "an administrator is held to none");
+        drop(held);
+        drop(share.try_acquire(&ann, 9).unwrap());
+    }
+}

@@ -1,0 +1,166 @@
+//! The messages of the `transaction` call between nodes.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::auth::{Principal, Role};
+use crate::cluster::Call;
+use crate::error::Result;
+use crate::service::context::{Context, ReadOptions};
+use crate::service::query::spec::{CountSpec, FindSpec};
+use crate::service::shared::internal;
+use crate::state::{Command, Op, RequestKey};
+
+/// The maximum time that a node works on a relayed request.
+const MAX_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// An operation on a transaction, and its context.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Request {
+    pub(super) transaction: String,
+    pub(super) caller: Caller,
+    pub(super) has_timeout: bool,
+    pub(super) read_options: Result<ReadOptions>,
+    pub(super) idempotency_key: Result<Option<IdempotencyKey>>,
+    pub(super) operation: Operation,
+}
+
+/// The user whom the relaying node authenticated, and the time that is left. The field names are those of the `relay` call.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Caller {
+    user: String,
+    role: Role,
+    rev: u64,
+    #[serde(default)]
+    token: Option<String>,
+    #[serde(default)]
+    databases: Option<Vec<String>>,
+    limit_ms: u64,
+    id: String,
+}
+
+impl Caller {
+    pub fn new(context: &Context, timeout: Duration) -> Self {
+        let Principal { name: user, role, rev, token, databases } = context.principal.clone();
+        let limit_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+        Caller { user, role, rev, token, databases, limit_ms, id: context.call.id.clone() }
+    }
+
+    /// The principal and the call on the receiving node.
+    pub(super) fn into_parts(self) -> (Principal, Call) {
+        let Caller { user: name, role, rev, token, databases, limit_ms, id } = self;
+        let principal = Principal { name, role, rev, token, databases };
+        let call = Call {
+            principal: principal.name.clone(),
+            by: principal.by(),
+            deadline: Instant::now() + Duration::from_millis(limit_ms).min(MAX_TIMEOUT),
+            forward: true,
+            id,
+            address: None,
+            is_step: false,
+        };
+        (principal, call)
+    }
+}
+
+/// The serialized form of a [`RequestKey`].
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum IdempotencyKey {
+    Key { principal: String, key: String, hash: String },
+    Session { principal: String, session: String, sequence: u64, acked: u64 },
+}
+
+impl From<RequestKey> for IdempotencyKey {
+    fn from(key: RequestKey) -> Self {
+        match key {
+            RequestKey::Key { principal, key, hash } => Self::Key { principal, key, hash },
+            RequestKey::Session { principal, session, sequence, acked } => {
+                Self::Session { principal, session, sequence, acked }
+            }
+        }
+    }
+}
+
+impl From<IdempotencyKey> for RequestKey {
+    fn from(key: IdempotencyKey) -> Self {
+        match key {
+            IdempotencyKey::Key { principal, key, hash } => Self::Key { principal, key, hash },
+            IdempotencyKey::Session { principal, session, sequence, acked } => {
+                Self::Session { principal, session, sequence, acked }
+            }
+        }
+    }
+}
+
+/// An operation that can be part of a transaction. Each response is the JSON form of the operation's result, with rows as
+/// an array.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Operation {
+    Get {
+        db: String,
+        col: String,
+        id: String,
+    },
+    /// A write or a batch, encoded as in the log.
+    Write(Box<RawValue>),
+    Find {
+        db: String,
+        col: String,
+        spec: FindSpec,
+    },
+    Explain {
+        db: String,
+        col: String,
+        spec: FindSpec,
+    },
+    Count {
+        db: String,
+        col: String,
+        spec: CountSpec,
+    },
+    Aggregate {
+        db: String,
+        col: String,
+        pipeline: String,
+    },
+    Statement {
+        db: String,
+        text: String,
+        parameters: Vec<Box<RawValue>>,
+    },
+    Commit,
+    Rollback,
+}
+
+impl Operation {
+    pub(in crate::service) fn write(op: Op) -> Result<Self> {
+        json_of(&Command::new(op).encode(0)).map(Operation::Write)
+    }
+
+    /// Whether the outcome is unknown if the owner does not respond.
+    pub(super) fn may_write(&self) -> bool {
+        matches!(self, Self::Write(_) | Self::Statement { .. } | Self::Commit | Self::Rollback)
+    }
+}
+
+/// The response to [`Operation::Get`].
+#[derive(Serialize, Deserialize)]
+pub struct RelayedDocument {
+    pub index: u64,
+    /// The revision and the document.
+    pub document: Option<(u64, Box<RawValue>)>,
+}
+
+/// Embeds JSON text in a message without changing its bytes.
+pub(super) fn json_of(text: &[u8]) -> Result<Box<RawValue>> {
+    serde_json::from_slice(text).map_err(internal)
+}
+
+pub fn bytes_of(json: Box<RawValue>) -> Bytes {
+    Box::<str>::from(json).into_string().into()
+}

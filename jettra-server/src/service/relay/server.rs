@@ -1,0 +1,110 @@
+//! The receiving side: runs a relayed operation on the node that owns the transaction.
+
+use futures_util::StreamExt as _;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use super::collect::Collector;
+use super::messages::{Caller, Operation, RelayedDocument, Request, bytes_of, json_of};
+use crate::auth::Principal;
+use crate::cluster::Call;
+use crate::document::{CollectionName, DatabaseName, DocumentId};
+use crate::error::{Error, Result};
+use crate::service::context::{Context, Namespace};
+use crate::service::query::{self, JsonArray, QueryResult};
+use crate::service::shared::{Service, internal};
+use crate::service::statements::{self, StatementResult};
+use crate::service::stream::{Chunk, Output};
+use crate::service::{documents, transactions};
+use crate::state::Command;
+
+/// Accepts the caller of a relayed request, unless the credentials were revoked: the relaying node may not know that yet.
+pub async fn admit(service: &Service, caller: Caller) -> Result<(Principal, Call)> {
+    let (principal, call) = caller.into_parts();
+    if let Some(consensus) = service.cluster.running() {
+        service.cluster.check_right_of(&consensus, call.by.as_ref(), call.left()).await?;
+    }
+    Ok((principal, call))
+}
+
+/// Runs the operation and returns its result as JSON.
+pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
+    let Request { transaction, caller, has_timeout, read_options, idempotency_key, operation } = request;
+    let (principal, call) = admit(service, caller).await?;
+    let idempotency_key = idempotency_key.map(|key| key.map(Into::into));
+    let context = &Context {
+        principal,
+        call,
+        has_timeout,
+        transaction: Some(transaction.clone()),
+        read_options,
+        idempotency_key,
+    };
+    let collector = &mut Collector::default();
+    match operation {
+        Operation::Get { db, col, id } => {
+            let lookup = documents::get(service, context, namespace(&db, &col)?, DocumentId::parse(&id)?).await?;
+            let document = lookup.document.map(|found| json_of(&found.body).map(|json| (found.rev, json)));
+            encode(&RelayedDocument { index: lookup.index, document: document.transpose()? })
+        }
+        Operation::Write(command) => {
+            let (command, _) = Command::decode(&bytes_of(command)).map_err(internal)?;
+            encode(&documents::apply(service, context, command.op).await?)
+        }
+        Operation::Find { db, col, spec } => {
+            let rows = query::find(service, context, namespace(&db, &col)?, spec, JsonArray::default()).await?;
+            encode(&collect(service, rows, collector).await?)
+        }
+        Operation::Explain { db, col, spec } => {
+            let plan = query::explain(service, context, namespace(&db, &col)?, spec).await?;
+            encode(&plan.try_map(|json| json_of(&json))?)
+        }
+        Operation::Count { db, col, spec } => {
+            encode(&query::count(service, context, namespace(&db, &col)?, spec).await?)
+        }
+        Operation::Aggregate { db, col, pipeline } => {
+            let namespace = namespace(&db, &col)?;
+            let rows = query::aggregate(service, context, namespace, pipeline.as_bytes(), JsonArray::default()).await?;
+            encode(&collect(service, rows, collector).await?)
+        }
+        Operation::Statement { db, text, parameters } => {
+            let db = DatabaseName::parse(&db)?;
+            encode(&match statements::execute(service, context, db, text, parameters, JsonArray::default()).await? {
+                StatementResult::Rows(rows) => StatementResult::Rows(collect(service, rows, collector).await?),
+                StatementResult::Value(value) => StatementResult::Value(collect(service, value, collector).await?),
+                StatementResult::Count(count) => StatementResult::Count(count),
+                StatementResult::Write(summary) => StatementResult::Write(summary),
+            })
+        }
+        Operation::Commit => encode(&transactions::commit(service, context, &transaction).await?),
+        Operation::Rollback => encode(&transactions::rollback(service, context, &transaction).await?),
+    }
+}
+
+fn namespace(db: &str, col: &str) -> Result<Namespace> {
+    Ok((DatabaseName::parse(db)?, CollectionName::parse(col)?))
+}
+
+fn encode(result: &impl Serialize) -> Result<Vec<u8>> {
+    serde_json::to_vec(result).map_err(internal)
+}
+
+/// Reads an output that is JSON to its end.
+async fn collect(
+    service: &Service,
+    result: QueryResult<Output>,
+    collector: &mut Collector,
+) -> Result<QueryResult<Box<RawValue>>> {
+    let QueryResult { value, position, next } = result;
+    match value {
+        Output::Complete(bytes) => collector.push(service, &bytes).await?,
+        Output::Stream(mut chunks) => loop {
+            match chunks.next().await {
+                Some(Chunk::Bytes(bytes)) => collector.push(service, &bytes).await?,
+                Some(Chunk::End) => break,
+                Some(Chunk::Aborted(_)) | None => return Err(Error::internal("the query was aborted")),
+            }
+        },
+    }
+    Ok(QueryResult { value: json_of(&collector.take())?, position, next })
+}

@@ -1,0 +1,73 @@
+//! The memory budget of in-flight responses.
+//!
+//! A response stays in memory until its client has read it or is disconnected after `SendTimeoutMs`. Large responses
+//! therefore count against a shared budget from the moment they are read until the kernel has their last byte.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::quotas::QuotaPermit;
+use crate::error::{Error, Result};
+
+/// Responses up to this size need no permit: the number of connections limits them.
+pub const SMALL_RESPONSE_BYTES: usize = 16 << 10;
+/// How long a read waits for memory for its response.
+pub(super) const MAX_WAIT: Duration = Duration::from_secs(2);
+
+/// A memory budget.
+pub struct ResponseBudget {
+    free_kib: Arc<Semaphore>,
+    total_kib: u32,
+}
+
+/// A part of the budget and of its user's quota, released on drop.
+#[derive(Debug)]
+pub struct BudgetPermit {
+    _budget: OwnedSemaphorePermit,
+    _quota: QuotaPermit,
+}
+
+impl BudgetPermit {
+    fn new(permit: OwnedSemaphorePermit) -> Self {
+        BudgetPermit { _budget: permit, _quota: None }
+    }
+
+    pub(super) fn with_quota(self, quota: QuotaPermit) -> Self {
+        BudgetPermit { _quota: quota, ..self }
+    }
+}
+
+impl ResponseBudget {
+    pub(super) fn new(bytes: usize) -> Self {
+        let total_kib = u32::try_from((bytes / 1024).clamp(1, Semaphore::MAX_PERMITS)).unwrap_or(u32::MAX);
+        ResponseBudget { free_kib: Arc::new(Semaphore::new(total_kib as usize)), total_kib }
+    }
+
+    /// A response larger than the budget takes all of it.
+    fn kib(&self, bytes: usize) -> u32 {
+        u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX).min(self.total_kib)
+    }
+
+    /// Reserves `bytes` if they are free now.
+    pub fn try_acquire(&self, bytes: usize) -> Option<BudgetPermit> {
+        self.free_kib.clone().try_acquire_many_owned(self.kib(bytes)).ok().map(BudgetPermit::new)
+    }
+
+    /// Waits to reserve `bytes`. The caller should not hold the data while it waits.
+    ///
+    /// # Errors
+    /// `busy` after `timeout`.
+    pub(super) async fn acquire(&self, bytes: usize, timeout: Duration) -> Result<BudgetPermit> {
+        match tokio::time::timeout(timeout, self.free_kib.clone().acquire_many_owned(self.kib(bytes))).await {
+            Ok(Ok(permit)) => Ok(BudgetPermit::new(permit)),
+            _ => Err(exhausted()),
+        }
+    }
+}
+
+/// The error for a response that does not fit into the budget.
+pub fn exhausted() -> Error {
+    Error::busy("in-flight responses use all of their memory budget: try again in a moment, or raise MaxAnswerBytes")
+}

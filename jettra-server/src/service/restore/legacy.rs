@@ -1,0 +1,122 @@
+//! A backup of the old product. What is broken in it is named, and does not keep the rest from coming over.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use jettra_client::wire::ErrorCode;
+
+use super::options::{RestoreOptions, Restored};
+use super::target::{Finished, Target};
+use crate::cluster::Call;
+use crate::document::rule::Rules;
+use crate::document::{CollectionName, IndexDefinition, value};
+use crate::error::{Error, Result};
+use crate::legacy::walk::{self, Holds, OldBackup, OldFile};
+use crate::service::shared::Service;
+use crate::state::RULES;
+
+impl Restored {
+    fn fail(&mut self, file: &OldFile, why: &str) {
+        self.skip(&file.name, why);
+    }
+
+    /// What was made of a file. Where the file is to blame that nothing was, that is noted.
+    fn note<T>(&mut self, file: &OldFile, made: Result<T>) -> Result<Option<T>> {
+        match made {
+            Err(e) if matches!(e.code(), ErrorCode::BadRequest | ErrorCode::Conflict | ErrorCode::TooLarge) => {
+                self.fail(file, e.message());
+                Ok(None)
+            }
+            made => made.map(Some),
+        }
+    }
+}
+
+/// Restores what is wished of it. Blocks.
+pub(super) fn restore(
+    service: &Arc<Service>,
+    call: &Call,
+    mut old: OldBackup,
+    options: &RestoreOptions,
+    is_cancelled: Arc<AtomicBool>,
+) -> Result<Restored> {
+    let mut files = old.files();
+    if let Some((from, _)) = &options.collection {
+        files.retain(|file| file.col == from.as_str());
+        if files.is_empty() {
+            return Err(Error::not_found(format!("the backup contains no collection {from}")));
+        }
+    }
+    // Any empty ZIP looks like this, so it must not replace a database.
+    if files.is_empty() && !service.cluster.state()?.list_collections(&options.db).is_empty() {
+        return Err(Error::conflict(format!(
+            "the backup is empty, and nothing was restored; to replace {} with an empty database, drop it first",
+            options.db
+        )));
+    }
+    let mut restored = Restored::default();
+    let mut engine = None;
+    for file in files.extract_if(.., |file| file.col == "_engine") {
+        let json = restored.note(&file, read(&mut old, &file))?;
+        engine = engine.or_else(|| Some(value::text(value::member(&json?, "name")?).into_owned()));
+    }
+    let mut target = Target::begin(service.clone(), call.clone(), options, engine, is_cancelled)?;
+    target.skips = true;
+    if let Err(error) = fill(&mut target, &mut old, &files, &mut restored) {
+        target.give_up();
+        return Err(error);
+    }
+    let Finished { report, skipped_rules, ttl_left_out } = target.finish()?;
+    skipped_rules.iter().for_each(|rules| restored.fail(&files[rules.number as usize], &rules.why));
+    report.errors.iter().for_each(|refused| restored.fail(&files[refused.line as usize], &refused.message));
+    restored.failed += report.failed - report.errors.len() as u64;
+    Ok(Restored { documents: report.count, ttl_left_out, ..restored })
+}
+
+fn read(old: &mut OldBackup, file: &OldFile) -> Result<Vec<u8>> {
+    old.read(&file.name).map_err(Error::bad_request)
+}
+
+/// Writes indexes, then documents, each by its place among the `files`.
+fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], restored: &mut Restored) -> Result<()> {
+    for file in files.iter().filter(|file| file.holds == Holds::Indexes) {
+        let defined = read(old, file).and_then(|json| walk::indexes(&json).map_err(Error::bad_request));
+        for index in restored.note(file, defined)?.unwrap_or_default() {
+            let definition = IndexDefinition::parse(index.definition().to_string().as_bytes());
+            let made = definition.and_then(|definition| target.index(&CollectionName::parse(&file.col)?, &definition));
+            restored.note(file, made)?;
+        }
+    }
+    target.index_for_rules_there()?;
+    // Rules first: the old product kept them without indexes.
+    let (rules, others): (Vec<_>, Vec<_>) = files.iter().enumerate().partition(|(_, file)| file.col == RULES);
+    let mut has_any = false;
+    for (number, file) in rules.into_iter().chain(others) {
+        let id = match &file.holds {
+            Holds::Document(id) => id,
+            Holds::Indexes => continue,
+            Holds::Unknown => {
+                restored.fail(file, walk::UNKNOWN);
+                continue;
+            }
+        };
+        let document = read(old, file).and_then(|json| {
+            let (col, document) = (CollectionName::parse(&file.col)?, walk::document(id, json)?);
+            if col.as_str() == RULES {
+                target.index_for(&Rules::parse(&document.json)?)?;
+            }
+            Ok((col, document))
+        });
+        if let Some((col, document)) = restored.note(file, document)? {
+            target.save(&col, number as u64, document)?;
+            has_any = true;
+        }
+    }
+    // It must not take the place of what is there.
+    match restored.errors.first().filter(|_| !has_any) {
+        Some(first) => Err(Error::bad_request(format!(
+            "no document of the backup can be read, and nothing was restored; its files are <collection>/<id>.jdb: {first}"
+        ))),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,90 @@
+//! The options and the result of a restore.
+
+use crate::document::date::Moment;
+use crate::document::names::shown;
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::{Error, Result};
+use crate::state::{RequestKey, When};
+
+/// What was restored.
+#[derive(Debug, Default)]
+pub struct Restored {
+    pub documents: u64,
+    /// Skipped files of a JettraDBVM backup, and skipped documents of `_rules`.
+    pub failed: u64,
+    /// The first of that, with what is wrong.
+    pub errors: Vec<String>,
+    /// The TTL indexes that were left out on request, as `collection.index`.
+    pub ttl_left_out: Vec<String>,
+}
+
+/// The maximum number of errors that are reported.
+const MAX_ERRORS: usize = 20;
+
+impl Restored {
+    pub(super) fn skip(&mut self, name: &str, why: &str) {
+        self.failed += 1;
+        if self.errors.len() < MAX_ERRORS {
+            self.errors.push(format!("{name}: {why}"));
+        }
+    }
+}
+
+/// The part of a backup to restore, and its destination.
+#[derive(Debug, Clone)]
+pub struct RestoreOptions {
+    /// The database that it becomes, or that the collection comes into.
+    pub db: DatabaseName,
+    /// The database in the backup; absent: the only one, or the one of the same name.
+    pub from: Option<String>,
+    /// One collection of it, and its new name.
+    pub collection: Option<(CollectionName, CollectionName)>,
+    /// A moment before the backup was made, as it is to be shown.
+    pub at: Option<When>,
+    /// Whether TTL indexes are restored.
+    pub keeps_ttl: bool,
+    /// The idempotency key of the final step.
+    pub(in crate::service) key: Option<RequestKey>,
+}
+
+/// As the audit log names it.
+impl std::fmt::Display for RestoreOptions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.collection {
+            Some((_, name)) => write!(f, "{}/{name}", self.db),
+            None => self.db.fmt(f),
+        }
+    }
+}
+
+impl RestoreOptions {
+    /// Validates the options as a client gave them. `rename_to` is a new name for `collection`, and `at` is a revision or
+    /// an RFC 3339 time.
+    pub fn parse(
+        db: DatabaseName,
+        from: Option<String>,
+        (collection, rename_to): (Option<&str>, Option<&str>),
+        at: Option<&str>,
+        keeps_ttl: Option<bool>,
+    ) -> Result<Self> {
+        db.check_creatable()?;
+        let collection = match (collection, rename_to) {
+            (Some(collection), name) => {
+                let name = CollectionName::parse(name.unwrap_or(collection))?;
+                name.check_creatable()?;
+                Some((CollectionName::parse(collection)?, name))
+            }
+            (None, Some(_)) => return Err(Error::bad_request("as: renames one collection, so col is required")),
+            (None, None) => None,
+        };
+        let at = at.map(parse_point_in_time).transpose()?;
+        Ok(RestoreOptions { db, from, collection, at, keeps_ttl: keeps_ttl.unwrap_or(true), key: None })
+    }
+}
+
+fn parse_point_in_time(text: &str) -> Result<When> {
+    let time = || Some(When::Time(u64::try_from(Moment::parse(text)?.ms()).ok()?));
+    text.parse().ok().map(When::Rev).or_else(time).ok_or_else(|| {
+        Error::bad_request(format!("at: {} is neither a revision nor a time such as 2026-12-17T21:44:00Z", shown(text)))
+    })
+}

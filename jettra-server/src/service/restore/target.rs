@@ -1,0 +1,386 @@
+//! The staging area of a restore: filled under a temporary name, verified, then renamed; dropped on any failure.
+
+use std::collections::HashSet;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::ErrorCode;
+use tokio::runtime::Handle;
+
+use super::cleanup;
+use super::expected::Expected;
+use super::options::RestoreOptions;
+use crate::cluster::{Call, Consistency};
+use crate::document::rule::{Needed, Rules};
+use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition};
+use crate::error::{Error, Result};
+use crate::feature;
+use crate::service::bulk_load::{Loader, Mode, Report};
+use crate::service::shared::Service;
+use crate::state::{Command, IndexState, Op, Outcome, RULES, RequestKey, Staging, StagingContents};
+use crate::storage::Order;
+
+/// The time limit of one command, including a change of leader.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The interval at which an index build is polled.
+const POLL: Duration = Duration::from_millis(20);
+/// Documents between two checks that the staging area was not dropped.
+const CHECK_EVERY: u64 = 1_024;
+
+/// A document of `_rules` that was not restored.
+pub(super) struct SkippedRules {
+    /// The number that it was saved with.
+    pub number: u64,
+    pub id: String,
+    pub why: String,
+}
+
+/// The result of a restore.
+#[derive(Default)]
+pub(super) struct Finished {
+    pub report: Report,
+    pub skipped_rules: Vec<SkippedRules>,
+    /// The TTL indexes that were left out on request, as `collection.index`.
+    pub ttl_left_out: Vec<String>,
+}
+
+/// A restore in progress. All methods block.
+pub(super) struct Target {
+    service: Arc<Service>,
+    call: Call,
+    staging: Staging,
+    expected: Expected,
+    /// Indexes that were still being built: they are created after the documents, some of which they may reject.
+    pub unbuilt: Vec<(CollectionName, Box<IndexDefinition>)>,
+    /// The staging collection that is being loaded.
+    loader: Option<(CollectionName, Loader)>,
+    /// Rules are written last, so that they do not reject documents that predate them.
+    rules: Vec<(u64, IdentifiedDocument)>,
+    is_cancelled: Arc<AtomicBool>,
+    /// Whether documents that cannot be written are skipped; otherwise the first one fails the restore.
+    pub skips: bool,
+    /// The ids saved so far, if `skips` is set: a JettraDBVM backup can contain an id twice.
+    ids: HashSet<(CollectionName, String)>,
+    saved: u64,
+    keeps_ttl: bool,
+    finished: Finished,
+    /// Identifies a retry of the last step.
+    key: Option<RequestKey>,
+}
+
+impl Target {
+    /// Creates the staging area.
+    ///
+    /// # Errors
+    /// Those of a cluster write.
+    pub fn begin(
+        service: Arc<Service>,
+        call: Call,
+        options: &RestoreOptions,
+        engine: Option<String>,
+        is_cancelled: Arc<AtomicBool>,
+    ) -> Result<Target> {
+        let name = cleanup::new_staging_name(service.cluster.consensus()?.id());
+        let expires = service.cluster.state()?.feature_level() < feature::VERIFIED_RESTORES;
+        let staging = match &options.collection {
+            Some((_, to)) => {
+                Staging::Collection { db: options.db.clone(), from: CollectionName::parse(&name)?, to: to.clone() }
+            }
+            None => Staging::Database { from: DatabaseName::parse(&name)?, to: options.db.clone() },
+        };
+        let db = staging.db().clone();
+        let create = match staging.collection() {
+            Some(name) => Op::CreateCollection { db, name: name.clone() },
+            None => Op::CreateDatabase { name: db, engine },
+        };
+        let mut expected = Expected::new(run(&service, &call, create, None)?.rev, expires);
+        match staging.collection() {
+            Some(name) => expected.add_collection(name),
+            None => expected.add_standard_collections(),
+        }
+        Ok(Target {
+            service,
+            call,
+            staging,
+            expected,
+            unbuilt: Vec::new(),
+            loader: None,
+            rules: Vec::new(),
+            is_cancelled,
+            skips: false,
+            ids: HashSet::new(),
+            saved: 0,
+            keeps_ttl: options.keeps_ttl,
+            finished: Finished::default(),
+            key: options.key.clone(),
+        })
+    }
+
+    /// Creates the indexes that rules of the backup need: after the backup's own indexes, before its documents.
+    pub fn index_for(&mut self, rules: &Rules) -> Result<()> {
+        if self.staging.collection().is_some() {
+            return Ok(());
+        }
+        rules.needed_in_turn().iter().try_for_each(|needed| self.serve(needed).map(drop))
+    }
+
+    /// Creates the indexes that the live database's rules need on a single restored collection.
+    pub fn index_for_rules_there(&mut self) -> Result<()> {
+        let Staging::Collection { db, to, .. } = self.staging.clone() else { return Ok(()) };
+        let state = self.service.cluster.state()?;
+        let stored = state.collection_at(&db, RULES, &state.pin());
+        for found in stored.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
+            let found = found.map_err(|e| Error::internal(e.to_string()))?;
+            // A document from before rules were enforced may not be a rule.
+            let Ok(rules) = Rules::parse(&found.body) else { continue };
+            rules.needed_by(to.as_str()).iter().try_for_each(|needed| self.serve(needed).map(drop))?;
+        }
+        Ok(())
+    }
+
+    /// Creates an index that a rule needs, unless an existing one serves. Returns its collection and name if it is new.
+    fn serve(&mut self, needed: &Needed) -> Result<Option<(CollectionName, String)>> {
+        let place = self.place(&CollectionName::parse(&needed.collection)?);
+        let existing = self.expected.indexes(&place).iter();
+        if existing.clone().any(|index| needed.is_served_by(index)) {
+            return Ok(None);
+        }
+        let later = self.unbuilt.iter().filter(|(col, _)| self.place(col) == place).map(|(_, index)| &**index);
+        let definition = needed.definition_beside(existing.chain(later))?;
+        self.index(&place, &definition)?;
+        Ok(Some((place, definition.name)))
+    }
+
+    /// The staging collection for a collection of the backup.
+    fn place(&self, col: &CollectionName) -> CollectionName {
+        self.staging.collection().unwrap_or(col).clone()
+    }
+
+    fn run(&self, op: Op) -> Result<()> {
+        run(&self.service, &self.call, op, None).map(drop)
+    }
+
+    /// Creates an index. If TTL is left out, a TTL index is skipped, or loses only its expiry if it is unique.
+    pub fn index(&mut self, col: &CollectionName, definition: &IndexDefinition) -> Result<()> {
+        let mut definition = definition.settled()?;
+        if !self.keeps_ttl && definition.expire_after.take().is_some() {
+            self.finished.ttl_left_out.push(format!("{col}.{}", definition.name));
+            if !definition.unique {
+                return Ok(());
+            }
+        }
+        let (db, col) = (self.staging.db().clone(), self.place(col));
+        self.run(Op::CreateIndex { db, col: col.clone(), definition: Box::new(definition.clone()) })?;
+        self.expected.add_index(&col, definition);
+        Ok(())
+    }
+
+    /// Creates a collection.
+    pub fn collection(&mut self, name: &CollectionName) -> Result<()> {
+        let name = self.place(name);
+        self.expected.add_collection(&name);
+        self.run(Op::CreateCollection { db: self.staging.db().clone(), name })
+    }
+
+    /// Writes a document. Documents arrive grouped by collection; `number` identifies one that is skipped.
+    pub fn save(&mut self, col: &CollectionName, number: u64, document: IdentifiedDocument) -> Result<()> {
+        self.check_wanted()?;
+        self.saved += 1;
+        if self.saved.is_multiple_of(CHECK_EVERY) {
+            self.check_not_recreated()?;
+        }
+        let place = self.place(col);
+        if self.skips && !self.ids.insert((place.clone(), document.id.to_string())) {
+            self.expected.add_replaced(&place);
+        }
+        if place.as_str() == RULES {
+            self.rules.push((number, document));
+            return Ok(());
+        }
+        if self.loader.as_ref().is_none_or(|(current, _)| *current != place) {
+            self.finish_collection()?;
+            self.loader = Some((place.clone(), self.new_loader(&place, self.skips)));
+        }
+        let Some((_, loader)) = &mut self.loader else { return Ok(()) };
+        loader.add(number, document)
+    }
+
+    fn new_loader(&self, place: &CollectionName, skips: bool) -> Loader {
+        let place = (self.staging.db().clone(), place.clone());
+        Loader::new(self.service.clone(), self.call.clone(), place, Mode::Upsert, skips).with_digest()
+    }
+
+    fn check_wanted(&self) -> Result<()> {
+        if self.is_cancelled.load(Ordering::Relaxed) {
+            return Err(Error::timeout("the client has disconnected"));
+        }
+        Ok(())
+    }
+
+    /// Fails early if the staging area was dropped or renamed, and a later batch has created another one.
+    fn check_not_recreated(&self) -> Result<()> {
+        let contents = self.service.cluster.state()?.staging_contents(&self.staging);
+        if contents.is_some_and(|contents| contents.created_at != self.expected.created_at) {
+            return Err(self.dropped());
+        }
+        Ok(())
+    }
+
+    fn dropped(&self) -> Error {
+        self.staging.changed("it was dropped or renamed")
+    }
+
+    /// The contents of the staging area, including every write acknowledged so far.
+    fn contents(&self) -> Result<StagingContents> {
+        let call = Call { deadline: Instant::now() + TIMEOUT, ..self.call.clone() };
+        Handle::current().block_on(self.service.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
+        let contents = self.service.cluster.state()?.staging_contents(&self.staging);
+        contents.filter(|contents| contents.created_at == self.expected.created_at).ok_or_else(|| self.dropped())
+    }
+
+    fn finish_collection(&mut self) -> Result<()> {
+        if let Some((place, loader)) = self.loader.take() {
+            let report = loader.finish()?;
+            self.expected.add_documents(&place, report.written.unwrap_or_default());
+            self.finished.report.add(report);
+        }
+        Ok(())
+    }
+
+    /// Verifies the staging area and gives it its final name; a database replaces the one that has the name.
+    ///
+    /// # Errors
+    /// `conflict` if another client changed the staging area; those of a cluster write.
+    pub fn finish(mut self) -> Result<Finished> {
+        let outcome = self.complete();
+        let finished = std::mem::take(&mut self.finished);
+        // If this is a retry, the first attempt's result is in place and may have been written to since.
+        if !outcome.as_ref().is_ok_and(|outcome| !outcome.replayed) {
+            self.give_up();
+        }
+        outcome.map(|_| finished)
+    }
+
+    fn complete(&mut self) -> Result<Outcome> {
+        self.finish_collection()?;
+        for (number, document) in std::mem::take(&mut self.rules) {
+            self.check_wanted()?;
+            let id = document.id.to_string();
+            if let Err(why) = self.save_rules(document)? {
+                self.finished.skipped_rules.push(SkippedRules { number, id, why });
+            }
+        }
+        for (col, definition) in std::mem::take(&mut self.unbuilt) {
+            if let Err(why) = rejection(self.index(&col, &definition))? {
+                tracing::warn!(error = why, "an index that was being built during the backup cannot be created");
+            }
+        }
+        let last = self.verified()?;
+        let key = self.key.take();
+        // The live database may have been written to since the caller gave up.
+        self.check_wanted()?;
+        run(&self.service, &self.call, last, key)
+    }
+
+    /// Writes a document of `_rules`. The inner error says why it cannot be enforced: releases that did not enforce
+    /// rules stored any document there, and created no indexes for it.
+    fn save_rules(&mut self, document: IdentifiedDocument) -> Result<Result<(), String>> {
+        let rules = match Rules::parse(&document.json) {
+            Ok(rules) => rules,
+            Err(error) => return Ok(Err(error.message().to_owned())),
+        };
+        for needed in rules.needed_in_turn() {
+            let built = match rejection(self.serve(&needed))? {
+                Ok(Some((col, index))) => self.await_build(&col, &index)?,
+                other => other.map(drop),
+            };
+            if built.is_err() {
+                return Ok(built);
+            }
+        }
+        let place = CollectionName::parse(RULES)?;
+        let mut loader = self.new_loader(&place, true);
+        loader.add(0, document)?;
+        let mut report = loader.finish()?;
+        if let Some(refused) = report.errors.pop() {
+            return Ok(Err(refused.message));
+        }
+        self.expected.add_documents(&place, report.written.unwrap_or_default());
+        self.finished.report.add(report);
+        Ok(Ok(()))
+    }
+
+    /// Waits for an index build. If the build fails, the index is dropped and the inner error says why.
+    fn await_build(&mut self, col: &CollectionName, name: &str) -> Result<Result<(), String>> {
+        loop {
+            self.check_wanted()?;
+            let contents = self.contents()?;
+            let mut indexes = contents.collections.get(col).into_iter().flat_map(|(_, indexes)| indexes.iter());
+            let index = indexes.find(|index| index.definition.name == name);
+            match &index.ok_or_else(|| self.staging.changed("an index was dropped"))?.state {
+                IndexState::Ready => return Ok(Ok(())),
+                IndexState::Building { .. } => std::thread::sleep(POLL),
+                IndexState::Failed { why, .. } => {
+                    let db = self.staging.db().clone();
+                    self.run(Op::DeleteIndex { db, col: col.clone(), name: name.to_owned(), by: None })?;
+                    self.expected.remove_index(col, name);
+                    return Ok(Err(format!("the index that it needs on {col} cannot be built: {why}")));
+                }
+            }
+        }
+    }
+
+    /// Compares the staging area with what was written, and returns the command that renames it.
+    fn verified(&self) -> Result<Op> {
+        let contents = self.contents()?;
+        if let Some(difference) = self.expected.difference(&contents) {
+            return Err(self.staging.changed(&difference));
+        }
+        let staging = self.staging.clone();
+        if self.service.cluster.state()?.feature_level() >= feature::VERIFIED_RESTORES {
+            return Ok(Op::FinishRestore { staging, fingerprint: contents.fingerprint() });
+        }
+        Ok(match staging {
+            Staging::Database { from, to } => Op::RenameDatabase { from, to, replaces: true },
+            Staging::Collection { db, from, to } => Op::RenameCollection { db, from, to },
+        })
+    }
+
+    /// Drops the staging area.
+    pub fn give_up(mut self) {
+        if let Some((_, loader)) = self.loader.take() {
+            loader.give_up();
+        }
+        let op = match self.staging {
+            Staging::Collection { db, from, .. } => Op::DeleteCollection { db, name: from },
+            Staging::Database { from, .. } => Op::DeleteDatabase { name: from },
+        };
+        Handle::current().block_on(cleanup::remove(&self.service, op));
+    }
+}
+
+/// Applies one command exactly once, and returns its outcome if it succeeded.
+fn run(service: &Service, call: &Call, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
+    let call = Call { deadline: Instant::now() + TIMEOUT, ..call.clone() };
+    let request = key.unwrap_or_else(|| RequestKey::Session {
+        principal: call.principal.clone(),
+        session: uuid::Uuid::new_v4().to_string(),
+        sequence: 1,
+        acked: 0,
+    });
+    let command = Command { request: Some(request), op };
+    let outcome = Handle::current().block_on(service.cluster.write(&call, &command))?.outcome;
+    outcome.result.as_ref().map_err(Clone::clone)?;
+    Ok(outcome)
+}
+
+/// Separates a rejection of the backup's content (inner error) from a failure of the cluster (outer error).
+fn rejection<T>(result: Result<T>) -> Result<Result<T, String>> {
+    use ErrorCode::{BadRequest, Conflict, InvalidName, TooLarge};
+    match result {
+        Err(e) if matches!(e.code(), Conflict | BadRequest | InvalidName | TooLarge) => Ok(Err(e.message().to_owned())),
+        other => other.map(Ok),
+    }
+}

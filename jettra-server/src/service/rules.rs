@@ -1,0 +1,92 @@
+//! Validation rules: the checks and indexes that a new rule needs before it is written.
+
+use bytes::Bytes;
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+use super::indexes::{self, CreationStatus};
+use super::shared::Service;
+use crate::cluster::Call;
+use crate::document::CollectionName;
+use crate::document::rule::{Needed, Rules};
+use crate::document::steps::StepBudget;
+use crate::error::{Error, Result};
+use crate::state::{Action, RULES, Write};
+
+/// The document of rules that a write makes, if it does.
+fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
+    match &write.action {
+        _ if write.col.as_str() != RULES => Ok(None),
+        Action::Save(document) => Ok(Some(document.json.clone())),
+        Action::Update { id, patch } => {
+            let known = service.cluster.state()?.get(&write.db, &write.col, id);
+            let Some(known) = known.map_err(|e| Error::internal(e.to_string()))? else { return Ok(None) };
+            Ok(Some(patch.merged_into(&known.body).map_err(|e| Error::bad_request(e.to_string()))?.into()))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Refuses rules that somebody writes now and that cannot be kept. What comes from elsewhere is not asked so much: it may have what
+/// the old product took, and did nothing with.
+pub(super) fn check_new(service: &Service, writes: &[Write]) -> Result<()> {
+    compile(service, writes, Rules::check_new).map(drop)
+}
+
+/// Checks and compiles the rules that `writes` make, within the budget of `apply`. Returns the indexes that each needs.
+fn compile<'a>(
+    service: &Service,
+    writes: &'a [Write],
+    check: fn(&[u8]) -> Result<()>,
+) -> Result<Vec<(&'a Write, Vec<Needed>)>> {
+    if writes.iter().all(|write| write.col.as_str() != RULES) {
+        return Ok(Vec::new());
+    }
+    let compile_all = || {
+        let (budget, mut compiled) = (StepBudget::at_level(service.cluster.state()?.feature_level()), Vec::new());
+        for write in writes {
+            let Some(json) = rules_in(service, write)? else { continue };
+            check(&json)?;
+            compiled.push((write, Rules::parse_within(&json, &budget)?.needed_in_turn()));
+        }
+        Ok(compiled)
+    };
+    // This can take seconds, and the worker's other tasks may include Raft's heartbeats.
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(compile_all),
+        _ => compile_all(),
+    }
+}
+
+/// [`check_new`], then [`create_needed_indexes`].
+pub(super) async fn prepare_new(service: &Service, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
+    check_new(service, writes)?;
+    create_needed_indexes(service, call, writes).await
+}
+
+/// Makes the indexes that new rules need and that are not there yet; gives their places. Rules are refused where they are not
+/// ready.
+pub(super) async fn create_needed_indexes(service: &Service, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
+    let mut created = Vec::new();
+    // A restore brings rules back as they were stored.
+    let check: fn(&[u8]) -> Result<()> = if call.is_step { |_| Ok(()) } else { Rules::check_schemas };
+    for (write, all_needed) in compile(service, writes, check)? {
+        for needed in all_needed {
+            let col = CollectionName::parse(&needed.collection)?;
+            let known = service.cluster.state()?.indexes(&write.db, &col);
+            if known.iter().any(|(index, _)| index.is_ready() && needed.is_served_by(&index.definition)) {
+                continue;
+            }
+            let definition = needed.definition_beside(known.iter().map(|(index, _)| &*index.definition))?;
+            let place = format!("{col}.{}", definition.field());
+            let (status, _) =
+                Box::pin(indexes::build(service, call, None, (write.db.clone(), col), definition)).await?;
+            if status != CreationStatus::Created {
+                let message =
+                    format!("the index on {place} is still being built, and these rules need it: try again later");
+                return Err(Error::busy(message));
+            }
+            created.push(place);
+        }
+    }
+    Ok(created)
+}

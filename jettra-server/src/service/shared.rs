@@ -1,0 +1,127 @@
+//! The state that all operations of a node share, and their common steps.
+
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::context::Context;
+use super::query_pool::QueryPool;
+use super::quotas::Quotas;
+use super::response_budget::ResponseBudget;
+use super::snapshots::Snapshots;
+use super::stream::{self, Limits, Output, Sink, StreamError};
+use crate::auth::Auth;
+use crate::cluster::Cluster;
+use crate::config::Config;
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::raft::Committed;
+use crate::state::{Command, Halt, Op, State};
+use crate::transaction::Transactions;
+
+/// A node's database service.
+pub struct Service {
+    /// Consensus, the state, and routing to the leader.
+    pub cluster: Arc<Cluster>,
+    /// Authenticates users.
+    pub auth: Arc<Auth>,
+    /// The effective configuration.
+    pub config: Config,
+    /// The memory budget of request bodies, in KiB.
+    pub request_budget: Arc<Semaphore>,
+    /// The memory budget of in-flight responses.
+    pub response_budget: ResponseBudget,
+    /// Per-user limits on the shared resources.
+    pub quotas: Quotas,
+    /// The memory budget of responses that are collected for another node.
+    pub(super) relay_budget: ResponseBudget,
+    pub(super) snapshots: Snapshots,
+    pub(super) transactions: Transactions,
+    /// One permit per running import.
+    pub(super) imports: Arc<Semaphore>,
+    /// One permit per running scan.
+    scans: Arc<Semaphore>,
+    query_pool: QueryPool,
+}
+
+impl Service {
+    /// The maximum size of a response that is relayed through another node.
+    pub const MAX_RELAYED_BYTES: usize = 32 << 20;
+
+    pub fn new(cluster: Arc<Cluster>, auth: Arc<Auth>, config: Config) -> Arc<Self> {
+        Arc::new(Service {
+            cluster,
+            auth,
+            request_budget: Arc::new(Semaphore::new((config.max_in_flight_bytes / 1024).min(Semaphore::MAX_PERMITS))),
+            response_budget: ResponseBudget::new(config.max_answer_bytes),
+            quotas: Quotas::new(&config),
+            relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
+            snapshots: Snapshots::default(),
+            transactions: Transactions::default(),
+            imports: Arc::new(Semaphore::new(limits::IMPORTS)),
+            scans: Arc::new(Semaphore::new(limits::SCANS)),
+            query_pool: QueryPool::default(),
+            config,
+        })
+    }
+
+    /// Waits until this node's state is as recent as the context requires. Returns a log index that a read then reflects.
+    ///
+    /// # Errors
+    /// `bad_request`, `no_leader`, `unavailable` (too far behind), `timeout` (`min_index` not reached).
+    pub(super) async fn wait_until_readable(&self, context: &Context) -> Result<u64> {
+        let options = context.read_options.clone()?;
+        self.cluster.ready_to_read(&context.call, options.consistency(), options.min_index).await
+    }
+
+    /// Reads the state on a blocking thread, because the read may go to disk.
+    pub(super) async fn read_state<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&State) -> Result<T, Halt> + Send + 'static,
+    ) -> Result<T> {
+        let state = self.cluster.state()?;
+        blocking(move || read(&state).map_err(internal)).await
+    }
+
+    /// Proposes a command under the context's idempotency key and waits until the leader has applied it.
+    pub(super) async fn propose(&self, context: &Context, op: Op) -> Result<Committed> {
+        self.cluster.write(&context.call, &Command { request: context.key()?, op }).await
+    }
+
+    /// Whether this node has applied an earlier attempt of the request.
+    ///
+    /// # Errors
+    /// The error of that attempt, if it failed.
+    pub(super) async fn was_applied(&self, context: &Context) -> Result<bool> {
+        let Some(key) = context.key()? else { return Ok(false) };
+        let now_ms = self.cluster.time_ms();
+        let outcome = self.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
+        outcome.map_or(Ok(false), |outcome| outcome.result.map(|_| true))
+    }
+
+    /// Waits for permission to scan a collection.
+    pub(super) async fn scan_permit(&self) -> Result<OwnedSemaphorePermit> {
+        stream::scan_permit(&self.scans, limits::SCAN_TURN).await
+    }
+
+    /// Runs `produce` in the query pool, and returns the head and the output that it writes.
+    ///
+    /// # Errors
+    /// `busy` if no scan permit or memory becomes available in time.
+    pub async fn stream<Head: Send + 'static>(
+        &self,
+        produce: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
+    ) -> Result<(Head, Output)> {
+        let limits = Limits { admission: limits::SCAN_TURN, idle: self.config.send_timeout };
+        stream::run((&self.scans, &self.query_pool, &self.response_budget), limits, produce).await
+    }
+}
+
+/// Runs `work` on a blocking thread.
+pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(internal)?
+}
+
+pub(super) fn internal(error: impl std::fmt::Display) -> Error {
+    Error::internal(error.to_string())
+}

@@ -1,0 +1,45 @@
+//! Executes a statement in SQL, JQL or mongosh syntax.
+
+mod read;
+mod result;
+mod write;
+
+use serde_json::value::RawValue;
+
+pub use self::result::{StatementResult, WriteSummary};
+use super::context::Context;
+use super::query::rows::{RowFormat, reencode};
+use super::relay::{self, Operation};
+use super::shared::Service;
+use super::stream::Output;
+use crate::dialect;
+use crate::document::DatabaseName;
+use crate::error::Result;
+
+/// Parses `text`, binds `parameters` to its placeholders, and executes it on a database.
+pub async fn execute(
+    service: &Service,
+    context: &Context,
+    db: DatabaseName,
+    text: String,
+    parameters: Vec<Box<RawValue>>,
+    format: impl RowFormat,
+) -> Result<StatementResult<Output>> {
+    if let Some(owner) = relay::owner(service, context) {
+        let operation = Operation::Statement { db: db.to_string(), text, parameters };
+        return Ok(match owner.call::<StatementResult<Box<RawValue>>>(service, context, operation).await? {
+            StatementResult::Rows(rows) => StatementResult::Rows(rows.try_map(|rows| reencode(&rows, format))?),
+            StatementResult::Value(value) => {
+                StatementResult::Value(value.map(|json| Output::Complete(relay::bytes_of(json))))
+            }
+            StatementResult::Count(count) => StatementResult::Count(count),
+            StatementResult::Write(summary) => StatementResult::Write(summary),
+        });
+    }
+    let statement = dialect::parse(&text, &parameters, service.cluster.time_ms())?;
+    if statement.writes() {
+        write::execute(service, context, db, statement).await.map(StatementResult::Write)
+    } else {
+        read::execute(service, context, db, statement, format).await
+    }
+}

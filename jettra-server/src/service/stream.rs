@@ -1,0 +1,394 @@
+//! Results that are produced while they are sent.
+//!
+//! A truncated result must never look complete. A stream therefore has only one successful end, [`Chunk::End`], which the
+//! producer must send. If the producer fails, panics or gives up on a stalled client, the stream ends without it, and the
+//! protocol breaks the connection.
+//!
+//! Async tasks produce chunks through a [`Writer`]. Code that reads a collection on a blocking thread uses a [`Sink`].
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::{Bytes, BytesMut};
+use futures_util::StreamExt as _;
+use futures_util::stream::BoxStream;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+
+use crate::error::{Error, Result};
+use crate::service::query_pool::QueryPool;
+use crate::service::response_budget::ResponseBudget;
+use crate::state::Halt;
+
+/// Pieces that wait for the client.
+const MAX_QUEUED_CHUNKS: usize = 2;
+/// Bytes of such an answer that are held at once: here, and by HTTP on its way to the kernel.
+const MAX_BUFFERED_BYTES: usize = 2 * MAX_QUEUED_CHUNKS * CHUNK_BYTES;
+/// Bytes that are written before they are sent on: each piece wakes two threads. A client shows that it takes something once in so
+/// many bytes.
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// What comes next of a body.
+#[derive(Debug)]
+pub enum Chunk {
+    /// These bytes.
+    Bytes(Bytes),
+    /// Nothing: this was all of it.
+    End,
+    /// Nothing, though there should be more.
+    Aborted(&'static str),
+}
+
+/// How long things may take.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    /// Waiting for one's turn.
+    pub(super) admission: Duration,
+    /// A client that takes nothing.
+    pub(super) idle: Duration,
+}
+
+/// A stream of chunks. It is complete only if its last item is [`Chunk::End`].
+pub type ChunkStream = BoxStream<'static, Chunk>;
+
+/// The bytes of a result.
+pub enum Output {
+    Complete(Bytes),
+    Stream(ChunkStream),
+}
+
+/// The client is gone, or takes nothing.
+#[derive(Debug)]
+pub struct Disconnected;
+
+/// The end where pieces are put in. Dropping it breaks the body off.
+pub struct Writer {
+    chunks: mpsc::Sender<Chunk>,
+    idle: Duration,
+}
+
+impl Writer {
+    /// A writer and its body. A client that takes nothing for `idle` is [`Disconnected`].
+    ///
+    /// No more than `queued` pieces wait, and what is `kept` lives as long as the body.
+    pub fn new(idle: Duration, queued: usize, kept: impl Send + 'static) -> (Self, ChunkStream) {
+        let (chunks, receiver) = mpsc::channel(queued);
+        let body = futures_util::stream::unfold((receiver, kept), |(mut receiver, kept)| async move {
+            Some((receiver.recv().await?, (receiver, kept)))
+        });
+        (Writer { chunks, idle }, body.boxed())
+    }
+
+    /// Puts bytes in, once there is room.
+    pub async fn put(&self, bytes: Bytes) -> Result<(), Disconnected> {
+        self.send(Chunk::Bytes(bytes)).await
+    }
+
+    /// Says that this was all of it.
+    pub async fn end(self) -> Result<(), Disconnected> {
+        self.send(Chunk::End).await
+    }
+
+    /// Returns when the client has gone.
+    pub async fn disconnected(&self) {
+        self.chunks.closed().await;
+    }
+
+    fn is_lost(&self) -> bool {
+        self.chunks.is_closed()
+    }
+
+    async fn send(&self, chunk: Chunk) -> Result<(), Disconnected> {
+        match tokio::time::timeout(self.idle, self.chunks.send(chunk)).await {
+            Ok(Ok(())) => Ok(()),
+            _ => Err(Disconnected),
+        }
+    }
+}
+
+/// Why an answer breaks off.
+#[derive(Debug)]
+pub enum StreamError {
+    /// The client is gone, or takes nothing.
+    Disconnected,
+    /// It could not be read.
+    Failed(String),
+}
+
+impl From<Error> for StreamError {
+    fn from(error: Error) -> Self {
+        StreamError::Failed(error.to_string())
+    }
+}
+
+impl From<Halt> for StreamError {
+    fn from(halt: Halt) -> Self {
+        StreamError::Failed(halt.to_string())
+    }
+}
+
+/// Where [`run`] writes, on a thread that may block.
+pub struct Sink<Head> {
+    writer: Writer,
+    /// Waits for the head until it is told, and with it for a body that is whole already.
+    head: Option<oneshot::Sender<(Head, Option<BytesMut>)>>,
+    is_whole: bool,
+    buffer: BytesMut,
+    _turn: OwnedSemaphorePermit,
+}
+
+impl<Head> Sink<Head> {
+    /// Tells what goes before the body. Its status is 200 from now on.
+    pub fn start(&mut self, head: Head) {
+        if let Some(waiting) = self.head.take() {
+            // The caller may be gone; then the first piece finds nobody.
+            waiting.send((head, None)).ok();
+        }
+    }
+
+    /// Tells the head and all of the body, and so ends the answer. A short one is passed on at once, not in pieces.
+    ///
+    /// # Errors
+    /// [`StreamError::Disconnected`].
+    pub fn complete(&mut self, head: Head, text: BytesMut) -> Result<(), StreamError> {
+        if text.len() <= MAX_BUFFERED_BYTES
+            && let Some(waiting) = self.head.take()
+        {
+            self.is_whole = true;
+            return waiting.send((head, Some(text))).map_err(|_| StreamError::Disconnected);
+        }
+        self.start(head);
+        self.write(|buffer| buffer.unsplit(text))
+    }
+
+    /// Whether it was told already what goes before the body.
+    pub fn has_started(&self) -> bool {
+        self.head.is_none()
+    }
+
+    /// Tells a long step, whenever it asks, whether anybody still waits for the answer, and whether it is late by `until`.
+    pub fn cancellation_check(&self, until: Instant) -> impl Fn() -> Result<()> + use<Head> {
+        let chunks = self.writer.chunks.downgrade();
+        move || match chunks.upgrade() {
+            Some(chunks) if chunks.is_closed() => Err(Error::timeout("the client has disconnected")),
+            Some(_) if Instant::now() <= until => Ok(()),
+            _ => Err(Error::timeout(
+                "the query timed out; nothing was written: narrow it, create an index for it (see GET /api/explain), \
+                 or allow more time with timeout=",
+            )),
+        }
+    }
+
+    /// Writes something, which is sent on once there is enough of it. Blocks while the client takes nothing.
+    ///
+    /// # Errors
+    /// [`StreamError::Disconnected`].
+    pub fn write(&mut self, write: impl FnOnce(&mut BytesMut)) -> Result<(), StreamError> {
+        write(&mut self.buffer);
+        while self.buffer.len() >= CHUNK_BYTES {
+            let chunk = if self.buffer.len() < 2 * CHUNK_BYTES {
+                self.buffer.split()
+            } else {
+                self.buffer.split_to(CHUNK_BYTES)
+            };
+            self.send(chunk)?;
+            if self.buffer.is_empty() {
+                // Room for the next piece and the document that fills it, so that it is not copied as it grows.
+                self.buffer.reserve(CHUNK_BYTES + CHUNK_BYTES / 8);
+            }
+        }
+        Ok(())
+    }
+
+    fn send(&self, chunk: BytesMut) -> Result<(), StreamError> {
+        let put = self.writer.put(chunk.freeze());
+        tokio::runtime::Handle::current().block_on(put).map_err(|Disconnected| StreamError::Disconnected)
+    }
+
+    fn finish(mut self, written: Result<(), StreamError>) {
+        let is_lost = self.writer.is_lost();
+        if self.is_whole && written.is_ok() {
+            return;
+        }
+        let ended = written.and_then(|()| {
+            let rest = self.buffer.split();
+            if !rest.is_empty() {
+                self.send(rest)?;
+            }
+            Ok(())
+        });
+        let runtime = tokio::runtime::Handle::current();
+        let ended =
+            ended.and_then(|()| runtime.block_on(self.writer.end()).map_err(|Disconnected| StreamError::Disconnected));
+        // Where it is not ended, the writer has been dropped, and so the client sees the connection break.
+        match ended {
+            Ok(()) => {}
+            Err(StreamError::Disconnected) => tracing::debug!("aborted a response: the client stalled or disconnected"),
+            Err(StreamError::Failed(_)) if is_lost => tracing::debug!("aborted a response: the client disconnected"),
+            Err(StreamError::Failed(e)) => tracing::error!(error = e, "aborted a response"),
+        }
+    }
+}
+
+/// The answer that `write` writes on a thread that may block, and what it told with it.
+///
+/// # Errors
+/// `busy` where its turn among the `turns`, or `room` for it, does not come in time; `internal` where nothing was begun.
+pub(super) async fn run<Head: Send + 'static>(
+    (permits, pool, budget): (&Arc<Semaphore>, &QueryPool, &ResponseBudget),
+    limits: Limits,
+    write: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
+) -> Result<(Head, Output)> {
+    let turn = scan_permit(permits, limits.admission).await?;
+    let held = budget.acquire(MAX_BUFFERED_BYTES, limits.admission).await?;
+    let (writer, body) = Writer::new(limits.idle, MAX_QUEUED_CHUNKS, held);
+    let (head, begun) = oneshot::channel();
+    let mut out = Sink { writer, head: Some(head), is_whole: false, buffer: BytesMut::new(), _turn: turn };
+    let job = move || {
+        let written = write(&mut out);
+        out.finish(written);
+    };
+    let (head, whole) =
+        pool.run(job, begun).await.map_err(|_| Error::internal("the query was aborted before it produced a result"))?;
+    Ok((head, whole.map_or(Output::Stream(body), |text| Output::Complete(text.freeze()))))
+}
+
+/// Waits for one of the permits that limit concurrent scans.
+pub(super) async fn scan_permit(permits: &Arc<Semaphore>, timeout: Duration) -> Result<OwnedSemaphorePermit> {
+    let permit = tokio::time::timeout(timeout, permits.clone().acquire_owned()).await;
+    permit.ok().and_then(Result::ok).ok_or_else(|| Error::busy("too many queries are running: try again in a moment"))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::expect_used)]
+
+    use super::*;
+
+    const LIMITS: Limits = Limits { admission: Duration::from_millis(50), idle: Duration::from_millis(100) };
+    /// For those who take what comes, on a machine that may stand still for a moment.
+    const PATIENT: Limits = Limits { idle: Duration::from_secs(10), ..LIMITS };
+
+    /// A body to its end: its bytes, and whether the end was a good one.
+    async fn read(mut body: ChunkStream) -> (Vec<u8>, bool) {
+        let mut all = Vec::new();
+        loop {
+            match body.next().await {
+                Some(Chunk::Bytes(bytes)) => all.extend_from_slice(&bytes),
+                end => return (all, matches!(end, Some(Chunk::End))),
+            }
+        }
+    }
+
+    fn one() -> (Arc<Semaphore>, ResponseBudget) {
+        (Arc::new(Semaphore::new(1)), ResponseBudget::new(MAX_BUFFERED_BYTES))
+    }
+
+    /// Writes as a query does, alone.
+    async fn written<Head: Send + 'static>(
+        (permits, budget): &(Arc<Semaphore>, ResponseBudget),
+        limits: Limits,
+        write: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
+    ) -> Result<(Head, ChunkStream)> {
+        let (head, answer) = super::run((permits, &QueryPool::default(), budget), limits, write).await?;
+        Ok(match answer {
+            Output::Complete(bytes) => (head, futures_util::stream::iter([Chunk::Bytes(bytes), Chunk::End]).boxed()),
+            Output::Stream(chunks) => (head, chunks),
+        })
+    }
+
+    /// Writes `count` lines of 10 bytes.
+    fn lines(out: &mut Sink<u64>, count: usize) -> Result<(), StreamError> {
+        out.start(7);
+        for _ in 0..count {
+            out.write(|text| text.extend_from_slice(b"123456789\n"))?;
+        }
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn only_what_was_written_to_its_end_looks_whole() {
+        for count in [0, 1, 100_000] {
+            let (head, body) = written(&one(), PATIENT, move |out| lines(out, count)).await.unwrap();
+            assert_eq!((head, read(body).await), (7, (b"123456789\n".repeat(count), true)));
+        }
+        let failing = |out: &mut Sink<u64>| {
+            lines(out, 100)?;
+            Err(StreamError::Failed("the disk".to_owned()))
+        };
+        let (_, body) = written(&one(), PATIENT, failing).await.unwrap();
+        assert!(!read(body).await.1);
+        let panicking = |out: &mut Sink<u64>| {
+            lines(out, 100)?;
+            panic!("a bug");
+        };
+        let (_, body) = written(&one(), PATIENT, panicking).await.unwrap();
+        assert!(!read(body).await.1);
+    }
+
+    #[tokio::test]
+    async fn what_is_whole_at_once_arrives_whole() {
+        for bytes in [0, 10, MAX_BUFFERED_BYTES, MAX_BUFFERED_BYTES + 1] {
+            let whole = move |out: &mut Sink<u64>| out.complete(7, BytesMut::from(&vec![b'x'; bytes][..]));
+            let (head, body) = written(&one(), PATIENT, whole).await.unwrap();
+            assert_eq!((head, read(body).await), (7, (vec![b'x'; bytes], true)));
+        }
+    }
+
+    #[tokio::test]
+    async fn who_takes_nothing_for_too_long_finds_a_broken_answer_and_frees_its_turn() {
+        let permits = one();
+        // All but the last piece fit before the client has taken anything: the end has to be told as well.
+        for count in [MAX_QUEUED_CHUNKS * CHUNK_BYTES / 10, 100_000] {
+            let (_, body) = written(&permits, LIMITS, move |out| lines(out, count)).await.unwrap();
+            let turn =
+                tokio::time::timeout(Duration::from_secs(10), permits.0.acquire()).await.expect("the turn is free");
+            drop(turn);
+            let (bytes, is_whole) = read(body).await;
+            assert!(!is_whole, "{} bytes of {count} lines", bytes.len());
+        }
+    }
+
+    #[tokio::test]
+    async fn who_takes_a_little_now_and_then_gets_everything() {
+        let (_, body) = written(&one(), PATIENT, |out| lines(out, 30_000)).await.unwrap();
+        let mut stream = body;
+        let mut bytes = 0;
+        while let Some(Chunk::Bytes(chunk)) = stream.next().await {
+            bytes += chunk.len();
+            tokio::time::sleep(LIMITS.idle / 4).await;
+        }
+        assert_eq!(bytes, 300_000);
+    }
+
+    #[tokio::test]
+    async fn what_takes_too_long_is_broken_off_and_what_nobody_reads_ends() {
+        let endless = |limit: Duration| {
+            move |out: &mut Sink<()>| {
+                out.start(());
+                let go_on = out.cancellation_check(Instant::now() + limit);
+                loop {
+                    go_on()?;
+                }
+            }
+        };
+        let (_, body) = written(&one(), PATIENT, endless(Duration::ZERO)).await.unwrap();
+        assert!(!read(body).await.1);
+
+        let permits = one();
+        let endless = endless(Duration::from_secs(60));
+        let (_, body) = written(&permits, PATIENT, endless).await.unwrap();
+        assert!(written::<()>(&permits, PATIENT, |_| Ok(())).await.is_err(), "its turn does not come");
+        drop(body);
+        drop(
+            tokio::time::timeout(Duration::from_secs(10), permits.0.acquire())
+                .await
+                .expect("the turn is free")
+                .unwrap(),
+        );
+    }
+
+    #[tokio::test]
+    async fn what_panics_before_its_beginning_is_an_error() {
+        assert!(written::<()>(&one(), PATIENT, |_| panic!("a bug")).await.is_err());
+    }
+}

@@ -1,0 +1,265 @@
+//! Interactive transactions: begin, commit, rollback, and the outcome of one whose node is gone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jettra_client::wire::ErrorCode;
+use serde::{Deserialize, Serialize};
+
+use super::context::{Context, ReadLevel};
+use super::relay::{Operation, Owner};
+use super::shared::{Service, blocking};
+use crate::cluster::Consistency;
+use crate::document::names::shown;
+use crate::error::{Error, Result};
+use crate::planted::{self, Bug};
+use crate::state::{CHANGED, Command, Op};
+use crate::transaction::{self, Commit, Entered, key};
+
+/// The interval between two checks for expired transactions.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A new transaction.
+pub struct Started {
+    pub id: String,
+    /// The revision that it reads.
+    pub rev: u64,
+    /// The cluster time at which it expires, in milliseconds since 1970.
+    pub expires_ms: u64,
+}
+
+/// A committed transaction.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct CommitResult {
+    pub rev: u64,
+    /// The log index of the commit, if this request applied it.
+    pub index: Option<u64>,
+}
+
+impl CommitResult {
+    fn at(rev: u64) -> Self {
+        CommitResult { rev, index: None }
+    }
+}
+
+/// Aborts expired transactions until the node stops.
+pub async fn expire_periodically(service: Arc<Service>) {
+    let mut tick = tokio::time::interval(EXPIRY_INTERVAL);
+    loop {
+        tick.tick().await;
+        let cluster = &service.cluster;
+        service.transactions.tidy(cluster.is_disk_full(), |by| cluster.check_right(Some(by)).is_ok());
+        metrics::gauge!("jettra_transactions").set(service.transactions.count() as f64);
+    }
+}
+
+/// Locks the context's transaction, if it has one, for one operation.
+///
+/// # Errors
+/// `not_found` if the transaction has ended: the operation must not run outside it.
+pub(super) async fn enter(service: &Service, context: &Context) -> Result<Option<Entered>> {
+    let Some(id) = &context.transaction else { return Ok(None) };
+    let options = context.read_options.clone()?;
+    if options.level != ReadLevel::Linearizable {
+        return Err(Error::bad_request("consistency: reads in a transaction are always linearizable: leave it out"));
+    }
+    if let Some(name) = options.min_index.map(|_| "min_index").or(options.max_lag.map(|_| "max_lag")) {
+        let message = format!("{name}: a transaction reads the revision at which it began: leave it out");
+        return Err(Error::bad_request(message));
+    }
+    let transaction = service.transactions.find(id, context.call.by.as_ref())?;
+    service.transactions.check_room()?;
+    if transaction.rev() < service.cluster.state()?.oldest_change_position().unwrap_or(0) {
+        service.transactions.end(id, "the changes since it began were compacted");
+        return Err(Error::new(
+            ErrorCode::Compacted,
+            "transaction is too old: the changes since it began have been compacted; retry in a new transaction",
+        ));
+    }
+    tokio::time::timeout(context.call.left(), transaction.enter()).await.map(Some).map_err(|_| in_use())
+}
+
+fn in_use() -> Error {
+    Error::busy("another request of this transaction is in progress: wait for its response")
+}
+
+/// Begins a transaction that this node owns.
+pub async fn begin(service: &Arc<Service>, context: &Context) -> Result<Started> {
+    service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
+    let consensus = service.cluster.consensus()?;
+    let (shared, by, state) = (service.clone(), context.call.by.clone(), consensus.state());
+    let begun =
+        blocking(move || shared.transactions.begin(state, by, consensus.id(), shared.cluster.time_ms())).await?;
+    let expires_ms = service.cluster.time_ms() + transaction::LONGEST.as_millis() as u64;
+    Ok(Started { id: begun.id.clone(), rev: begun.rev(), expires_ms })
+}
+
+/// Commits a transaction. Committing it again returns the first result.
+///
+/// # Errors
+/// `conflict` if something that it read has changed; `not_found` if it ended without a commit.
+pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<CommitResult> {
+    if let Some(owner) = Owner::of(service, id) {
+        return match owner.send(service, context, Operation::Commit).await {
+            Err(error) => resolve_relayed_commit(service, context, &owner, error).await,
+            committed => committed,
+        };
+    }
+    let transaction = match service.transactions.find(id, context.call.by.as_ref()) {
+        Ok(transaction) => transaction,
+        Err(error) => match service.transactions.read_at(id) {
+            Some(rev) => return Ok(CommitResult::at(rev)),
+            None => return outcome(service, context, id, true).await?.ok_or(error)?.map(CommitResult::at),
+        },
+    };
+    let command = match tokio::time::timeout(context.call.left(), transaction.commit())
+        .await
+        .map_err(|_| in_use())??
+    {
+        Commit::Read(rev) => {
+            service.transactions.end_read(id, rev);
+            return Ok(CommitResult::at(rev));
+        }
+        Commit::Write(command) if planted::has(Bug::ValidateBeforeApply) => validated_here(service, &command)?.into(),
+        Commit::Write(command) => command,
+        Commit::Retry(command) => {
+            // Without the record of an earlier attempt, the log would apply the command a second time.
+            if may_be_forgotten(service, id).await? {
+                outcome(service, context, id, false).await?;
+            }
+            command
+        }
+    };
+    // If the outcome is unknown, the transaction stays open so that the commit can be retried.
+    let committed = service.cluster.write(&context.call, &command).await?;
+    match committed.outcome.result {
+        Ok(_) => {
+            service.transactions.end_written(id, committed.outcome.rev);
+            Ok(CommitResult { rev: committed.outcome.rev, index: Some(committed.index) })
+        }
+        // The caller's credentials were revoked, or are newer than the state that checked them.
+        Err(error) if error.detail(CHANGED).is_some() => Err(error),
+        Err(error) => {
+            service.transactions.end_undone(id, format!("it was not committed: {}", error.message()));
+            Err(error)
+        }
+    }
+}
+
+/// Determines the result of a commit from the log after relaying it to the transaction's owner failed with `error`.
+pub async fn resolve_relayed_commit(
+    service: &Service,
+    context: &Context,
+    owner: &Owner,
+    error: Error,
+) -> Result<CommitResult> {
+    // While the owner runs, a commit that is not in the log yet may still arrive.
+    let has_exited = owner.has_exited(&error).await;
+    match outcome(service, context, &owner.transaction, has_exited).await.and_then(Option::transpose) {
+        Ok(Some(rev)) => Ok(CommitResult::at(rev)),
+        Ok(None) if has_exited => Err(owner.transaction_lost()),
+        Ok(None) => Err(error),
+        Err(e) if matches!(e.code(), ErrorCode::NoLeader | ErrorCode::Unavailable | ErrorCode::Timeout) => Err(error),
+        Err(e) => Err(e),
+    }
+}
+
+/// Rolls a transaction back. Rolling back one that has ended without a commit succeeds.
+///
+/// # Errors
+/// `conflict` if it was committed, or may have been.
+pub async fn rollback(service: &Service, context: &Context, id: &str) -> Result<()> {
+    if let Some(owner) = Owner::of(service, id) {
+        return match owner.send(service, context, Operation::Rollback).await {
+            Err(error) => resolve_relayed_rollback(service, context, &owner, error).await,
+            rolled_back => rolled_back,
+        };
+    }
+    let Ok(transaction) = service.transactions.find(id, context.call.by.as_ref()) else {
+        return check_not_committed(service, context, id).await;
+    };
+    if !tokio::time::timeout(context.call.left(), transaction.roll_back()).await.map_err(|_| in_use())? {
+        return Err(Error::conflict(format!(
+            "transaction {} is being committed and may already be: repeat the commit to learn its outcome",
+            shown(id)
+        )));
+    }
+    service.transactions.end_undone(id, "it was rolled back");
+    Ok(())
+}
+
+/// Determines the result of a rollback after relaying it to the transaction's owner failed with `error`.
+pub async fn resolve_relayed_rollback(service: &Service, context: &Context, owner: &Owner, error: Error) -> Result<()> {
+    if !owner.has_exited(&error).await {
+        return Err(error);
+    }
+    check_not_committed(service, context, &owner.transaction).await
+}
+
+/// [`Bug::ValidateBeforeApply`]: removes the reads of collections that are unchanged on this node from a commit.
+fn validated_here(service: &Service, command: &Command) -> Result<Command> {
+    let (state, mut command) = (service.cluster.state()?, command.clone());
+    if let Op::Commit { reads, .. } = &mut command.op {
+        reads.retain(|read| state.stats(&read.db, &read.col).mark() != read.seen.mark);
+    }
+    Ok(command)
+}
+
+/// Fails if a transaction that is no longer open was committed: it must not appear to be rolled back.
+async fn check_not_committed(service: &Service, context: &Context, id: &str) -> Result<()> {
+    if service.transactions.has_written_nothing(id) {
+        return Ok(());
+    }
+    let Some(Ok(rev)) = outcome(service, context, id, true).await? else { return Ok(()) };
+    let message = format!("transaction {} was committed at revision {rev} and cannot be rolled back", shown(id));
+    Err(Error::conflict(message).with("rev", rev))
+}
+
+/// The revision of the transaction's commit, or its error; `None` if there was no commit. With `fences`, a commit that is
+/// still in flight will not be applied afterwards.
+///
+/// # Errors
+/// `timeout` if there is no record of a commit, and one may have been evicted.
+async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -> Result<Option<Result<u64>>> {
+    let by = context.call.by.as_ref();
+    if let Some(rev) = service.transactions.written_at(id, by) {
+        return Ok(Some(Ok(rev)));
+    }
+    let recorded = async || {
+        service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
+        let (key, now_ms) = (key(id, by), service.cluster.time_ms());
+        let outcome = service.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
+        Ok::<_, Error>(outcome.map(|outcome| outcome.result.map(|_| outcome.rev)))
+    };
+    let mut outcome = recorded().await?;
+    if outcome.is_some() || service.transactions.has_written_nothing(id) || uuid::Uuid::parse_str(id).is_err() {
+        return Ok(outcome);
+    }
+    if fences {
+        // An empty commit takes the transaction's key, so the real commit is applied before it or never.
+        let op = Op::Commit { since: 0, reads: Vec::new(), writes: Vec::new() };
+        service.cluster.write(&context.call, &Command { request: Some(transaction::end_key(id, by)), op }).await?;
+        outcome = recorded().await?;
+    }
+    if outcome.is_none() && may_be_forgotten(service, id).await? {
+        let message = format!(
+            "transaction {} may or may not have been committed: its outcome is no longer recorded; read the documents that it wrote",
+            shown(id)
+        );
+        return Err(Error::timeout(message));
+    }
+    Ok(outcome)
+}
+
+/// Whether the record of the transaction's commit, if there was one, may have expired or been evicted.
+async fn may_be_forgotten(service: &Service, id: &str) -> Result<bool> {
+    let state = service.cluster.state()?;
+    let now_ms = service.cluster.time_ms().max(state.time_ms());
+    let begun_ms = transaction::begun_ms(id);
+    if begun_ms.is_some_and(|begun_ms| begun_ms.saturating_add(state.settings().request_ms) <= now_ms) {
+        return Ok(true);
+    }
+    // For an id of an earlier release, assume the oldest commit that may still be retried.
+    let since_ms = begun_ms.unwrap_or(now_ms.saturating_sub(transaction::REMEMBERED.as_millis() as u64));
+    service.read_state(move |state| state.may_have_evicted_requests(since_ms, begun_ms.is_some())).await
+}

@@ -1,0 +1,348 @@
+//! Serializable updates and deletes by filter.
+//!
+//! The matching documents are read and their new versions are computed outside the state machine. One command then writes
+//! all of them, on the condition that the same documents still match. After a conflict the update starts again.
+
+use std::collections::HashSet;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use jettra_client::wire::Position;
+use serde::{Deserialize, Serialize};
+
+use super::context::{Context, Namespace};
+use super::documents::{fresh_id, unexpected_result};
+use super::shared::{Service, blocking};
+use super::{access, rules, transactions};
+use crate::dialect::{Change, Condition};
+use crate::document::names::shown;
+use crate::document::update::Update;
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Sort};
+use crate::error::{Error, Result};
+use crate::feature;
+use crate::limits;
+use crate::query::source::Source;
+use crate::query::{Budget, Find, Pinned, exists, find};
+use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, RequestKey, Search, State, Write};
+
+/// Between two attempts at documents that somebody else has changed.
+const RETRY_DELAY: Duration = Duration::from_millis(5);
+/// An attempt that has less time is not begun.
+const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(250);
+/// Changes that are looked through at once.
+const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
+
+pub(super) fn check_count(count: usize) -> Result<()> {
+    if count <= limits::BULK_DOCUMENTS {
+        return Ok(());
+    }
+    let limit = limits::BULK_DOCUMENTS;
+    let message = format!(
+        "the statement affects more than {limit} documents, the limit of one atomic write: split it, for example by ranges of _id"
+    );
+    Err(Error::too_large(message).with("limit", limit as u64))
+}
+
+/// Others have written documents that are meant, too.
+fn overtaken(rev: u64) -> Error {
+    Error::conflict("another client wrote a matching document concurrently").with("rev", rev)
+}
+
+/// The result of an update or a delete.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct UpdateResult {
+    /// The number of documents that matched.
+    pub matched: u64,
+    /// The number of documents that were written, including an upserted one.
+    pub written: u64,
+    /// The id of the document that an upsert inserted.
+    pub upserted: Option<String>,
+    /// The revision of the writes, if there were any.
+    pub rev: Option<u64>,
+    /// The log index that the result reflects.
+    pub index: u64,
+}
+
+impl UpdateResult {
+    fn new(matched: u64, written: &[state::WriteResult], index: u64) -> Self {
+        let first = written.first();
+        let upserted = first.filter(|_| matched == 0).map(|result| result.id.clone());
+        UpdateResult { matched, written: written.len() as u64, upserted, rev: first.map(|result| result.rev), index }
+    }
+}
+
+/// What becomes of which documents.
+pub(super) struct UpdateSpec {
+    pub condition: Condition,
+    /// None: they are deleted.
+    pub change: Option<Change>,
+    pub is_many: bool,
+    pub is_upsert: bool,
+}
+
+/// Updates or deletes the documents that `spec` selects, atomically.
+pub(super) async fn run(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    spec: UpdateSpec,
+) -> Result<UpdateResult> {
+    access::check_write(&context.principal, &db, &col)?;
+    let (spec, mut attempts) = (Arc::new(spec), 0);
+    if let Some(entered) = transactions::enter(service, context).await? {
+        let (now_ms, until, limit) = (service.cluster.time_ms(), context.call.deadline, service.config.max_body_bytes);
+        let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
+        let done = blocking(move || {
+            let (session, place) = (entered.session(), (db, col));
+            let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
+            session.once(key.as_ref(), || {
+                let gathered = task.gather(session.source(&place), &rev_of, &place, now_ms, until, limit)?;
+                Ok((gathered.matched, session.write(&gathered.writes)?))
+            })
+        });
+        let (matched, written) = done.await?;
+        return Ok(UpdateResult::new(matched, &written, index));
+    }
+    loop {
+        if attempts > 0 && context.call.left() < MIN_ATTEMPT_TIME {
+            return Err(Error::conflict(format!(
+                "the statement conflicted with concurrent writes {attempts} times; nothing was written: split it, for example by ranges of _id, or allow more time with timeout="
+            )));
+        }
+        attempts += 1;
+        match attempt(service, context, (&db, &col), &spec).await {
+            // Somebody has written some of them since they were read. From the second time on others wait for a moment.
+            Err(e) if e.detail("rev").is_some() => {
+                let held = attempts > 1 && service.cluster.hold(&context.call, &db, &col).await.is_ok();
+                if !held {
+                    tokio::time::sleep(RETRY_DELAY).await;
+                }
+            }
+            done => return done,
+        }
+    }
+}
+
+/// Reads the documents and writes the new ones; a conflict with the detail `rev` where others were quicker.
+async fn attempt(
+    service: &Service,
+    context: &Context,
+    (db, col): (&DatabaseName, &CollectionName),
+    spec: &Arc<UpdateSpec>,
+) -> Result<UpdateResult> {
+    service.wait_until_readable(context).await?;
+    let turn = service.scan_permit().await?;
+    let (state, now_ms, until) = (service.cluster.state()?, service.cluster.time_ms(), context.call.deadline);
+    let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.config.max_body_bytes);
+    let gathered = blocking(move || {
+        let _turn = turn;
+        let pin = state.pin();
+        let source = Rc::new(Pinned::new(state.collection_at(&place.0, place.1.as_str(), &pin)));
+        let seen = Rc::clone(source.view());
+        let rev_of = |id: &str| {
+            let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
+            Ok(found.map_or(0, |(rev, _)| rev))
+        };
+        let mut gathered = task.gather(source, &rev_of, &place, now_ms, until, limit)?;
+        if state.feature_level() >= feature::TRANSACTIONS {
+            gathered.add_checks();
+        }
+        let search = task.search(&state, &place, &gathered, pin.rev())?;
+        Ok((gathered, search))
+    });
+    let key = context.key()?;
+    let (Gathered { matched, writes, .. }, search) = match gathered.await {
+        Ok(gathered) => gathered,
+        // A repeat of what was done gets its answer, whatever the documents are like since.
+        Err(error) => return earlier_result(service, key).await?.ok_or(error),
+    };
+    // With a key it is the log that says whether this was done before, and found something then.
+    if writes.is_empty() && key.is_none() {
+        return Ok(UpdateResult::new(matched, &[], service.cluster.state()?.applied().index.unwrap_or(0)));
+    }
+    rules::prepare_new(service, &context.call, &writes).await?;
+    let op = Op::Amend { matched, writes, search };
+    let done = service.cluster.write(&context.call, &Command { request: key, op }).await?;
+    let rev = done.outcome.rev;
+    match done.outcome.into_result()? {
+        state::Answer::Amended { matched, written } => {
+            Ok(UpdateResult::new(matched, &without_checks(written, rev), done.index))
+        }
+        _ => Err(unexpected_result()),
+    }
+}
+
+/// The results of the writes of a command applied at `rev`. The result of a check has the document's earlier revision.
+fn without_checks(mut results: Vec<state::WriteResult>, rev: u64) -> Vec<state::WriteResult> {
+    results.retain(|result| result.rev == rev);
+    results
+}
+
+#[derive(Default)]
+struct Gathered {
+    matched: u64,
+    writes: Vec<Write>,
+    /// The stored size of the documents in `writes`.
+    stored_bytes: u64,
+    /// A check for each document that matches and stays the same, with its size.
+    unchanged: Vec<(Write, u64)>,
+}
+
+impl Gathered {
+    /// Makes the writes conditional on the unchanged documents too, as far as one command may read them: they are counted
+    /// in the response. Without writes there is nothing to add, because the update takes effect at the revision it read.
+    fn add_checks(&mut self) {
+        if self.writes.is_empty() {
+            return;
+        }
+        for (check, bytes) in self.unchanged.drain(..) {
+            if self.stored_bytes + bytes <= state::TOUCHED {
+                self.stored_bytes += bytes;
+                self.writes.push(check);
+            }
+        }
+    }
+}
+
+impl UpdateSpec {
+    /// Finds the documents, and makes the writes of them. Blocks.
+    fn gather(
+        &self,
+        source: Rc<dyn Source>,
+        rev_of: &dyn Fn(&str) -> Result<u64>,
+        (db, col): &(DatabaseName, CollectionName),
+        now_ms: u64,
+        until: Instant,
+        max_bytes: usize,
+    ) -> Result<Gathered> {
+        let late = || {
+            Error::timeout(
+                "the search for matching documents timed out; nothing was written: create an index for the condition, or allow more time with timeout=",
+            )
+        };
+        let budget = Budget::new(|| if Instant::now() > until { Err(late()) } else { Ok(()) });
+        let (mut gathered, mut bytes) = (Gathered::default(), 0);
+        let update = self.update()?;
+        self.condition.check_names(col, &|filter, sample| exists(Rc::clone(&source), filter, sample, &budget))?;
+        for found in find(Rc::clone(&source), &Find::of(self.condition.filter(), &Sort::default()), &budget)? {
+            let found = found?;
+            if !self.condition.holds(&found.body)? {
+                continue;
+            }
+            gathered.matched += 1;
+            check_count(gathered.matched as usize)?;
+            let id = DocumentId::parse(&found.id)?;
+            let rev = rev_of(&found.id)?;
+            let action = match self.changed(&update, &found.body, now_ms)? {
+                None => Action::Delete { id },
+                Some(body) if body == found.body => Action::Check { id },
+                Some(body) => Action::Save(Document::parse(&body.into(), max_bytes)?.with_id(id)?),
+            };
+            let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
+            if matches!(write.action, Action::Check { .. }) {
+                gathered.unchanged.push((write, found.body.len() as u64));
+            } else {
+                bytes += if let Action::Save(document) = &write.action { document.json.len() } else { 64 };
+                if bytes > max_bytes {
+                    let message = format!(
+                        "the changed documents exceed {max_bytes} bytes, the limit of one atomic write: split the statement, for example by ranges of _id"
+                    );
+                    return Err(Error::too_large(message));
+                }
+                gathered.stored_bytes += found.body.len() as u64;
+                gathered.writes.push(write);
+            }
+            if !self.is_many {
+                break;
+            }
+        }
+        if gathered.matched == 0
+            && self.is_upsert
+            && let Some(update) = &update
+        {
+            let body = update.upserted(self.condition.filter(), now_ms)?;
+            let document = Document::parse(&body.into(), max_bytes)?.with_own_id(fresh_id)?;
+            let id = document.id.as_str();
+            if source.document(id)?.is_some() {
+                let message =
+                    format!("document {} exists but does not match the filter: nothing was written", shown(id));
+                return Err(Error::conflict(message).with("id", id));
+            }
+            let condition = Some(state::Condition::Absent);
+            gathered.writes.push(Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition });
+        }
+        Ok(gathered)
+    }
+
+    /// What was searched for, where further documents like that would be changed too. What others have written since `rev`, while
+    /// the documents were read, is looked at here: so little is left for when they are written, and all else waits.
+    fn search(
+        &self,
+        state: &State,
+        (db, col): &(DatabaseName, CollectionName),
+        gathered: &Gathered,
+        rev: u64,
+    ) -> Result<Option<Search>> {
+        let is_for_all = self.is_many || gathered.matched == 0;
+        if !is_for_all || gathered.writes.is_empty() || state.feature_level() < feature::SEARCHES {
+            return Ok(None);
+        }
+        let filter = self.condition.filter().replicable(state.feature_level());
+        let known: HashSet<&str> = gathered.writes.iter().map(|write| write.action.id().as_str()).collect();
+        let (mut position, upto) = (Position::after(rev), state.applied().rev);
+        while position < Position::after(upto) {
+            let is_here = |other_db: &str, other_col: &str| other_db == db.as_str() && other_col == col.as_str();
+            let step = state.changes(position, upto, is_here, STEP).map_err(|e| Error::internal(e.to_string()))?;
+            let Changes::Run { changes, through } = step else { return Err(overtaken(rev)) };
+            for changed in changes {
+                let is_missing = match (&changed.change, &changed.doc) {
+                    (state::Change::Saved { id }, Some(body)) => filter.matches(body)? && !known.contains(id.as_str()),
+                    (state::Change::Renamed { .. }, _) => true,
+                    _ => false,
+                };
+                if is_missing {
+                    return Err(overtaken(changed.position.rev));
+                }
+            }
+            position = through;
+        }
+        Ok(Some(Search::new(upto, &filter)))
+    }
+
+    /// The update, where it is the same for all documents.
+    fn update(&self) -> Result<Option<Update>> {
+        match &self.change {
+            Some(Change::Operators(json) | Change::Replacement(json)) => Update::parse(json).map(Some),
+            Some(Change::Assignments(_)) | None => Ok(None),
+        }
+    }
+
+    /// What becomes of a document; `None`: it goes.
+    fn changed(&self, update: &Option<Update>, body: &Bytes, now_ms: u64) -> Result<Option<Vec<u8>>> {
+        match (&self.change, update) {
+            (None, _) => Ok(None),
+            (Some(Change::Assignments(assignments)), _) => {
+                Update::parse(&assignments.operators(body)?)?.apply(body, now_ms).map(Some)
+            }
+            (Some(_), Some(update)) => update.apply(body, now_ms).map(Some),
+            (Some(_), None) => Err(unexpected_result()),
+        }
+    }
+}
+
+/// The result of an earlier attempt of the same request, if one was applied.
+async fn earlier_result(service: &Service, key: Option<RequestKey>) -> Result<Option<UpdateResult>> {
+    let Some(key) = key else { return Ok(None) };
+    let now_ms = service.cluster.time_ms();
+    let outcome = service.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
+    match outcome.map(|outcome| (outcome.rev, outcome.into_result())) {
+        Some((rev, Ok(state::Answer::Amended { matched, written }))) => {
+            let index = service.cluster.state()?.index_of(rev);
+            Ok(Some(UpdateResult::new(matched, &without_checks(written, rev), index)))
+        }
+        Some((_, Err(error))) => Err(error),
+        _ => Ok(None),
+    }
+}

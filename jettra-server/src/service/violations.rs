@@ -1,0 +1,159 @@
+//! Finds the stored documents that violate validation rules.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use serde::Serialize;
+
+use super::context::Context;
+use super::query::rows::QueryResult;
+use super::query::view::{self, Scope, View};
+use super::shared::Service;
+use crate::document::path::Path;
+use crate::document::rule::{Rule, Rules, Work};
+use crate::document::value::{self, Kind};
+use crate::document::{CollectionName, DatabaseName, Filter, Sort, order_key};
+use crate::error::{Error, Result};
+use crate::query::{Budget, Find, find};
+use crate::state::RULES;
+
+/// The maximum number of violations that are reported.
+const MAX_VIOLATIONS: usize = 100;
+
+/// The result of a check.
+#[derive(Serialize)]
+pub struct Violations {
+    violations: Vec<Violation>,
+    /// Whether there are more violations than are reported.
+    more: bool,
+}
+
+#[derive(Serialize)]
+struct Violation {
+    col: String,
+    id: String,
+    message: String,
+}
+
+/// Checks a database against a rules document given as JSON, or against its stored rules.
+pub async fn check(
+    service: &Service,
+    context: &Context,
+    db: DatabaseName,
+    rules: Option<&[u8]>,
+) -> Result<QueryResult<Violations>> {
+    let given = rules.map(parse).transpose()?;
+    let scope = Scope { is_full_scan: true, ..Scope::new((db, CollectionName::parse(RULES)?)) };
+    view::compute(service, context, scope, move |view, budget| {
+        let mut found = Vec::new();
+        let rules = match given {
+            Some(rules) => vec![rules],
+            None => rules_of(view, budget, &mut found)?,
+        };
+        let more = !violations(view, budget, &rules, &mut found)?;
+        Ok(Violations { violations: found, more })
+    })
+    .await
+}
+
+fn parse(json: &[u8]) -> Result<Rules> {
+    let compact = crate::document::json::compact(json);
+    let compact = compact.map_err(|e| Error::bad_request(format!("the body is not JSON: {e}")))?;
+    Rules::check_schemas(&compact)?;
+    Rules::parse(&compact)
+}
+
+/// The stored rules. A document of `_rules` that is not a rule is reported in `broken`.
+fn rules_of(view: &View, budget: &Budget<'_>, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
+    let (all, sort) = (Filter::all(), Sort::default());
+    let mut rules = Vec::new();
+    for found in find(view.database.source(RULES), &Find::of(&all, &sort), budget)? {
+        let found = found?;
+        match Rules::parse(&found.body) {
+            Ok(parsed) => rules.push(parsed),
+            Err(_) if broken.len() == MAX_VIOLATIONS => {}
+            Err(error) => broken.push(Violation {
+                col: RULES.to_owned(),
+                id: found.id.to_string(),
+                message: error.message().to_owned(),
+            }),
+        }
+    }
+    Ok(rules)
+}
+
+/// Notes the documents that break rules; says whether that was all of them.
+fn violations(view: &View, budget: &Budget<'_>, rules: &[Rules], broken: &mut Vec<Violation>) -> Result<bool> {
+    let mut names: Vec<&str> = rules.iter().flat_map(|rules| rules.all().map(|(name, _)| name)).collect();
+    names.sort_unstable();
+    names.dedup();
+    let (all, sort) = (Filter::all(), Sort::default());
+    for name in names {
+        let of: Vec<&Rule> = rules.iter().flat_map(|rules| rules.of(name)).collect();
+        let mut taken: Vec<BTreeMap<Vec<u8>, String>> = of.iter().map(|_| BTreeMap::new()).collect();
+        for found in find(view.database.source(name), &Find::of(&all, &sort), budget)? {
+            let found = found?;
+            for (rule, taken) in of.iter().zip(&mut taken) {
+                let checked = match rule.check(&found.body, &mut Work::bounded()) {
+                    Ok(()) => match rule.unique() {
+                        Some(path) => repeated(budget, path, (&found.id, &found.body), taken)?,
+                        None => missing(view, budget, rule, &found.body)?,
+                    },
+                    Err(error) => Some(error.message().to_owned()),
+                };
+                let Some(message) = checked else { continue };
+                if broken.len() == MAX_VIOLATIONS {
+                    return Ok(false);
+                }
+                broken.push(Violation { col: name.to_owned(), id: found.id.to_string(), message });
+            }
+        }
+    }
+    Ok(true)
+}
+
+/// The document before this one that has the same value at a path where each has its own.
+fn repeated(
+    budget: &Budget<'_>,
+    path: &Path,
+    (id, document): (&str, &[u8]),
+    taken: &mut BTreeMap<Vec<u8>, String>,
+) -> Result<Option<String>> {
+    let each = |value| if value::kind(value) == Kind::Array { value::elements(value).collect() } else { vec![value] };
+    // As an index has it: each element of an array is a value.
+    for value in path.values(document).into_iter().flat_map(each) {
+        let key = order_key::of(value);
+        if let Some(other) = taken.get(&key).filter(|other| **other != id) {
+            let value = String::from_utf8_lossy(value);
+            return Ok(Some(format!(
+                "Validation Error: Field '{}' must be unique: {other} has {value} too",
+                path.text()
+            )));
+        }
+        budget.take(key.len() + id.len() + 64, || "checking a unique rule".to_owned())?;
+        taken.insert(key, id.to_owned());
+    }
+    Ok(None)
+}
+
+/// What a document refers to that is not there.
+fn missing(view: &View, budget: &Budget<'_>, rule: &Rule, document: &[u8]) -> Result<Option<String>> {
+    let Some((target, path, values)) = rule.refers(document) else { return Ok(None) };
+    for value in values {
+        let text = format!(r#"{{"{}":{{"$eq":{}}}}}"#, path.text(), String::from_utf8_lossy(value));
+        let (filter, sort) = (Filter::parse_replicated(text.as_bytes(), crate::feature::LEVEL)?, Sort::default());
+        let query = Find { limit: Some(1), ..Find::of(&filter, &sort) };
+        let source = view.database.source(target);
+        if find(Rc::clone(&source), &query, budget)?.next().transpose()?.is_none() {
+            let shown = match value::kind(value) {
+                Kind::String => value::text(value),
+                _ => String::from_utf8_lossy(value),
+            };
+            return Ok(Some(format!(
+                "Referential Integrity Error: {target} with {}={shown} does not exist.",
+                path.text()
+            )));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,112 @@
+//! Change streams: committed changes in log order, from any node.
+//!
+//! A watcher first catches up by reading the changes after its position from the state, in steps. It then subscribes to
+//! the feed and costs nothing until a watched collection changes. If it falls behind the feed, it catches up again; if its
+//! client stalls, it is disconnected. It holds no pin or lock between steps, so a snapshot can be installed at any time.
+//!
+//! - `watcher`: the task that serves one stream
+//! - `feed`: the newest changes, read once for all watchers
+//! - `outbox`: the events that one client has not read yet
+//! - `memory`: the memory budget of all watchers
+
+mod feed;
+mod format;
+mod memory;
+mod outbox;
+mod watcher;
+
+use std::sync::Arc;
+
+use futures_util::StreamExt as _;
+use jettra_client::wire::{ErrorCode, Position};
+use tokio::sync::Semaphore;
+
+use self::feed::{Feed, Scope};
+pub use self::format::EventFormat;
+use self::memory::Memory;
+use self::outbox::Outbox;
+use self::watcher::Watcher;
+use super::access::{self, Grant};
+use super::context::{Context, ReadLevel};
+use super::shared::Service;
+use super::stream::ChunkStream;
+use crate::document::{CollectionName, DatabaseName, Filter};
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::state::State;
+
+/// The changes that a client wants.
+pub struct WatchSpec {
+    pub db: DatabaseName,
+    /// One collection, or all of the database.
+    pub col: Option<CollectionName>,
+    /// Selects among saved documents. Deletes are always sent.
+    pub filter: Option<Filter>,
+    /// The position to resume after, with the name of the option that gave it. The default is the newest revision.
+    pub resume_after: Option<(&'static str, Position)>,
+}
+
+/// The change streams of one protocol on this node.
+pub struct Watches {
+    format: &'static EventFormat,
+    permits: Arc<Semaphore>,
+    feed: Arc<Feed>,
+    memory: Arc<Memory>,
+}
+
+impl Watches {
+    /// Watchers may use half of the node's connections.
+    pub fn new(format: &'static EventFormat, max_connections: usize) -> Self {
+        let permits = Arc::new(Semaphore::new((max_connections / 2).clamp(1, limits::WATCHERS)));
+        let memory = Arc::new(Memory::new(format.change));
+        Watches { format, permits, feed: Arc::new(Feed::new(memory.clone())), memory }
+    }
+
+    /// Opens a change stream. Returns its events and the log index at which it was opened.
+    pub async fn open(&self, service: &Service, context: &Context, spec: WatchSpec) -> Result<(ChunkStream, u64)> {
+        access::check_read(&context.principal, &spec.db)?;
+        let permit = self.permits.clone().try_acquire_owned().map_err(|_| {
+            Error::busy("this node has reached its limit of watchers: use another node, or raise MaxConnections")
+        })?;
+        let quota = service.quotas.watchers.try_acquire(&context.principal, 1)?;
+        let index = service.wait_until_readable(context).await?;
+        let position = start_position(&service.cluster.state()?, context, spec.resume_after)?;
+        let outbox = Arc::new(Outbox::default());
+        let watcher = Watcher {
+            format: self.format,
+            cluster: service.cluster.clone(),
+            feed: self.feed.clone(),
+            memory: self.memory.clone(),
+            scope: Scope { db: spec.db.to_string(), col: spec.col.map(|col| col.to_string()) },
+            filter: spec.filter.map(Arc::new),
+            grant: Grant::of(&context.principal),
+            is_restricted: context.principal.databases.is_some(),
+            position,
+            last_sent: None,
+            outbox: outbox.clone(),
+            _permits: (permit, quota),
+        };
+        tokio::spawn(watcher.run());
+        let reader = outbox::Reader::new(outbox);
+        let chunks = futures_util::stream::unfold(reader, |reader| async move { Some((reader.take().await, reader)) });
+        Ok((chunks.boxed(), index))
+    }
+}
+
+fn start_position(state: &State, context: &Context, resume_after: Option<(&str, Position)>) -> Result<Position> {
+    let newest = state.applied().rev;
+    let Some((option, position)) = resume_after else { return Ok(Position::after(newest)) };
+    // With a local read, this node may simply not have reached the position yet.
+    if position.rev > newest && context.read_options.clone()?.level != ReadLevel::Local {
+        return Err(Error::bad_request(format!(
+            "{option}: {position} is ahead of the newest revision, {newest}: is it a position of another cluster?"
+        )));
+    }
+    if let Some(oldest) = state.oldest_change_position().filter(|oldest| position < Position::after(*oldest)) {
+        let message = format!(
+            "{option}: the changes after {position} were compacted: read the data again, then watch from there"
+        );
+        return Err(Error::new(ErrorCode::Compacted, message).with("oldest", oldest));
+    }
+    Ok(position)
+}

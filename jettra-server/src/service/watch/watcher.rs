@@ -1,0 +1,261 @@
+//! The task that serves one change stream.
+
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use jettra_client::wire::Position;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
+
+use super::feed::{Feed, Scope, Subscription, Taken};
+use super::format::EventFormat;
+use super::memory::{Memory, Step};
+use super::outbox::Outbox;
+use crate::cluster::{Cluster, Stop};
+use crate::document::Filter;
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::planted::{self, Bug};
+use crate::service::access::Grant;
+use crate::service::quotas::QuotaPermit;
+use crate::state::{ChangesLimit, State};
+use crate::sys::log_limiter::LogLimiter;
+
+/// A client that leaves an event unread for this long is disconnected if other watchers wait for memory.
+const SLOW: Duration = Duration::from_secs(20);
+/// The amount that one watcher reads per step.
+const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 64 << 10 };
+
+static DISCONNECTED: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
+
+/// One client's watch, at work.
+pub(super) struct Watcher {
+    pub format: &'static EventFormat,
+    pub cluster: Arc<Cluster>,
+    pub feed: Arc<Feed>,
+    pub memory: Arc<Memory>,
+    pub scope: Scope,
+    /// Which saved documents are told; none: all.
+    pub filter: Option<Arc<Filter>>,
+    pub grant: Grant,
+    /// Whether the user may use some databases only.
+    pub is_restricted: bool,
+    /// Everything up to here has been told.
+    pub position: Position,
+    /// When something was last told; nothing yet, where it is none.
+    pub last_sent: Option<Instant>,
+    pub outbox: Arc<Outbox>,
+    pub _permits: (OwnedSemaphorePermit, QuotaPermit),
+}
+
+/// Why a watch ends.
+enum End {
+    /// The client takes nothing, or too little of what others wait for.
+    Lagging,
+    /// What follows the position is no longer kept.
+    Compacted { oldest: u64 },
+    /// The node stops, was removed or failed; the client went away, or may no longer watch. The client learns more
+    /// when it asks again.
+    Closed,
+    /// The changes could not be read.
+    Broken,
+}
+
+/// Breaks the events off once their watcher is gone, unless they have ended: also where it panicked.
+struct Ending(Arc<Outbox>);
+
+impl Drop for Ending {
+    fn drop(&mut self) {
+        self.0.break_off();
+        metrics::gauge!("jettra_watchers").decrement(1.0);
+    }
+}
+
+impl From<Error> for End {
+    fn from(_: Error) -> Self {
+        End::Closed
+    }
+}
+
+impl Watcher {
+    pub async fn run(mut self) {
+        metrics::gauge!("jettra_watchers").increment(1.0);
+        let _ending = Ending(self.outbox.clone());
+        let (outbox, memory) = (self.outbox.clone(), self.memory.clone());
+        let mut stop = self.cluster.stopped();
+        let end = tokio::select! {
+            end = self.tell_everything() => end,
+            // The sender goes with the node.
+            _ = stop.wait_for(|stop| *stop != Stop::Running) => End::Closed,
+            () = outbox.abandoned() => End::Closed,
+            () = in_the_way(&outbox, &memory) => End::Lagging,
+        };
+        match end {
+            End::Lagging => {
+                let (user, position) = (self.grant.user().to_owned(), self.position.to_string());
+                // It may come back at once, and do so again.
+                DISCONNECTED.tell(move |times| {
+                    tracing::info!(times, user, position, "disconnected a watcher that reads too slowly");
+                });
+                outbox.cut(Bytes::from_static(self.format.lagging));
+            }
+            End::Compacted { oldest } => outbox.end((self.format.compacted)(oldest)),
+            End::Closed => outbox.end(Bytes::new()),
+            End::Broken => outbox.break_off(),
+        }
+    }
+
+    async fn tell_everything(&mut self) -> End {
+        loop {
+            // Up to now without a seat, where the way may be long; then to where the feed begins.
+            let near = async {
+                let now = self.state()?.applied().rev;
+                self.catch_up(now).await?;
+                let (seat, begins) = self.feed.join(&self.cluster, self.scope.clone())?;
+                if planted::has(Bug::SkipAChange) {
+                    self.position = self.position.max(Position::after(begins));
+                }
+                self.catch_up(begins).await?;
+                Ok(seat)
+            };
+            let followed = match near.await {
+                Ok(seat) => self.follow(&seat).await,
+                Err(end) => Err(end),
+            };
+            if let Err(end) = followed {
+                return end;
+            }
+        }
+    }
+
+    /// The state in use, if this node and the user still may show it.
+    fn state(&self) -> Result<State, End> {
+        let state = self.cluster.state()?;
+        self.grant.check(&state).map_or(Err(End::Closed), |()| Ok(state))
+    }
+
+    /// Tells what is in the state up to `upto`.
+    async fn catch_up(&mut self, upto: u64) -> Result<(), End> {
+        while self.position < Position::after(upto) {
+            if self.last_sent.is_none_or(|at| at.elapsed() >= limits::WATCH_PROGRESS) {
+                self.tell_progress().await?;
+            }
+            let memory = self.memory.clone();
+            let turn = self.telling_progress(memory.turn()).await?;
+            let (state, scope, after) = (self.state()?, self.scope.clone(), self.position);
+            let is_restricted = self.is_restricted;
+            let read = move || {
+                let wanted = |db: &str, col: &str| scope.covers(db, col);
+                if is_restricted {
+                    state.changes_within(&scope.db, after, upto, wanted, STEP)
+                } else {
+                    state.changes(after, upto, wanted, STEP)
+                }
+            };
+            let read = match turn {
+                Ok(turn) => self.telling_progress(turn.read(read)).await?,
+                Err(e) => Err(e),
+            };
+            match read {
+                Ok(Step::Run { events, through }) => {
+                    self.tell_wanted(events.into_iter().map(|(changed, text)| (changed.position, text))).await?;
+                    self.position = through;
+                }
+                Ok(Step::Compacted { oldest }) => return Err(End::Compacted { oldest }),
+                Err(e) => {
+                    tracing::error!(error = e, "aborted a change stream");
+                    return Err(End::Broken);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells what the feed brings, until this watcher has fallen behind it.
+    async fn follow(&mut self, seat: &Subscription) -> Result<(), End> {
+        loop {
+            match seat.take() {
+                Taken::Changes(changes) => {
+                    self.state()?;
+                    let through = changes.back().map_or(self.position, |last| last.position.max(self.position));
+                    let last_sent = self.position;
+                    let new = changes.into_iter().filter(|changed| changed.position > last_sent);
+                    self.tell_wanted(new.map(|changed| (changed.position, changed.text))).await?;
+                    self.position = through;
+                    if self.last_sent.is_none_or(|at| at.elapsed() >= limits::WATCH_PROGRESS) {
+                        self.tell_progress().await?;
+                    }
+                }
+                Taken::Nothing { through } => {
+                    self.position = self.position.max(Position::after(through));
+                    let due = self.last_sent.map_or_else(Instant::now, |at| at + limits::WATCH_PROGRESS);
+                    if tokio::time::timeout_at(due, seat.wake()).await.is_err() {
+                        self.state()?;
+                        self.tell_progress().await?;
+                    }
+                }
+                Taken::Behind => return Ok(()),
+                Taken::Closed => return Err(End::Closed),
+            }
+        }
+    }
+
+    /// Tells the events that are wanted, each with its position.
+    async fn tell_wanted(&mut self, events: impl Iterator<Item = (Position, Bytes)>) -> Result<(), End> {
+        let mut events: Vec<_> = events.collect();
+        if let Some(filter) = self.filter.clone().filter(|_| !events.is_empty()) {
+            let (places, format) = (self.memory.filters.clone(), self.format);
+            let place = self.telling_progress(places.acquire_owned()).await?.map_err(|_| End::Closed)?;
+            // A filter may take long, and the async threads are those of all.
+            let filtered = tokio::task::spawn_blocking(move || {
+                let _place = place;
+                events.retain(|(_, text)| is_wanted(&filter, (format.document)(text)));
+                events
+            });
+            events = self.telling_progress(filtered).await?.map_err(|_| End::Broken)?;
+        }
+        for (position, text) in events {
+            self.tell(text).await?;
+            self.position = position;
+        }
+        Ok(())
+    }
+
+    /// Waits, and tells the client meanwhile that this node is there.
+    async fn telling_progress<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, End> {
+        tokio::pin!(wait);
+        loop {
+            match tokio::time::timeout(limits::WATCH_PROGRESS, &mut wait).await {
+                Ok(came) => return Ok(came),
+                Err(_) => self.tell_progress().await?,
+            }
+        }
+    }
+
+    async fn tell_progress(&mut self) -> Result<(), End> {
+        let applied = self.state()?.applied();
+        let base = applied.rev - applied.index.unwrap_or(applied.rev);
+        self.tell((self.format.progress)(self.position, self.position.rev.saturating_sub(base))).await
+    }
+
+    async fn tell(&mut self, text: Bytes) -> Result<(), End> {
+        if !self.outbox.put(text, limits::shortened_in_tests(limits::WATCH_IDLE)).await {
+            return Err(End::Lagging);
+        }
+        self.last_sent = Some(Instant::now());
+        Ok(())
+    }
+}
+
+/// Whether an event is told: not where its document does not pass. What is deleted, or no longer kept, may have passed.
+fn is_wanted(filter: &Filter, doc: Option<&[u8]>) -> bool {
+    doc.is_none_or(|doc| filter.matches(doc).unwrap_or(false))
+}
+
+/// Returns when others wait for room while this client has not taken an event for long.
+async fn in_the_way(outbox: &Outbox, memory: &Memory) {
+    while !memory.is_pressed() || outbox.waits_for() < SLOW {
+        tokio::time::sleep(limits::WATCH_PROGRESS).await;
+    }
+}
