@@ -17,7 +17,7 @@ async fn main() -> jettra_client::Result<()> {
     let client = JettraClient::builder().urls(urls.split(',')).build()?;
 
     let customer = |id: &str, name: &str, city: &str| Customer { _id: id.into(), name: name.into(), city: city.into() };
-    let customers = client.collection::<Customer>("shop", "customers");
+    let customers = client.database("shop").collection::<Customer>("customers");
     customers.save_many(&[customer("ada", "Ada", "London"), customer("luis", "Luis", "Panamá")]).await?;
 
     let mut found = customers.find(json!({ "city": "Panamá" })).sort("name").stream();

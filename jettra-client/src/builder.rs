@@ -9,7 +9,7 @@ use crate::settings::{Identity, Settings};
 use crate::targets::Targets;
 use crate::tls::Tls;
 
-/// Makes a [`JettraClient`].
+/// Configures a [`JettraClient`].
 ///
 /// ```
 /// use std::time::Duration;
@@ -51,7 +51,7 @@ impl Default for JettraClientBuilder {
 }
 
 impl JettraClientBuilder {
-    /// Adds the URL of a node, such as `http://localhost:8080`. The first is asked first.
+    /// Adds the URL of a node, such as `http://localhost:8080`. Nodes are tried in this order.
     pub fn url(mut self, url: impl Into<String>) -> Self {
         self.urls.push(url.into());
         self
@@ -70,13 +70,13 @@ impl JettraClientBuilder {
         self
     }
 
-    /// A token from an earlier login, as the node gave it (`Bearer …`).
+    /// Sets a token from an earlier login, including its `Bearer ` prefix.
     pub fn token(mut self, token: impl Into<String>) -> Self {
         self.identity.token = Some(token.into());
         self
     }
 
-    /// How long a call may take in all, with every repeat and pause. Default 10 s.
+    /// Sets the time limit of a call, including all retries. The default is 10 s.
     pub fn deadline(mut self, deadline: Duration) -> Self {
         self.settings.deadline = deadline;
         self
@@ -89,25 +89,25 @@ impl JettraClientBuilder {
         self
     }
 
-    /// How long making a connection may take. Default 1 s.
+    /// Sets the time limit for opening a connection. The default is 1 s.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.settings.connect_timeout = timeout;
         self
     }
 
-    /// Whom to believe by `https`, and what to show. By default the authorities of the system count.
+    /// Sets the trusted CAs and the client certificate for `https`. By default the system's CAs are trusted.
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = tls;
         self
     }
 
-    /// The largest answer to accept, bytes. Default 64 MiB.
+    /// Sets the maximum size of a response in bytes. The default is 64 MiB.
     pub fn max_response_bytes(mut self, bytes: usize) -> Self {
         self.settings.max_response_bytes = bytes;
         self
     }
 
-    /// Whether to ask the cluster for its members now and then, to fall back on them. Default true.
+    /// Sets whether the client periodically fetches the member list, to fail over to any member. The default is true.
     pub fn discover(mut self, discover: bool) -> Self {
         self.settings.discover = discover;
         self
@@ -121,7 +121,7 @@ impl JettraClientBuilder {
     pub fn build(self) -> Result<JettraClient> {
         let targets = Targets::new(&self.urls)?;
         let tls = self.tls.client_config();
-        let tls = tls.map_err(|error| Error::invalid(format!("the certificates for https cannot be used: {error}")))?;
+        let tls = tls.map_err(|error| Error::invalid(format!("cannot use the TLS certificates: {error}")))?;
         let http = reqwest::Client::builder()
             .tls_backend_preconfigured(tls)
             .no_proxy()
@@ -134,7 +134,7 @@ impl JettraClientBuilder {
             .connect_timeout(self.settings.connect_timeout)
             .user_agent(concat!("jettra-client/", env!("CARGO_PKG_VERSION")))
             .build()
-            .map_err(|error| Error::invalid(format!("the HTTP client cannot be set up: {}", root_cause(&error))))?;
+            .map_err(|error| Error::invalid(format!("cannot create the HTTP client: {}", root_cause(&error))))?;
         Ok(JettraClient::from_parts(http, self.settings, targets, self.identity))
     }
 }
@@ -155,7 +155,7 @@ impl JettraClient {
         builder.build().unwrap_or_else(JettraClient::unusable)
     }
 
-    /// A builder, for several URLs, time-outs and limits.
+    /// Returns a builder for the URLs, credentials, timeouts and limits.
     pub fn builder() -> JettraClientBuilder {
         JettraClientBuilder::default()
     }

@@ -21,11 +21,11 @@ const DISCOVERY_EVERY: Duration = Duration::from_secs(60);
 /// How long that may take.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A client of a JettraDB node or cluster.
+/// A client of a JettraDB node or cluster. Create one with [`builder`](JettraClient::builder), then call
+/// [`database`](JettraClient::database) to work with documents.
 ///
-/// It is cheap to clone; clones share connections, the session and what is known of the cluster.
-/// Every call asks the nodes it knows in turn until one answers, repeats only what is safe to
-/// repeat, and ends by the deadline (10 s unless configured).
+/// The client is cheap to clone; clones share the connections, the write session and the list of nodes. Each call tries
+/// the known nodes in turn, retries only when that is safe, and fails at its deadline (10 s by default).
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -90,18 +90,18 @@ impl JettraClient {
         }
     }
 
-    /// The URLs that the client asks: those it was given, then those it learned.
+    /// The URLs of the known nodes: the configured ones, then the discovered ones.
     pub fn urls(&self) -> Vec<String> {
         self.inner.as_ref().map(|inner| inner.targets().urls()).unwrap_or_default()
     }
 
-    /// The `NodeID` of the node that reads go to; none before it has answered, and while it does not.
+    /// The `NodeID` of the node that serves reads, or `None` if it has not responded yet or is unreachable.
     pub fn node(&self) -> Option<String> {
         self.inner.as_ref().ok()?.targets().node()
     }
 
-    /// The highest log index that an answer to this client reflected. A local read with
-    /// [`min_index`](crate::ReadOptions::min_index) of this sees everything that this client has seen or written.
+    /// The highest log index in any response to this client. A local read with this
+    /// [`min_index`](crate::ReadOptions::min_index) sees everything that the client has read or written.
     pub fn last_index(&self) -> u64 {
         self.inner.as_ref().map(|inner| inner.index.load(Ordering::Relaxed)).unwrap_or_default()
     }
@@ -130,7 +130,7 @@ impl JettraClient {
     fn in_transaction(&self, mut request: Request) -> Result<Request> {
         let Some(transaction) = &self.transaction else { return Ok(request) };
         if !TRANSACTED.contains(&request.path.as_str()) {
-            return Err(Error::invalid(format!("{} cannot be within a transaction", request.name())));
+            return Err(Error::invalid(format!("{} is not supported inside a transaction", request.name())));
         }
         // There a write has no number: a repeat would be a second one. The transaction is done anew instead.
         if request.safety == Safety::Numbered {

@@ -70,7 +70,10 @@ impl Document {
     /// [`Error::InvalidInput`] if the document has another shape; the message says where.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
         serde_json::from_str(self.json.get()).map_err(|error| {
-            Error::invalid(format!("document {:?} has another shape: {error}", self.id().unwrap_or_default()))
+            Error::invalid(format!(
+                "document {:?} does not match the requested type: {error}",
+                self.id().unwrap_or_default()
+            ))
         })
     }
 }
@@ -136,7 +139,7 @@ impl DocumentBody {
     /// [`Error::InvalidInput`] if the value cannot be written as JSON (a map with keys that are not strings).
     pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<DocumentBody> {
         let json = serde_json::to_vec(value)
-            .map_err(|error| Error::invalid(format!("the value cannot be written as JSON: {error}")))?;
+            .map_err(|error| Error::invalid(format!("cannot serialize the value as JSON: {error}")))?;
         Ok(DocumentBody(json.into()))
     }
 

@@ -1,4 +1,4 @@
-//! What can go wrong with a call.
+//! The errors of the client.
 
 use std::time::Duration;
 
@@ -24,23 +24,23 @@ pub type Result<T> = std::result::Result<T, Error>;
 ///
 /// let error = again.unwrap_err();
 /// assert_eq!(error.code(), Some(ErrorCode::Conflict));
-/// assert!(!error.outcome_unknown(), "a refusal is an answer: nothing was written");
+/// assert!(!error.outcome_unknown(), "a rejected write changes nothing");
 /// # Ok(())
 /// # }
 /// ```
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A node answered with an error.
+    /// A node returned an error.
     #[error("{message} ({code})")]
     Server {
-        /// The code, from the closed table.
+        /// The error code.
         code: ErrorCode,
         /// The HTTP status.
         status: u16,
         /// What is wrong and what to do next, as the node said it.
         message: String,
-        /// Further fields of the error, such as `leaderUrl` or `oldest`.
+        /// Additional fields of the error, such as `leaderUrl` or `oldest`.
         details: Map<String, Value>,
         /// Whether a write may have happened nevertheless.
         outcome_unknown: bool,
@@ -54,7 +54,7 @@ pub enum Error {
     },
 
     /// The connection broke after the request may have been sent, and sending it again was not safe.
-    #[error("{url} closed the connection before it had answered ({message}); {}", after_a_break(*.written))]
+    #[error("{url} closed the connection before the response was complete ({message}); {}", after_a_break(*.written))]
     Disconnected {
         /// The node that was asked.
         url: String,
@@ -64,8 +64,8 @@ pub enum Error {
         written: bool,
     },
 
-    /// Time ran out.
-    #[error("no answer within {} ms ({message}); {}", .waited.as_millis(), next_step(*.outcome_unknown))]
+    /// The deadline expired.
+    #[error("no response within {} ms ({message}); {}", .waited.as_millis(), next_step(*.outcome_unknown))]
     Timeout {
         /// Whether a write may have happened, or may still happen.
         outcome_unknown: bool,
@@ -75,8 +75,8 @@ pub enum Error {
         message: String,
     },
 
-    /// An answer was not what the contract says.
-    #[error("cannot read the answer to {call}: {message}; is the node a JettraDB node of this version?")]
+    /// A response did not have the expected format.
+    #[error("cannot decode the response to {call}: {message}; check that the server is a compatible JettraDB node")]
     Decode {
         /// The call, as method and path.
         call: String,
@@ -86,8 +86,8 @@ pub enum Error {
         written: bool,
     },
 
-    /// An answer was larger than the client accepts.
-    #[error("the answer is larger than {limit} bytes; ask for less (`limit`, `fields`) or raise `max_response_bytes`")]
+    /// A response exceeded `max_response_bytes`.
+    #[error("the response exceeds {limit} bytes; request less data (`limit`, `fields`) or raise `max_response_bytes`")]
     AnswerTooLarge {
         /// The limit, bytes.
         limit: usize,
@@ -95,7 +95,7 @@ pub enum Error {
         written: bool,
     },
 
-    /// The call makes no sense as given; nothing was sent.
+    /// An argument is invalid, or a document does not match the requested type.
     #[error("{message}")]
     InvalidInput {
         /// Which value, and what it should be.
@@ -104,7 +104,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// The node's code, if a node answered.
+    /// The error code, if a node returned the error.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             Error::Server { code, .. } => Some(*code),
@@ -131,18 +131,18 @@ impl Error {
 
 /// A TLS failure names its own remedy.
 fn after_no_connection(message: &str) -> &'static str {
-    if crate::tls_failure::is_explained(message) { "" } else { "; check the URL and that the node runs" }
+    if crate::tls_failure::is_explained(message) { "" } else { "; check the URL and that the node is running" }
 }
 
 fn after_a_break(written: bool) -> &'static str {
-    if written { "look whether the change happened before you repeat it" } else { "what came is not all: ask again" }
+    if written { "check whether the change was applied before retrying" } else { "retry the request" }
 }
 
 fn next_step(outcome_unknown: bool) -> &'static str {
     if outcome_unknown {
-        "the write may or may not have happened: read before you repeat it"
+        "the write may or may not have been applied: check before retrying"
     } else {
-        "try again, or give it more time"
+        "retry, or increase the timeout"
     }
 }
 
@@ -159,8 +159,8 @@ mod tests {
         };
         assert_eq!(
             error(true).to_string(),
-            "no answer within 1500 ms (http://a: silence); the write may or may not have happened: read before you repeat it"
+            "no response within 1500 ms (http://a: silence); the write may or may not have been applied: check before retrying"
         );
-        assert!(error(false).to_string().ends_with("try again, or give it more time"));
+        assert!(error(false).to_string().ends_with("retry, or increase the timeout"));
     }
 }

@@ -66,7 +66,7 @@ impl Inner {
         tokio::time::timeout(allowed, self.session.begin()).await.map_err(|_elapsed| Error::Timeout {
             outcome_unknown: false,
             waited: started.elapsed(),
-            message: "too many writes of this client were waiting for their answers; nothing was sent".into(),
+            message: "this client has too many writes in flight; nothing was sent".into(),
         })
     }
 }
@@ -130,7 +130,7 @@ impl Exchange<'_> {
                     return Err(Error::AnswerTooLarge { limit: self.inner.settings.max_response_bytes, written });
                 }
                 Err(Attempt::Unsendable(message)) => {
-                    return Err(Error::invalid(format!("the call cannot be sent: {message}")));
+                    return Err(Error::invalid(format!("cannot send the request: {message}")));
                 }
                 Err(Attempt::Failed(failure, signs)) => (failure, signs),
             };
@@ -182,7 +182,7 @@ impl Exchange<'_> {
         match select(pin!(answered), pin!(hangs)).await {
             Either::Left((answered, _)) => answered,
             Either::Right(_) => {
-                let failure = Failure::Lost { message: "it no longer answers anything".to_owned(), timed_out: true };
+                let failure = Failure::Lost { message: "the node stopped responding".to_owned(), timed_out: true };
                 Err(Attempt::Failed(failure, Signs::default()))
             }
         }

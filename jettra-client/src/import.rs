@@ -7,6 +7,8 @@ use crate::wire::ImportError;
 
 /// The outcome of an import. A node of an earlier version leaves the fields that it does not know at their defaults.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(extend("required" = ["status", "count", "inserted", "replaced", "skipped", "detected", "warnings"])))]
 #[serde(default)]
 #[non_exhaustive]
 pub struct ImportReport {
@@ -37,8 +39,10 @@ pub struct ImportReport {
 
 /// How a file was read. The fields after `encoding` apply to CSV only.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "DetectedFormat"))]
 #[serde(default, rename_all = "camelCase")]
 #[non_exhaustive]
+#[cfg_attr(feature = "schemars", schemars(extend("required" = ["format", "encoding"])))]
 pub struct Detected {
     /// `json`, `ndjson` or `csv`.
     pub format: String,
@@ -62,6 +66,7 @@ pub struct Detected {
 
 /// A column of a CSV file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "CsvColumn"))]
 #[non_exhaustive]
 pub struct Column {
     /// The name in the header.

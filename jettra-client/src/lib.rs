@@ -1,57 +1,73 @@
-//! Typed async client of JettraDB, and the types of its wire.
+//! The async Rust client of JettraDB, a replicated JSON document database.
+//!
+//! A [`JettraClient`] gives you a [`Database`], which gives you a [`Collection`] of your own type:
 //!
 //! ```
+//! use futures_util::TryStreamExt;
+//! use jettra_client::JettraClient;
+//! use serde::{Deserialize, Serialize};
+//! use serde_json::json;
+//!
+//! #[derive(Serialize, Deserialize)]
+//! struct User {
+//!     _id: String,
+//!     city: String,
+//! }
+//!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> jettra_client::Result<()> {
+//! let client = JettraClient::builder().url("http://localhost:8080").build()?;
 //! # let node = jettra_client::testing::FakeNode::start().unwrap();
-//! # let port = node.port();
-//! use jettra_client::JettraClient;
+//! # let client = node.client();
+//! let users = client.database("shop").collection::<User>("users");
+//! users.save(&User { _id: "ada".into(), city: "London".into() }).await?;
 //!
-//! # let _ = stringify! {
-//! let client = JettraClient::new("localhost", 8080, "admin", "password");
-//! # };
-//! # let client = JettraClient::new("localhost", port, "admin", "password");
-//! let saved = client.save_document("shop", "users", r#"{"_id":"ada","born":1815}"#).await?;
-//! let ada = client.get_document("shop", "users", "ada").await?.expect("it was just saved");
-//!
-//! assert_eq!(ada.as_str(), r#"{"_id":"ada","born":1815}"#);
-//! assert_eq!(ada.rev(), Some(saved.rev));
+//! let mut londoners = users.find(json!({"city": "London"})).sort("_id").into_stream();
+//! while let Some(user) = londoners.try_next().await? {
+//!     println!("{} lives in {}", user._id, user.city);
+//! }
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! # What the client promises
+//! # Where to look
 //!
-//! - **A write is applied at most once**, however often it had to be sent. Writes are numbered
-//!   (`Jettra-Session`), so one whose answer was lost is sent again, to the same node or another,
-//!   under the same number, and gets the first answer.
-//! - **It says what it does not know.** A write that ran out of time after it may have reached a
-//!   node fails with an error whose [`Error::outcome_unknown`] is true.
-//! - **Documents are bytes.** They come back as they were stored: order of fields, numbers, blanks.
-//! - **It finds its way**: to the leader for writes, past nodes that do not answer, and to members
-//!   that it learned of from the cluster.
-//!
-//! # Layout
-//!
-//! | module | holds |
+//! | Task | Start at |
 //! |---|---|
-//! | [`wire`] | the shapes that travel; all there is without the feature `http` |
-//! | `client`, `builder`, `settings` | [`JettraClient`], how it is made, what it was told then |
-//! | `api/` | the calls, one file per area |
-//! | `exchange` | one call: attempts, retries, deadline |
-//! | `retry` | what to do after a failed attempt: a pure decision |
-//! | `targets` | the nodes known, the leader among them, which to ask next |
-//! | `session` | the numbers of writes and what of them is acknowledged |
-//! | `transport` | one attempt over HTTP |
-//! | `events` | Server-Sent Events, taken apart |
-//! | `tls` | whom it believes by `https`; with the feature `tls` alone too |
-//! | `tls_failure` | the cause and remedy of each TLS failure; not a stable API |
-//! | `document`, `options`, `error` | what calls take and return |
-//! | `nearest` | the known word that is nearest to a mistyped one, for messages |
-//! | [`import`] | the report of an import |
-//! | [`spreadsheet`] | escaping of CSV cells that a spreadsheet would run as formulas |
-//! | `syntax` | the lexer for SQL, JQL and mongosh that the server and the shell share; not a stable API |
-//! | `testing` | with the feature `test-util`: a node in memory |
+//! | Connect, authenticate, set timeouts | [`JettraClientBuilder`], [`Tls`] |
+//! | Read, write and query documents | [`Collection`], [`Find`] |
+//! | Write several documents atomically | [`JettraClient::write_batch`], [`JettraClient::transaction`] |
+//! | Follow changes | [`Collection::watch`] |
+//! | Create indexes | [`IndexSpec`] |
+//! | Import and export files | [`ImportOptions`], [`ExportOptions`] |
+//! | Manage users | [`NewUser`], [`UserUpdate`] |
+//! | Manage backups and the cluster | [`JettraClient`] |
+//! | Handle failures | [`Error`], [`ErrorCode`] |
+//!
+//! # Guarantees
+//!
+//! - **A write is applied at most once.** Document writes carry a sequence number, so a retry on any node returns the
+//!   first result.
+//! - **An unknown outcome is reported.** If a write fails after it may have reached a node, [`Error::outcome_unknown`]
+//!   returns true.
+//! - **Documents are preserved.** A [`Document`] has the stored field order and the exact digits of each number.
+//! - **Failover is automatic.** The client sends writes to the leader, skips unreachable nodes and discovers the other
+//!   members of the cluster.
+//!
+//! # Features
+//!
+//! | Feature | Default | Provides |
+//! |---|---|---|
+//! | `http` | yes | The client. Without it, the crate has only the types in [`wire`] and [`import`]. |
+//! | `tls` | with `http` | Certificate settings for `https` |
+//! | `schemars` | no | `JsonSchema` for the wire types |
+//! | `test-util` | no | `testing::FakeNode`, an in-memory node for your tests |
+
+// Layout: `api/` has the calls, one file per area, and `spec/` and `options` their arguments. A call builds a `request`,
+// which `exchange` runs until its deadline: `targets` picks a node, `transport` makes one HTTP attempt, `retry` decides
+// what follows a failure, and `session` numbers the writes. `events` parses Server-Sent Events. `syntax`, `nearest`,
+// `spreadsheet` and `tls_failure` are shared with the server and the shell.
+
 #![deny(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -63,6 +79,7 @@ mod nearest;
 #[doc(hidden)]
 pub mod syntax;
 
+#[doc(hidden)]
 pub use nearest::nearest;
 
 #[cfg(feature = "http")]
@@ -90,6 +107,8 @@ mod session;
 #[cfg(feature = "http")]
 mod settings;
 #[cfg(feature = "http")]
+mod spec;
+#[cfg(feature = "http")]
 mod targets;
 #[cfg(feature = "test-util")]
 pub mod testing;
@@ -102,7 +121,7 @@ pub mod tls_failure;
 mod transport;
 
 #[cfg(feature = "http")]
-pub use api::{Change, Collection, CommandOutput, Download, Find, Found, Transaction, Watch};
+pub use api::{BatchOperation, Change, Collection, CommandOutput, Database, Download, Find, Found, Transaction, Watch};
 #[cfg(feature = "http")]
 pub use builder::JettraClientBuilder;
 #[cfg(feature = "http")]
@@ -115,6 +134,11 @@ pub use error::{Error, Result};
 pub use options::{
     Consistency, EventOptions, IndexOptions, MembershipOptions, QueryOptions, ReadOptions, Restore, WatchOptions,
     WriteOptions,
+};
+#[cfg(feature = "http")]
+pub use spec::{
+    ColumnType, Compression, CsvOptions, ExportOptions, ImportMode, ImportOptions, IndexSpec, NewUser, UserRole,
+    UserUpdate,
 };
 #[cfg(feature = "tls")]
 pub use tls::{Tls, TlsError};

@@ -199,13 +199,18 @@ impl Request {
     }
 }
 
+/// Adds the parameters that name a collection.
+pub(crate) fn place(request: Request, database: &str, collection: &str) -> Request {
+    request.param("db", database).param("col", collection)
+}
+
 /// A name as one segment of a path.
 ///
 /// # Errors
 /// [`Error::InvalidInput`] for names that would change the path.
 pub(crate) fn segment(name: &str) -> Result<String> {
     if name.is_empty() || name == "." || name == ".." {
-        return Err(Error::invalid(format!("{name:?} is no name; use letters, digits, '_', '.' and '-'")));
+        return Err(Error::invalid(format!("invalid name {name:?}; use letters, digits, '_', '.' and '-'")));
     }
     Ok(utf8_percent_encode(name, ENCODED).to_string())
 }

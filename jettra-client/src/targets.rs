@@ -56,7 +56,7 @@ impl Targets {
             }
         }
         if list.is_empty() {
-            return Err(Error::invalid("no URL was given; give that of any node, such as http://localhost:8080"));
+            return Err(Error::invalid("no URL was given; add the URL of any node, such as http://localhost:8080"));
         }
         Ok(Targets { list, current: 0, leader: None, discovered: None })
     }
@@ -175,15 +175,14 @@ impl Targets {
 
 /// Brings a node's URL to the form `scheme://host[:port][/path]`, without a slash at the end.
 pub(crate) fn normalize(url: &str) -> Result<String> {
-    let wrong =
-        |why: &str| Error::invalid(format!("{url:?} is no URL of a node: {why}, such as http://localhost:8080"));
+    let wrong = |why: &str| Error::invalid(format!("invalid node URL {url:?}: {why}, such as http://localhost:8080"));
     let mut parsed =
-        Url::parse(url.trim()).map_err(|error| wrong(&format!("{error}; it should be a scheme, a host and a port")))?;
+        Url::parse(url.trim()).map_err(|error| wrong(&format!("{error}; expected a scheme, a host and a port")))?;
     if !matches!(parsed.scheme(), "http" | "https") || !parsed.has_host() {
-        return Err(wrong("it should begin with http:// or https:// and name a host"));
+        return Err(wrong("expected http:// or https:// and a host"));
     }
     if !parsed.username().is_empty() || parsed.password().is_some() {
-        return Err(wrong("user and password do not belong into it; it should be a scheme, a host and a port"));
+        return Err(wrong("it must not contain credentials; expected a scheme, a host and a port"));
     }
     parsed.set_query(None);
     parsed.set_fragment(None);

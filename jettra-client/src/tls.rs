@@ -105,7 +105,7 @@ impl std::fmt::Debug for Tls {
 /// There is none, or one is damaged.
 pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(without_bom(pem)).collect();
-    let found = found.map_err(|error| TlsError(format!("a damaged certificate ({error}); copy the file again")))?;
+    let found = found.map_err(|error| TlsError(format!("corrupt certificate ({error}); copy the file again")))?;
     if found.is_empty() {
         let remedy = remedy_for(pem, "x509");
         return Err(TlsError(format!("no certificate in it (-----BEGIN CERTIFICATE-----); {remedy}")));

@@ -89,7 +89,7 @@ pub(crate) async fn attempt(request: &Request, way: Way<'_>) -> Result<Answer, A
     if !request.streams {
         return send(request, way).await;
     }
-    let silence = Failure::Lost { message: "silence".to_owned(), timed_out: true };
+    let silence = Failure::Lost { message: "timed out".to_owned(), timed_out: true };
     let sent = tokio::time::timeout(way.limit, send(request, way)).await;
     sent.unwrap_or(Err(Attempt::Failed(silence, Signs::default())))
 }
@@ -176,7 +176,7 @@ async fn read(mut answer: reqwest::Response, limit: usize) -> reqwest::Result<Op
 }
 
 /// What is said of a node to which no connection came about within the time for that.
-pub(crate) const NO_CONNECTION: &str = "no connection in time";
+pub(crate) const NO_CONNECTION: &str = "connection timed out";
 
 fn failure(error: &reqwest::Error) -> Failure {
     let message = innermost(error);
@@ -189,7 +189,7 @@ fn failure(error: &reqwest::Error) -> Failure {
 /// The cause at the bottom: `Connection refused`, rather than `error sending request`.
 fn innermost(error: &reqwest::Error) -> String {
     if error.is_timeout() {
-        return if error.is_connect() { NO_CONNECTION } else { "silence" }.to_owned();
+        return if error.is_connect() { NO_CONNECTION } else { "timed out" }.to_owned();
     }
     let mut cause: &dyn std::error::Error = error;
     while let Some(source) = cause.source() {
@@ -208,7 +208,8 @@ fn refusal(status: u16, headers: &HeaderMap, body: &[u8]) -> Refusal {
         }
         Err(_) => {
             let said: String = String::from_utf8_lossy(body).trim().chars().take(QUOTE).collect();
-            let message = format!("the answer has status {status} and is not a node's: {said:?}; check the URL");
+            let message =
+                format!("the response (status {status}) is not from a JettraDB node: {said:?}; check the URL");
             Refusal { code: ErrorCode::Unknown, status, message, details: serde_json::Map::new(), retry_after }
         }
     }

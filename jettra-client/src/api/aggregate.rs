@@ -2,11 +2,10 @@
 
 use serde::de::DeserializeOwned;
 
-use super::documents::place;
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::options::ReadOptions;
-use crate::request::Request;
+use crate::request::{Request, place};
 use crate::retry::Safety;
 
 impl JettraClient {

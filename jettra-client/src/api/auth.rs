@@ -35,7 +35,7 @@ impl JettraClient {
         let inner = self.inner()?;
         let credentials = inner.identity().credentials.clone();
         let (user, password) = credentials
-            .ok_or_else(|| Error::invalid("the client has no user and password; make it with `credentials`"))?;
+            .ok_or_else(|| Error::invalid("the client has no user name and password; set them with `credentials`"))?;
         let request = Request::post("/api/login", Safety::Idempotent).anonymous();
         let answer: LoginAnswer =
             self.call_json(request.json(&json!({"username": user, "password": password}))).await?;
@@ -66,7 +66,7 @@ impl JettraClient {
     pub async fn logout(&self) -> Result<()> {
         let inner = self.inner()?;
         if inner.identity().token.is_none() {
-            return Err(Error::invalid("the client has no token that could be ended; `login` gives one"));
+            return Err(Error::invalid("the client has no token to revoke; call `login` first"));
         }
         self.call(Request::post("/api/logout", Safety::Idempotent)).await?;
         inner.identity().token = None;

@@ -3,11 +3,10 @@
 use reqwest::Method;
 use serde::Serialize;
 
-use super::documents::place;
 use crate::client::JettraClient;
 use crate::document::DocumentBody;
 use crate::error::{Error, Result};
-use crate::request::Request;
+use crate::request::{Request, place};
 use crate::wire::BulkSaved;
 
 /// How many documents a node takes in one request.
@@ -41,7 +40,9 @@ impl JettraClient {
     ) -> Result<BulkSaved> {
         if documents.len() > MOST {
             let given = documents.len();
-            return Err(Error::invalid(format!("{given} documents are more than {MOST}; save them in several calls")));
+            return Err(Error::invalid(format!(
+                "{given} documents exceed the limit of {MOST}; save them in several calls"
+            )));
         }
         self.save_bulk(database, collection, DocumentBody::of(documents)?).await
     }

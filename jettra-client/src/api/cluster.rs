@@ -21,7 +21,7 @@ impl JettraClient {
     /// The members of the cluster.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -43,7 +43,7 @@ impl JettraClient {
     /// The leader as a member, or nothing while there is none.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -67,7 +67,7 @@ impl JettraClient {
     /// The leader's `NodeID`, or nothing while there is none.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -85,7 +85,7 @@ impl JettraClient {
     /// Everything that `GET /api/federated` tells, in the shape that old clients read.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     pub async fn get_federated_status(&self) -> Result<FederatedView> {
         self.call_json(Request::read("/api/federated")).await
     }
@@ -93,7 +93,7 @@ impl JettraClient {
     /// The URLs of the members.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -113,7 +113,7 @@ impl JettraClient {
     /// The cluster as the asked node sees it: term, indexes, members and how far behind they are.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -137,7 +137,7 @@ impl JettraClient {
     /// The machine that the asked node runs on.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     pub async fn get_metrics(&self) -> Result<MachineMetrics> {
         self.call_json(Request::read("/api/metrics")).await
     }

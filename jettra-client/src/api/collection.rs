@@ -2,22 +2,27 @@
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::find::{Find, is_everything};
+use super::transfer::Download;
+use super::watch::Watch;
 use crate::client::JettraClient;
 use crate::document::DocumentBody;
-use crate::error::Result;
-use crate::options::{IndexOptions, ReadOptions};
-use crate::wire::{BulkSaved, CommandAnswer, IndexView, Saved, StatusAnswer};
+use crate::error::{Error, Result};
+use crate::import::ImportReport;
+use crate::options::{IndexOptions, ReadOptions, WatchOptions, WriteOptions};
+use crate::spec::{ExportOptions, ImportOptions, IndexSpec};
+use crate::wire::{BulkSaved, CommandAnswer, IndexReport, IndexView, Position, Saved, StatusAnswer};
 
-/// A collection whose documents are read and written as `T`: a type of yours, `serde_json::Value`, or
-/// [`Document`](crate::Document), which keeps their bytes.
+/// A collection whose documents are read and written as `T`: your own type, `serde_json::Value`, or
+/// [`Document`](crate::Document), which preserves the stored bytes.
 ///
-/// Filters, updates and pipelines are JSON, as text or made with `serde_json::json!`. The handle is cheap to clone, and
-/// nothing is sent when it is made.
+/// Get one from [`Database::collection`](crate::Database::collection). Filters, updates and pipelines are JSON, given
+/// as text or built with `serde_json::json!`. The handle is cheap to clone.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -34,7 +39,7 @@ use crate::wire::{BulkSaved, CommandAnswer, IndexView, Saved, StatusAnswer};
 /// }
 /// let user = |id: &str, city: &str| User { _id: id.into(), city: city.into() };
 ///
-/// let users = client.collection::<User>("shop", "users");
+/// let users = client.database("shop").collection::<User>("users");
 /// users.save_many(&[user("ada", "London"), user("grace", "New York"), user("mary", "London")]).await?;
 ///
 /// let mut londoners = users.find(json!({"city":"London"})).sort("_id:desc").stream();
@@ -56,7 +61,7 @@ pub struct Collection<T> {
 }
 
 impl JettraClient {
-    /// A collection with documents of one type. It need not exist yet.
+    /// Shorthand for `client.database(database).collection(collection)`.
     pub fn collection<T>(&self, database: impl Into<String>, collection: impl Into<String>) -> Collection<T> {
         Collection {
             client: self.clone(),
@@ -69,106 +74,188 @@ impl JettraClient {
 }
 
 impl<T> Collection<T> {
-    /// The same collection, read with these options from now on.
+    /// Sets the options for reads through this handle.
     #[must_use]
     pub fn reading(mut self, options: ReadOptions) -> Self {
         self.read = options;
         self
     }
 
+    /// The name of the collection.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The name of the collection's database.
+    pub fn database_name(&self) -> &str {
+        &self.database
+    }
+
     fn place(&self) -> (&str, &str) {
         (&self.database, &self.name)
     }
 
-    /// The documents that pass a filter; `json!({})` passes all. What is returned is told more, then asked.
+    /// Builds a query for the documents that match `filter`; `json!({})` matches all. Chain `sort`, `limit` or `fields`
+    /// on the returned [`Find`], then run it with `all` or `into_stream`.
     pub fn find(&self, filter: impl ToString) -> Find<T> {
         Find::new(&self.client, self.place(), filter.to_string(), self.read.clone())
     }
 
-    /// How many documents pass a filter.
+    /// Counts the documents that match `filter`.
     ///
     /// # Errors
-    /// Code `bad_request` if the filter is wrong.
+    /// Code `bad_request` if the filter is invalid.
     pub async fn count(&self, filter: impl ToString) -> Result<u64> {
         let filter = filter.to_string();
         let filter = Some(filter.as_str()).filter(|filter| !is_everything(filter));
         self.client.count_with(&self.database, &self.name, filter, &self.read).await
     }
 
-    /// The different values at a path, of the documents that pass a filter.
+    /// Returns the distinct values at `path` in the documents that match `filter`.
     ///
     /// # Errors
-    /// Code `bad_request` if path or filter are wrong.
+    /// Code `bad_request` if the path or the filter is invalid.
     pub async fn distinct<V: DeserializeOwned>(&self, path: &str, filter: impl ToString) -> Result<Vec<V>> {
         let path = serde_json::Value::from(path).to_string();
         self.client.method(self.place(), "distinct", &[&path, &filter.to_string()], &self.read).await?.parse()
     }
 
-    /// What a pipeline makes of the collection.
+    /// Runs an aggregation pipeline on the collection.
     ///
     /// # Errors
-    /// As [`JettraClient::aggregate`].
+    /// See [`JettraClient::aggregate`].
     pub async fn aggregate<R: DeserializeOwned>(&self, pipeline: impl ToString) -> Result<Vec<R>> {
         self.client.aggregate_with(&self.database, &self.name, pipeline, &self.read).await
     }
 
-    /// Changes every document that passes a filter, all or none: `json!({"$set":{"city":"Paris"}})`. Up to 10 000;
-    /// `count` says how many passed, `modified` how many of them are different now.
+    /// Atomically applies `update`, such as `json!({"$set":{"city":"Paris"}})`, to the documents that match `filter`,
+    /// up to 10,000. The result has the number matched in `count` and the number changed in `modified`.
     ///
     /// # Errors
-    /// Code `bad_request` if filter or update are wrong, or there are too many; `conflict` and `validation_failed` if a
-    /// document may not become so.
+    /// Code `bad_request` if the filter or the update is invalid, or too many documents match; `conflict` or
+    /// `validation_failed` if a result violates a unique index or a rule.
     pub async fn update_many(&self, filter: impl ToString, update: impl ToString) -> Result<CommandAnswer> {
         self.write("updateMany", &[&filter.to_string(), &update.to_string()]).await
     }
 
-    /// As [`update_many`](Collection::update_many), but only the first document, in `_id` order.
+    /// Applies `update` to the first document, in `_id` order, that matches `filter`.
     ///
     /// # Errors
-    /// As [`update_many`](Collection::update_many).
+    /// See [`update_many`](Collection::update_many).
     pub async fn update_one(&self, filter: impl ToString, update: impl ToString) -> Result<CommandAnswer> {
         self.write("updateOne", &[&filter.to_string(), &update.to_string()]).await
     }
 
-    /// Deletes every document that passes a filter, all or none, up to 10 000; `count` says how many. Their states stay
-    /// as versions.
+    /// Atomically deletes the documents that match `filter`, up to 10,000. Their previous versions remain available.
     ///
     /// # Errors
-    /// Code `bad_request` if the filter is wrong, or there are too many.
+    /// Code `bad_request` if the filter is invalid or too many documents match.
     pub async fn delete_many(&self, filter: impl ToString) -> Result<CommandAnswer> {
         self.write("deleteMany", &[&filter.to_string()]).await
     }
 
-    /// Deletes the document with this id. It may be absent.
+    /// Deletes the document with this id, if it exists.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`].
     pub async fn delete(&self, id: &str) -> Result<()> {
         self.client.delete_document(&self.database, &self.name, id).await
     }
 
-    /// Makes an index.
+    /// Creates an index on `paths`, such as `city,born:desc`. [`ensure_index`](Collection::ensure_index) takes typed
+    /// keys.
     ///
     /// # Errors
-    /// As [`JettraClient::create_index`].
+    /// See [`JettraClient::create_index`].
     pub async fn create_index(&self, paths: &str, options: &IndexOptions) -> Result<StatusAnswer> {
         self.client.create_index(&self.database, &self.name, paths, options).await
     }
 
-    /// The indexes, beside that by `_id`.
+    /// Lists the indexes, except the built-in one on `_id`.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`].
     pub async fn indexes(&self) -> Result<Vec<IndexView>> {
         self.client.get_indexes(&self.database, &self.name).await
     }
 
-    /// Deletes an index, given by its name. It may be absent.
+    /// Drops the index with this name, if it exists.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`].
     pub async fn drop_index(&self, name: &str) -> Result<()> {
         self.client.delete_index(&self.database, &self.name, name).await
+    }
+
+    /// Applies a JSON merge patch (RFC 7396) to a document and returns the new revision.
+    ///
+    /// # Errors
+    /// Code `not_found` if the document does not exist.
+    pub async fn patch(&self, id: &str, patch: impl ToString) -> Result<u64> {
+        self.client.patch(&self.database, &self.name, id, patch.to_string()).await
+    }
+
+    /// Creates the index unless it exists. The status is `created` when queries can use the index, or `building` if the
+    /// build takes more than 30 s and continues in the background.
+    ///
+    /// # Errors
+    /// Code `conflict` if documents violate a unique index, or if a different index has the same name.
+    pub async fn ensure_index(&self, index: &IndexSpec) -> Result<IndexReport> {
+        self.client.ensure_index(self.place(), index).await
+    }
+
+    /// Drops the collection with its documents and indexes, if it exists.
+    ///
+    /// # Errors
+    /// Code `forbidden` unless the user is an owner or an administrator.
+    pub async fn drop(&self) -> Result<()> {
+        self.client.delete_collection(&self.database, &self.name).await
+    }
+
+    /// Watches the changes that are committed after this call returns.
+    ///
+    /// # Errors
+    /// See [`JettraClient::watch`].
+    pub async fn watch(&self) -> Result<Watch> {
+        self.client.watch(&self.database, &self.name).await
+    }
+
+    /// Watches the changes after `position`.
+    ///
+    /// # Errors
+    /// Code `compacted` if those changes are no longer retained.
+    pub async fn watch_after(&self, position: Position) -> Result<Watch> {
+        self.client.watch_with(&self.database, &WatchOptions::new().collection(&self.name).after(position)).await
+    }
+
+    /// Imports a file. The import is not atomic, and the client does not retry it.
+    ///
+    /// # Errors
+    /// Code `validation_failed` at the first invalid document, unless errors are skipped. The details have its `line` and
+    /// the `count` of earlier documents, which remain imported. Code `bad_request` if the layout is ambiguous.
+    pub async fn import(&self, path: impl AsRef<Path>, options: &ImportOptions) -> Result<ImportReport> {
+        self.import_with_progress(path, options, |_| {}).await
+    }
+
+    /// Imports a file, and calls `progress` with the number of bytes sent so far.
+    ///
+    /// # Errors
+    /// See [`import`](Collection::import).
+    pub async fn import_with_progress(
+        &self,
+        path: impl AsRef<Path>,
+        options: &ImportOptions,
+        progress: impl Fn(u64) + Clone + Send + Sync + 'static,
+    ) -> Result<ImportReport> {
+        self.client.import_with(self.place(), path.as_ref(), options, progress).await
+    }
+
+    /// Exports the documents of one revision as a file.
+    ///
+    /// # Errors
+    /// Code `bad_request` for an invalid filter, order or field list.
+    pub async fn export(&self, options: &ExportOptions) -> Result<Download> {
+        self.client.export_with(self.place(), options, &self.read).await
     }
 
     async fn write(&self, method: &str, arguments: &[&str]) -> Result<CommandAnswer> {
@@ -177,45 +264,68 @@ impl<T> Collection<T> {
 }
 
 impl<T: DeserializeOwned> Collection<T> {
-    /// The document with this id, or nothing.
+    /// Returns the document with this id, if it exists.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`](crate::Error::InvalidInput) if the document has another shape.
+    /// [`Error::InvalidInput`] if the document does not match `T`.
     pub async fn get(&self, id: &str) -> Result<Option<T>> {
         let found = self.client.get_document_with(&self.database, &self.name, id, &self.read).await?;
         found.map(|document| document.parse()).transpose()
     }
 
-    /// The first document that passes a filter, in `_id` order, or nothing.
+    /// Returns the document with this id and its revision, for use in a conditional write.
     ///
     /// # Errors
-    /// As [`Found::next`](crate::Found::next).
+    /// [`Error::InvalidInput`] if the document does not match `T`; [`Error::Decode`] if the response has no `ETag`.
+    pub async fn get_with_rev(&self, id: &str) -> Result<Option<(T, u64)>> {
+        let found = self.client.get_document_with(&self.database, &self.name, id, &self.read).await?;
+        let Some(document) = found else { return Ok(None) };
+        let rev = document.rev().ok_or_else(|| Error::Decode {
+            call: "GET /api/doc".to_owned(),
+            message: "the ETag header is missing".to_owned(),
+            written: false,
+        })?;
+        Ok(Some((document.parse()?, rev)))
+    }
+
+    /// Returns the first document, in `_id` order, that matches `filter`.
+    ///
+    /// # Errors
+    /// See [`Found::next`](crate::Found::next).
     pub async fn find_one(&self, filter: impl ToString) -> Result<Option<T>> {
         self.find(filter).limit(1).stream().next().await
     }
 }
 
 impl<T: Serialize> Collection<T> {
-    /// Saves a document: the one with its `_id` is replaced, or a new one made.
+    /// Inserts the document, or replaces the one with the same `_id`. A document without an `_id` gets a generated one.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`](crate::Error::InvalidInput) if it cannot be written as JSON.
+    /// [`Error::InvalidInput`] if the document cannot be serialized as JSON.
     pub async fn save(&self, document: &T) -> Result<Saved> {
         self.client.save(&self.database, &self.name, document).await
     }
 
-    /// Saves documents, all or none of them: at most 10 000 and 16 MiB.
+    /// Stores the document under `id` if the condition in `options` holds, and returns the new revision.
     ///
     /// # Errors
-    /// As [`JettraClient::save_documents`].
+    /// Code `conflict` if the condition fails.
+    pub async fn replace(&self, id: &str, document: &T, options: &WriteOptions) -> Result<u64> {
+        self.client.update_with(&self.database, &self.name, id, DocumentBody::of(document)?, options).await
+    }
+
+    /// Atomically saves up to 10,000 documents or 16 MiB.
+    ///
+    /// # Errors
+    /// See [`JettraClient::save_documents`].
     pub async fn save_many(&self, documents: &[T]) -> Result<BulkSaved> {
         self.client.save_documents(&self.database, &self.name, documents).await
     }
 
-    /// Makes new documents, all or none of them, of at most 64 KiB together; `ids` names them.
+    /// Atomically inserts new documents, up to 64 KiB in total. The result lists their `ids`.
     ///
     /// # Errors
-    /// Code `conflict` if there is one with the same `_id`.
+    /// Code `conflict` if an `_id` already exists.
     pub async fn insert_many(&self, documents: &[T]) -> Result<CommandAnswer> {
         let documents = DocumentBody::of(documents)?;
         self.write("insertMany", &[&String::from_utf8_lossy(documents.as_bytes())]).await

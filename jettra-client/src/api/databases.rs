@@ -12,7 +12,7 @@ impl JettraClient {
     /// The databases that the user may use, by name.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -50,7 +50,7 @@ impl JettraClient {
     /// Deletes a database and everything in it. It may be absent.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     pub async fn delete_database(&self, name: &str) -> Result<()> {
         self.call(Request::write(Method::DELETE, "/api/dbs").param("name", name)).await.map(drop)
     }
@@ -67,7 +67,7 @@ impl JettraClient {
     /// The collections of a database, by name; none if there is no such database.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -96,7 +96,7 @@ impl JettraClient {
     /// Deletes a collection and its documents. It may be absent.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     pub async fn delete_collection(&self, database: &str, collection: &str) -> Result<()> {
         let request = Request::write(Method::DELETE, "/api/cols");
         self.call(request.param("database", database).param("collection", collection)).await.map(drop)

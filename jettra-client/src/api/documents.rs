@@ -9,7 +9,7 @@ use crate::client::{JettraClient, decode};
 use crate::document::{Document, DocumentBody};
 use crate::error::Result;
 use crate::options::{QueryOptions, ReadOptions, WriteOptions};
-use crate::request::Request;
+use crate::request::{Request, place};
 use crate::wire::{CountAnswer, Saved, StatusAnswer};
 
 const DOC: &str = "/api/doc";
@@ -47,7 +47,7 @@ impl JettraClient {
     /// The document with this id, or nothing.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -69,7 +69,7 @@ impl JettraClient {
     /// As [`get_document`](JettraClient::get_document), with options.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     pub async fn get_document_with(
         &self,
         database: &str,
@@ -170,7 +170,7 @@ impl JettraClient {
     /// Deletes a document. It may be absent. Its states stay as versions.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -205,7 +205,7 @@ impl JettraClient {
     /// Documents of a collection, in `_id` order; none if there is no such collection.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -234,7 +234,7 @@ impl JettraClient {
     /// How many documents a collection holds.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -253,7 +253,7 @@ impl JettraClient {
     /// As [`count`](JettraClient::count), of the documents that match a filter (JSON), with options.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     pub async fn count_with(
         &self,
         database: &str,
@@ -282,9 +282,4 @@ impl JettraClient {
         let status: StatusAnswer = decode(&name, true, &answer.body)?;
         Ok(status.rev.or(answer.signs.index).unwrap_or_default())
     }
-}
-
-/// Names the collection that a call is about.
-pub(super) fn place(request: Request, database: &str, collection: &str) -> Request {
-    request.param("db", database).param("col", collection)
 }

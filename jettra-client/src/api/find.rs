@@ -6,12 +6,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
-use super::documents::place;
 use crate::client::{JettraClient, decode};
 use crate::document::Document;
 use crate::error::{Error, Result};
 use crate::options::{QueryOptions, ReadOptions};
-use crate::request::Request;
+use crate::request::{Request, place};
 use crate::retry::Safety;
 use crate::wire::Explanation;
 
@@ -19,8 +18,8 @@ const QUERY: &str = "/api/query";
 /// Documents that are asked for at once, unless the caller says otherwise.
 const PAGE: u64 = 500;
 
-/// A query of a collection, made by [`Collection::find`](crate::Collection::find): every document that passes the
-/// filter, in `_id` order, unless it is told otherwise.
+/// A query from [`Collection::find`](crate::Collection::find). By default it returns all matching documents in `_id`
+/// order.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -38,7 +37,7 @@ const PAGE: u64 = 500;
 /// # }
 /// ```
 #[derive(Debug, Clone)]
-#[must_use = "a query does nothing until `stream`, `all` or `explain` is called"]
+#[must_use = "a query does nothing until `all`, `into_stream`, `stream` or `explain` is called"]
 pub struct Find<T> {
     client: JettraClient,
     database: String,
@@ -64,20 +63,19 @@ impl<T> Find<T> {
         }
     }
 
-    /// The order of the documents: `born:desc,name`, or `json!({"born":-1,"name":1})`. What is equal by it goes by
-    /// `_id`.
+    /// Sets the order: `born:desc,name`, or `json!({"born":-1,"name":1})`. Ties are ordered by `_id`.
     pub fn sort(mut self, order: impl ToString) -> Self {
         self.options.sort = Some(order.to_string());
         self
     }
 
-    /// How many documents at most; 0 means all.
+    /// Sets the maximum number of documents; 0 means all.
     pub fn limit(mut self, limit: u64) -> Self {
         self.options.limit = Some(limit);
         self
     }
 
-    /// How many documents to leave out at the beginning, up to 100 000.
+    /// Skips this many documents.
     pub fn offset(mut self, offset: u64) -> Self {
         self.options.offset = Some(offset);
         self
@@ -89,35 +87,35 @@ impl<T> Find<T> {
         self
     }
 
-    /// The name of the index to go by, in place of the one that the node would take.
+    /// Forces the query to use the index with this name.
     pub fn hint(mut self, index: impl Into<String>) -> Self {
         self.options.hint = Some(index.into());
         self
     }
 
-    /// All documents as they were when the first came, whatever is written meanwhile. Where that is no longer kept, since
-    /// reading them takes long or their node has ended, the next one is an error of code `compacted`.
+    /// Reads all pages at the revision of the first. If that snapshot expires or its node stops, the next page fails
+    /// with code `compacted`.
     pub fn snapshot(mut self) -> Self {
         self.is_of_one_state = true;
         self
     }
 
-    /// How many documents to ask for, and to hold, at once. Default 500. Where so many are more than the client
-    /// accepts in one answer, it asks for fewer by itself.
+    /// Sets the number of documents per request. The default is 500. The client reduces it if a response is too large.
     pub fn page(mut self, documents: u64) -> Self {
         self.page = documents.max(1);
         self
     }
 
-    /// How the query is answered and what that takes, in place of the documents.
+    /// Runs the query and returns its plan and cost instead of the documents.
     ///
     /// # Errors
-    /// As [`Found::next`].
+    /// See [`Found::next`].
     pub async fn explain(self) -> Result<Explanation> {
         self.client.explain(&self.database, &self.collection, &self.options).await
     }
 
-    /// The documents, one by one. Nothing is asked for before the first is.
+    /// Returns a cursor that can continue after an error. For a `futures::Stream`, use
+    /// [`into_stream`](Find::into_stream).
     pub fn stream(self) -> Found<T> {
         let left = self.options.limit.filter(|limit| *limit > 0);
         Found { query: self, left, page: Vec::new().into_iter(), has_more: true }
@@ -125,10 +123,10 @@ impl<T> Find<T> {
 }
 
 impl<T: DeserializeOwned> Find<T> {
-    /// The documents, all at once.
+    /// Runs the query and collects all documents.
     ///
     /// # Errors
-    /// As [`Found::next`].
+    /// See [`Found::next`].
     pub async fn all(self) -> Result<Vec<T>> {
         let mut found = self.stream();
         let mut all = Vec::new();
@@ -139,10 +137,11 @@ impl<T: DeserializeOwned> Find<T> {
     }
 }
 
-/// The documents of a query as they come: see [`Find::stream`].
+/// A cursor over the result of a query, from [`Find::stream`].
 ///
-/// It holds one page of them. Each page is read as of its own time: a document that does not change meanwhile comes
-/// exactly once, one that moves in the order between two pages may come twice or not at all; [`Find::snapshot`] rules that out.
+/// It buffers one page, and each page is read at its own revision. An unchanged document is returned exactly once. A
+/// document that moves in the sort order between pages may be returned twice or missed, unless you use
+/// [`Find::snapshot`].
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -166,8 +165,7 @@ impl<T: DeserializeOwned> Find<T> {
 /// # }
 /// ```
 ///
-/// Where a `futures` stream is wanted:
-/// `try_unfold(found, async |mut found| Ok(found.next().await?.map(|document| (document, found))))`.
+/// [`into_stream`](Found::into_stream) converts it to a `futures::Stream`.
 #[derive(Debug)]
 pub struct Found<T> {
     query: Find<T>,
@@ -179,15 +177,13 @@ pub struct Found<T> {
 }
 
 impl<T: DeserializeOwned> Found<T> {
-    /// The next document, or nothing behind the last one.
+    /// Returns the next document, or `None` at the end.
     ///
-    /// Nothing is lost when the future is dropped before it is done. After an error it can be called again: it goes on
-    /// behind the last document that it told of.
+    /// This method is cancel safe. After an error, calling it again continues after the last document.
     ///
     /// # Errors
-    /// Code `bad_request` if filter, order or hint cannot be served, `too_large` if documents would have to be put in
-    /// order that do not fit in the node's memory; the message names the index that helps. [`Error::InvalidInput`] if
-    /// the document has another shape than `T`.
+    /// Code `bad_request` for an invalid filter, order or hint; `too_large` if the sort does not fit in the node's
+    /// memory, in which case the message suggests an index. [`Error::InvalidInput`] if the document does not match `T`.
     pub async fn next(&mut self) -> Result<Option<T>> {
         loop {
             if let Some(document) = self.page.next() {
@@ -323,7 +319,8 @@ fn short_query(database: &str, collection: &str, options: &QueryOptions, explain
         hint: options.hint.as_deref(),
         explain,
     };
-    let body = serde_json::to_vec(&body).map_err(|error| Error::invalid(format!("the query is no JSON: {error}")))?;
+    let body = serde_json::to_vec(&body)
+        .map_err(|error| Error::invalid(format!("cannot serialize the query as JSON: {error}")))?;
     Ok(Request::post(QUERY, Safety::Read).bytes(body.into()).maybe("at", at(options)).reading(&options.read))
 }
 

@@ -16,7 +16,7 @@ impl JettraClient {
     /// Events of a kind that this version of the client does not know are skipped.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -60,7 +60,7 @@ impl JettraClient {
     /// What is wrong with the cluster, in plain sentences with the next step; any node tells it.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

@@ -5,13 +5,13 @@ use std::time::Duration;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::documents::place;
 use super::find::json as checked;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
 use crate::options::IndexOptions;
-use crate::request::Request;
+use crate::request::{Request, place};
 use crate::retry::Safety;
+use crate::spec::IndexSpec;
 use crate::wire::{IndexReport, IndexView, StatusAnswer};
 
 const INDEX: &str = "/api/index";
@@ -51,7 +51,7 @@ impl JettraClient {
         paths: &str,
         options: &IndexOptions,
     ) -> Result<StatusAnswer> {
-        self.call_json(creation(database, collection, paths, options)?).await
+        self.call_json(creation(database, collection, keys(paths)?, options)?).await
     }
 
     /// As [`create_index`](JettraClient::create_index), and reports the effect of a new TTL index on the existing documents.
@@ -65,7 +65,15 @@ impl JettraClient {
         paths: &str,
         options: &IndexOptions,
     ) -> Result<IndexReport> {
-        self.call_json(creation(database, collection, paths, options)?).await
+        self.call_json(creation(database, collection, keys(paths)?, options)?).await
+    }
+
+    pub(super) async fn ensure_index(
+        &self,
+        (database, collection): (&str, &str),
+        index: &IndexSpec,
+    ) -> Result<IndexReport> {
+        self.call_json(creation(database, collection, index.keys.clone().into(), &index.options)?).await
     }
 
     /// Reports the effect of a TTL index on the existing documents, without creating it.
@@ -79,13 +87,13 @@ impl JettraClient {
         paths: &str,
         options: &IndexOptions,
     ) -> Result<IndexReport> {
-        self.call_json(creation(database, collection, paths, options)?.param("dry_run", "true")).await
+        self.call_json(creation(database, collection, keys(paths)?, options)?.param("dry_run", "true")).await
     }
 
     /// The indexes of a collection, beside that by `_id`, which every one has.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     pub async fn get_indexes(&self, database: &str, collection: &str) -> Result<Vec<IndexView>> {
         self.call_json(place(Request::read(INDEX), database, collection)).await
     }
@@ -93,7 +101,7 @@ impl JettraClient {
     /// Deletes an index, given by its name. It may be absent.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     pub async fn delete_index(&self, database: &str, collection: &str, name: &str) -> Result<()> {
         let request = place(Request::write(Method::DELETE, INDEX), database, collection);
         self.call(request.param("name", name)).await.map(drop)
@@ -101,8 +109,8 @@ impl JettraClient {
 }
 
 /// The request that creates an index.
-fn creation(database: &str, collection: &str, paths: &str, options: &IndexOptions) -> Result<Request> {
-    let mut body = json!({"database": database, "collection": collection, "keys": keys(paths)?});
+fn creation(database: &str, collection: &str, keys: Value, options: &IndexOptions) -> Result<Request> {
+    let mut body = json!({"database": database, "collection": collection, "keys": keys});
     if options.unique {
         body["unique"] = true.into();
     }
@@ -136,7 +144,7 @@ fn keys(paths: &str) -> Result<Value> {
     };
     let keys: Vec<Value> = parts.map(pair).collect();
     if keys.is_empty() {
-        return Err(Error::invalid("an index has a path at least, such as email, or city,born:desc"));
+        return Err(Error::invalid("an index needs at least one path, such as email or city,born:desc"));
     }
     Ok(keys.into())
 }

@@ -2,10 +2,12 @@
 
 mod aggregate;
 mod auth;
+mod batch;
 mod bulk;
 mod cluster;
 mod collection;
 mod command;
+mod database;
 mod databases;
 mod documents;
 mod find;
@@ -14,6 +16,7 @@ mod indexes;
 mod membership;
 mod rules;
 mod settings;
+mod streams;
 mod transaction;
 mod transfer;
 mod typed;
@@ -21,8 +24,10 @@ mod users;
 mod versions;
 mod watch;
 
+pub use batch::BatchOperation;
 pub use collection::Collection;
 pub use command::CommandOutput;
+pub use database::Database;
 pub use find::{Find, Found};
 pub use transaction::Transaction;
 pub use transfer::Download;

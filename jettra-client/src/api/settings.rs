@@ -13,7 +13,7 @@ impl JettraClient {
     /// The replicated settings by name: bounds in bytes, entries and milliseconds.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

@@ -13,7 +13,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The first pause before that; the later ones are longer.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// A transaction under way. Dropped without a word, it ends by itself after five minutes.
+/// An open transaction. If it is dropped, the node rolls it back after five minutes.
 #[derive(Debug, Clone)]
 pub struct Transaction {
     client: JettraClient,
@@ -22,8 +22,7 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// A client whose calls are within the transaction: its documents, queries and commands see what it has written, and
-    /// nobody else does before it is committed.
+    /// A client whose reads and writes belong to the transaction. Other clients see the writes only after the commit.
     pub fn client(&self) -> &JettraClient {
         &self.client
     }
@@ -33,11 +32,12 @@ impl Transaction {
         self.rev
     }
 
-    /// Carries it out: all of it, at one revision, which is returned. It may be asked for again where no answer came.
+    /// Commits all writes at one revision and returns that revision. It is safe to call again if the outcome is
+    /// unknown.
     ///
     /// # Errors
-    /// Code `conflict` where others have changed what it has read: nothing is written then, and it can be begun anew. Code
-    /// `not_found` where it has ended.
+    /// Code `conflict` if another write changed something that the transaction read; nothing is written, and you can
+    /// retry in a new transaction. Code `not_found` if the transaction has ended.
     pub async fn commit(&self) -> Result<u64> {
         let request = Request::post("/api/tx/commit", Safety::Idempotent).param("txID", &self.id);
         let status: StatusAnswer = self.client.outside().call_json(request).await?;
@@ -47,7 +47,7 @@ impl Transaction {
     /// Ends it without a trace.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     pub async fn rollback(&self) -> Result<()> {
         let request = Request::post("/api/tx/rollback", Safety::Idempotent).param("txID", &self.id);
         self.client.outside().call(request).await.map(drop)
@@ -65,17 +65,17 @@ fn has_lost(error: &Error) -> bool {
 }
 
 impl JettraClient {
-    /// Begins a transaction. Mostly [`transaction`](JettraClient::transaction) is what you want, which also repeats it.
+    /// Begins a transaction. Prefer [`transaction`](JettraClient::transaction), which also retries on conflicts.
     ///
     /// # Errors
-    /// Code `busy` where a node has too many.
+    /// Code `busy` if the node has too many open transactions.
     pub async fn begin(&self) -> Result<Transaction> {
         let begun: Begun = self.call_json(Request::post("/api/tx/begin", Safety::Idempotent)).await?;
         Ok(Transaction { client: self.within(&begun.id), id: begun.id, rev: begun.rev })
     }
 
-    /// Does `work` in a transaction and commits it. It is serializable: as if nobody else had written meanwhile. Where
-    /// somebody has, or its node has ended, it is done anew, so `work` may run more than once. Where it fails, nothing is written.
+    /// Runs `work` in a serializable transaction and commits it. After a conflict or the loss of its node, the
+    /// transaction is retried, so `work` may run more than once. If `work` fails, nothing is written.
     ///
     /// ```no_run
     /// # async fn pay(client: jettra_client::JettraClient) -> jettra_client::Result<()> {
@@ -97,7 +97,7 @@ impl JettraClient {
     /// ```
     ///
     /// # Errors
-    /// What `work` says; code `conflict` where others kept being quicker for half a minute.
+    /// The error of `work`; code `conflict` if conflicts continue for 30 s.
     pub async fn transaction<T>(&self, work: impl AsyncFn(&JettraClient) -> Result<T>) -> Result<T> {
         let (began, mut pause) = (Instant::now(), PAUSE);
         loop {

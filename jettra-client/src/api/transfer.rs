@@ -13,13 +13,13 @@ use futures_util::future::{Either, select};
 use reqwest::Method;
 use serde_json::json;
 
-use super::documents::place;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
 use crate::import::ImportReport;
-use crate::options::Restore;
-use crate::request::{Request, Source};
+use crate::options::{ReadOptions, Restore};
+use crate::request::{Request, Source, place};
 use crate::retry::Safety;
+use crate::spec::{ExportOptions, ImportOptions};
 use crate::wire::{BackupFile, BackupMade, BackupSchedule, BackupVerified, Imported, Restored};
 
 /// How long a file may take.
@@ -27,7 +27,7 @@ const LONG: Duration = Duration::from_secs(24 * 60 * 60);
 /// Bytes that are read of it at once.
 const PIECE: usize = 256 << 10;
 
-/// What comes as a file, piece by piece.
+/// An export or a backup that is being downloaded.
 #[derive(Debug)]
 pub struct Download {
     client: JettraClient,
@@ -41,16 +41,16 @@ impl Download {
         self.response.headers().get("x-jettra-warning")?.to_str().ok()
     }
 
-    /// The next piece; nothing at the end.
+    /// Returns the next chunk, or `None` at the end.
     ///
     /// # Errors
-    /// [`Error::Disconnected`] where it breaks off: what came before is not all.
+    /// [`Error::Disconnected`] if the download is interrupted; the file is then incomplete.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         let broken = |message| Error::Disconnected { url: self.url.clone(), message, written: false };
         let next = pin!(self.response.chunk());
         match select(next, pin!(self.client.inner()?.hangs(&self.url))).await {
             Either::Left((next, _)) => next.map_err(|error| broken(error.to_string())),
-            Either::Right(_) => Err(broken("it no longer answers anything".to_owned())),
+            Either::Right(_) => Err(broken("the node stopped responding".to_owned())),
         }
     }
 }
@@ -60,7 +60,7 @@ fn readable(path: &Path) -> Result<()> {
     let opened = File::open(path).and_then(|file| file.metadata());
     match opened {
         Ok(found) if found.is_file() => Ok(()),
-        Ok(_) => Err(Error::invalid(format!("{} is no file", path.display()))),
+        Ok(_) => Err(Error::invalid(format!("{} is not a regular file", path.display()))),
         Err(error) => Err(Error::invalid(format!("{}: {error}", path.display()))),
     }
 }
@@ -104,7 +104,7 @@ fn reading(path: PathBuf, tell: impl Fn(u64) + Clone + Send + Sync + 'static) ->
 fn with_parameters(request: Request, parameters: &[(&str, &str)]) -> Result<Request> {
     parameters.iter().try_fold(request, |request, (name, value)| match (*name, *value) {
         ("encoding", "gzip" | "zstd") => Ok(Request { encoding: Some((*value).to_owned()), ..request }),
-        ("encoding", other) => Err(Error::invalid(format!("encoding: {other:?} is none of gzip, zstd"))),
+        ("encoding", other) => Err(Error::invalid(format!("encoding: expected gzip or zstd, got {other:?}"))),
         _ => Ok(request.param(name, value)),
     })
 }
@@ -167,9 +167,31 @@ impl JettraClient {
         self.download(request).await
     }
 
+    pub(super) async fn import_with(
+        &self,
+        (database, collection): (&str, &str),
+        path: &Path,
+        options: &ImportOptions,
+        progress: impl Fn(u64) + Clone + Send + Sync + 'static,
+    ) -> Result<ImportReport> {
+        readable(path)?;
+        let request = place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG);
+        self.call_json(options.apply(request).sending(reading(path.to_owned(), progress))).await
+    }
+
+    pub(super) async fn export_with(
+        &self,
+        (database, collection): (&str, &str),
+        options: &ExportOptions,
+        read: &ReadOptions,
+    ) -> Result<Download> {
+        let request = place(Request::read("/api/export"), database, collection).reading(read);
+        self.download(options.apply(request.patient(read.timeout.unwrap_or(LONG)))).await
+    }
+
     async fn download(&self, request: Request) -> Result<Download> {
         let opened = self.call(request.streaming()).await?.opened;
-        let opened = opened.ok_or_else(|| Error::invalid("no file was answered"))?;
+        let opened = opened.ok_or_else(|| Error::invalid("the response is not a file"))?;
         Ok(Download { client: self.clone(), url: opened.url, response: opened.response })
     }
 
@@ -185,7 +207,7 @@ impl JettraClient {
     /// The backups on all nodes, newest last.
     ///
     /// # Errors
-    /// As every call: see [`Error`].
+    /// See [`Error`].
     pub async fn backups(&self) -> Result<Vec<BackupFile>> {
         self.call_json(Request::read("/api/backups").param("detail", "true")).await
     }

@@ -4,18 +4,20 @@ use reqwest::Method;
 use serde_json::json;
 
 use crate::client::JettraClient;
+use crate::document::DocumentBody;
 use crate::error::Result;
 use crate::request::Request;
 use crate::retry::Safety;
+use crate::spec::{NewUser, UserUpdate};
 use crate::wire::{UserInfo, WhoAmI};
 
 const USERS: &str = "/api/users";
 
 impl JettraClient {
-    /// Who this client is to the cluster, and what he may do.
+    /// Returns the client's user name, role and databases.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     pub async fn whoami(&self) -> Result<WhoAmI> {
         self.call_json(Request::read("/api/whoami")).await
     }
@@ -23,7 +25,7 @@ impl JettraClient {
     /// The users of the cluster.
     ///
     /// # Errors
-    /// Code `forbidden` for who is no administrator.
+    /// Code `forbidden` unless the user is an administrator.
     pub async fn users(&self) -> Result<Vec<UserInfo>> {
         self.call_json(Request::read(USERS)).await
     }
@@ -45,6 +47,22 @@ impl JettraClient {
         let mut request = Request::post(USERS, Safety::Idempotent).param("id", name);
         request.method = Method::PUT;
         self.call(request.bytes(change.to_string().into())).await.map(drop)
+    }
+
+    /// Creates a user.
+    ///
+    /// # Errors
+    /// Code `conflict` if the user exists; `bad_request` for an invalid name or password.
+    pub async fn add_user(&self, user: &NewUser) -> Result<()> {
+        self.call(Request::post(USERS, Safety::Once).bytes(DocumentBody::of(user)?.into_bytes())).await.map(drop)
+    }
+
+    /// Changes a user's role, databases or password.
+    ///
+    /// # Errors
+    /// Code `not_found` if the user does not exist; `conflict` if the change would remove the last administrator.
+    pub async fn update_user(&self, name: &str, update: &UserUpdate) -> Result<()> {
+        self.change_user(name, String::from_utf8_lossy(DocumentBody::of(update)?.as_bytes())).await
     }
 
     /// Removes a user.

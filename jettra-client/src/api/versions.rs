@@ -3,17 +3,16 @@
 use reqwest::Method;
 use serde_json::json;
 
-use super::documents::place;
 use crate::client::JettraClient;
 use crate::document::Document;
 use crate::error::Result;
-use crate::request::Request;
+use crate::request::{Request, place};
 
 impl JettraClient {
     /// The superseded states of a document, newest first, as `<epochMillis>_<rev>`.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -40,7 +39,7 @@ impl JettraClient {
     /// One superseded state of a document, or nothing.
     ///
     /// # Errors
-    /// As every call: see [`Error`](crate::Error).
+    /// See [`Error`](crate::Error).
     pub async fn version(&self, database: &str, collection: &str, id: &str, version: &str) -> Result<Option<Document>> {
         let request = place(Request::read("/api/version"), database, collection);
         self.document(request.param("id", id).param("version", version)).await

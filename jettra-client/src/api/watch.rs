@@ -46,10 +46,10 @@ impl Change {
     }
 }
 
-/// Changes as they are committed: see [`JettraClient::watch`].
+/// A feed of committed changes, from [`JettraClient::watch`].
 ///
-/// It keeps its position, and when its connection breaks it goes on behind it, on another node if need be: no change
-/// is left out and none is told twice. Kinds of change that this version of the client does not know are skipped. Dropping it ends the watch.
+/// If the connection breaks, the watch resumes at its position, on another node if necessary, so no change is missed or
+/// repeated. Kinds of change that this version of the client does not know are skipped. Dropping the watch closes it.
 #[derive(Debug)]
 pub struct Watch {
     client: JettraClient,
@@ -75,7 +75,7 @@ impl JettraClient {
     /// Watches a collection from now on: every change that is committed after this returns is told, in order.
     ///
     /// # Errors
-    /// As every call: see [`Error`]; code `busy` if too many watch.
+    /// See [`Error`]; code `busy` if too many watch.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -142,15 +142,14 @@ impl JettraClient {
 }
 
 impl Watch {
-    /// The next change; waits for it as long as it takes.
+    /// Waits for the next change.
     ///
-    /// Nothing is lost when the future is dropped before it is done.
+    /// This method is cancel safe. After an error, calling it again continues after the last change.
     ///
     /// # Errors
-    /// Code `compacted` when this watch was away for so long that what follows its position is no longer kept: the
-    /// details have `oldest`. What every call may say, when no node answers within the client's deadline, or the user
-    /// may no longer read. [`Error::Decode`] when what a node said cannot be read. It can be called again, and goes on
-    /// behind the last change that it returned.
+    /// Code `compacted` if the changes after the position are no longer retained; the detail `oldest` is the oldest
+    /// usable revision. Code `forbidden` if the user has lost access. [`Error::Decode`] for a malformed event, and a
+    /// connection error if no node responds before the deadline.
     pub async fn next(&mut self) -> Result<Change> {
         loop {
             if let Some(change) = self.step().await? {
@@ -168,7 +167,7 @@ impl Watch {
         self.step().await
     }
 
-    /// Up to where everything was told: what to keep if the watch is to go on later, with [`WatchOptions::after`].
+    /// The position up to which all changes have been returned. Pass it to [`WatchOptions::after`] to resume later.
     pub fn position(&self) -> Position {
         self.position.unwrap_or(Position::after(0))
     }
@@ -272,7 +271,7 @@ impl Watch {
             .maybe("from", self.position)
             .streaming();
         let opened = self.client.call(request).await?.opened;
-        let opened = opened.ok_or_else(|| unreadable("an answer that is no stream of events"))?;
+        let opened = opened.ok_or_else(|| unreadable("the response is not an event stream"))?;
         self.connection = Some(Connection { opened, events: Events::default(), has_told: false });
         Ok(())
     }
@@ -309,7 +308,9 @@ impl Watch {
         Error::Server {
             code: ErrorCode::Compacted,
             status: ErrorCode::Compacted.status(),
-            message: format!("what follows {at} is no longer kept: read anew, then watch from there"),
+            message: format!(
+                "the changes after {at} are no longer retained; read the data again and watch from that revision"
+            ),
             details,
             outcome_unknown: false,
         }

@@ -5,6 +5,7 @@
 //! replicate, do not keep anything, and know little of queries: filters of fields that are equal, orders by one field,
 //! `$match` and `$count`, `SELECT * FROM <collection>` and a few methods of mongosh. Indexes they only list.
 
+mod call;
 mod queries;
 mod routes;
 mod serve;

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
-use super::routes::{Call, Reply};
+use super::call::{Call, Reply};
 use super::store::{Store, merge, with_id};
 use crate::wire::ErrorCode;
 

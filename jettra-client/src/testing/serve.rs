@@ -14,7 +14,8 @@ use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::sync::oneshot;
 
-use super::routes::{self, Call, Reply};
+use super::call::{Call, Reply};
+use super::routes;
 use super::{Mishap, Received, Shared, lock};
 use crate::wire::ErrorCode;
 

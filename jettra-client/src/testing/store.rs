@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 
-use super::routes::Reply;
+use super::call::Reply;
 use crate::options::Condition;
 use crate::wire::{CollectionPath, ErrorCode, Position};
 

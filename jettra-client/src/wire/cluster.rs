@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The part a node plays in Raft.
+/// The Raft role of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "NodeRole"))]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Role {
     /// Processes every write.
     Leader,
     /// Replicates the leader's log and votes.
     Follower,
-    /// Asks for votes.
+    /// Requests votes in an election.
     Candidate,
     /// Replicates the leader's log and does not vote yet.
     Learner,
@@ -48,15 +49,16 @@ impl std::fmt::Display for Role {
     }
 }
 
-/// Whether a member is heard.
+/// Whether a member is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "NodeStatus"))]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Status {
-    /// It is heard: by the leader, or, where there is none, by the node that answers.
+    /// The leader can reach the member; without a leader, this node can.
     Active,
-    /// Silent for three seconds, or stopped.
+    /// The member has been unreachable for three seconds, or was stopped.
     Inactive,
-    /// A member that is sent no client requests and is not elected.
+    /// The member votes, but gets no client requests and is not elected.
     Paused,
 }
 
@@ -77,8 +79,9 @@ impl std::fmt::Display for Status {
     }
 }
 
-/// The answer to `GET /api/cluster`. A standalone node reports only `enabled` (false), `version` and `featureLevel`.
+/// The cluster as one node sees it. A standalone node reports only `enabled`, `version` and `featureLevel`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterView {
     /// Whether the node is distributed.
@@ -89,13 +92,13 @@ pub struct ClusterView {
     /// This node's `NodeID`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_id: Option<String>,
-    /// This node's live part in Raft.
+    /// This node's Raft role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<Role>,
-    /// The leader's `NodeID`, where known.
+    /// The leader's `NodeID`, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader_id: Option<String>,
-    /// The leader's URL, where known.
+    /// The leader's URL, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader_url: Option<String>,
     /// The current Raft term.
@@ -110,16 +113,16 @@ pub struct ClusterView {
     /// How many more voters may fail before writing stops.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_tolerance: Option<u64>,
-    /// How the votes stand.
+    /// The vote counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quorum: Option<Quorum>,
-    /// The version of the node that answers.
+    /// The version of this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// How long that node has been running, milliseconds.
+    /// The uptime of this node in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uptime_ms: Option<u64>,
-    /// What the nodes have agreed to write: one number, raised when all run a version that knows more.
+    /// The cluster's feature level, which selects the formats that all nodes write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub feature_level: Option<u64>,
     /// The members, by id.
@@ -127,8 +130,9 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
 }
 
-/// One member, as `GET /api/cluster` shows it.
+/// A member of the cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NodeView {
     /// The member's `NodeID`, under the name that documents use.
@@ -136,50 +140,52 @@ pub struct NodeView {
     pub doc_id: String,
     /// The member's `NodeID`.
     pub id: String,
-    /// Its URL.
+    /// The member's URL.
     pub url: String,
-    /// Whether it is heard.
+    /// Whether the member is reachable.
     pub status: Status,
-    /// Its part in Raft.
+    /// The member's Raft role.
     pub role: Role,
-    /// Whether it votes.
+    /// Whether the member votes.
     pub voter: bool,
-    /// What was said of it at registration.
+    /// The description given at registration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// The last log index known to be on its disk (the leader knows).
+    /// The last log index that the leader knows to be on the member's disk.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub matched_index: Option<u64>,
-    /// How many log entries it is behind (the leader knows).
+    /// The number of log entries by which the member is behind the leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_entries: Option<u64>,
-    /// Milliseconds since it was last heard, by the leader where there is one, else by the node that answers.
+    /// Milliseconds since the last contact with the leader or, without a leader, with this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_contact_ms: Option<u64>,
-    /// How far it has come, while it does not vote yet.
+    /// The progress of a member that does not vote yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joining: Option<JoinProgress>,
-    /// The machine it runs on, where known.
+    /// The member's host, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics: Option<MachineMetrics>,
 }
 
-/// How far a node has come that joins: it votes once it has all entries but a few.
+/// The progress of a joining node. It becomes a voter when it has almost all entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct JoinProgress {
-    /// Log entries that it has.
+    /// The number of log entries that the node has.
     pub entries: u64,
-    /// Log entries that there are.
+    /// The total number of log entries.
     pub of: u64,
 }
 
-/// The machine a node runs on: `GET /api/metrics`.
+/// The resource usage of a node's host.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct MachineMetrics {
     /// CPU in use, percent, to one decimal.
     pub cpu_usage: f64,
-    /// Memory in all, bytes.
+    /// Total memory, bytes.
     pub ram_total: u64,
     /// Memory in use, bytes.
     pub ram_used: u64,
@@ -187,45 +193,46 @@ pub struct MachineMetrics {
     pub ram_free: u64,
     /// Memory in use, percent, to one decimal.
     pub ram_usage: f64,
-    /// The data directory's disk in all, bytes.
+    /// Size of the data directory's disk, bytes.
     pub disk_total: u64,
-    /// The data directory's disk in use, bytes.
+    /// Used space on the data directory's disk, bytes.
     pub disk_used: u64,
-    /// The data directory's disk free, bytes.
+    /// Free space on the data directory's disk, bytes.
     pub disk_free: u64,
-    /// The data directory's disk in use, percent, to one decimal.
+    /// Used space on the data directory's disk, percent, to one decimal.
     pub disk_usage: f64,
-    /// [`MachineMetrics::ram_total`] for people, such as `5.3 GB`.
+    /// Total memory as text, such as `5.3 GB`.
     pub ram_total_str: String,
-    /// The same for the memory in use.
+    /// Used memory as text.
     pub ram_used_str: String,
-    /// The same for the memory that is free.
+    /// Free memory as text.
     pub ram_free_str: String,
-    /// The same for the disk in all.
+    /// Disk size as text.
     pub disk_total_str: String,
-    /// The same for the disk in use.
+    /// Used disk space as text.
     pub disk_used_str: String,
-    /// The same for the disk's free part.
+    /// Free disk space as text.
     pub disk_free_str: String,
-    /// Processors that the node may use.
+    /// The number of CPUs available to the node.
     pub available_processors: u64,
     /// The operating system's name.
     pub os_name: String,
     /// The operating system's version.
     pub os_version: String,
-    /// Milliseconds from the leader to this node and back, where known; else 0.
+    /// The round-trip time from the leader in milliseconds; 0 if unknown.
     pub latency: f64,
 }
 
-/// The answer to `GET /api/federated`, in the shape that old clients read.
+/// The cluster in the format of JettraDBVM's federated mode.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct FederatedView {
     /// The leader's `NodeID`, or null.
     pub leader_id: Option<String>,
     /// The members.
     pub nodes: Vec<FederatedNode>,
-    /// This node's part in Raft.
+    /// This node's Raft role.
     pub raft_state: Role,
     /// The current term.
     pub raft_term: u64,
@@ -239,64 +246,68 @@ pub struct FederatedView {
     pub raft_self_url: String,
     /// The other members' URLs.
     pub raft_peers: Vec<String>,
-    /// Their `NodeID`s, by URL.
+    /// The other members' `NodeID`s, by URL.
     #[serde(default)]
     pub raft_peer_ids: BTreeMap<String, String>,
-    /// Whether each of them is heard, by URL.
+    /// The status of each other member, by URL.
     #[serde(default)]
     pub raft_peer_states: BTreeMap<String, Status>,
-    /// When each of them was last heard, by URL, in milliseconds since 1970; 0 if that is not known.
+    /// The last contact with each other member, by URL, in milliseconds since 1970; 0 if unknown.
     #[serde(default)]
     pub raft_peer_last_seen: BTreeMap<String, u64>,
     /// How many voters make a majority.
     pub raft_quorum: u64,
-    /// How many voters are heard, this node included.
+    /// The number of reachable voters, including this node.
     pub raft_active_peers: u64,
-    /// Whether the node that answers leads.
+    /// Whether this node is the leader.
     #[serde(default)]
     pub is_federated_leader: bool,
 }
 
-/// One member, in the shape that old clients read.
+/// A member in the format of JettraDBVM's federated mode.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct FederatedNode {
     /// The member's `NodeID`.
     pub id: String,
-    /// Its URL.
+    /// The member's URL.
     pub url: String,
-    /// Whether it is heard.
+    /// Whether the member is reachable.
     pub status: Status,
-    /// Its part in Raft.
+    /// The member's Raft role.
     pub role: Role,
-    /// When it was last heard, in milliseconds since 1970; 0 if that is not known.
+    /// The time of the last contact, in milliseconds since 1970; 0 if unknown.
     #[serde(default)]
     pub last_seen: u64,
-    /// The machine it runs on.
+    /// The member's host.
     #[serde(default)]
     pub metrics: MachineMetrics,
 }
 
-/// The answer to `GET /api/federated/config`.
+/// The addresses of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct FederatedConfig {
     /// The URLs of the members.
     pub federated_servers: Vec<String>,
 }
 
-/// The answer to `POST /api/cluster/register`.
+/// The outcome of registering a node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "RegisterResponse"))]
 pub struct RegisterAnswer {
-    /// `registered`: the node has caught up and votes; `joining`: that goes on in the background.
+    /// `registered` if the node has caught up, or `joining` if it continues in the background.
     pub status: String,
-    /// The node, as a member.
+    /// The new member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeView>,
 }
 
-/// The answer to `POST /api/cluster/transfer`.
+/// The outcome of a leadership transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "TransferResponse"))]
 #[serde(rename_all = "camelCase")]
 pub struct TransferAnswer {
     /// `transferred`.
@@ -305,43 +316,46 @@ pub struct TransferAnswer {
     pub leader_id: String,
 }
 
-/// The answer to `POST /api/cluster/upgrade`.
+/// The outcome of raising the feature level.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "UpgradeResponse"))]
 #[serde(rename_all = "camelCase")]
 pub struct UpgradeAnswer {
     /// `upgraded`.
     pub status: String,
-    /// The level that the cluster is at now.
+    /// The new feature level.
     pub feature_level: u64,
 }
 
-/// The answer to a membership call with `dry_run=true`, and to `GET /api/cluster/safe-to-stop`.
+/// The predicted effect of a membership change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ChangePlan {
-    /// Whether the change would be made.
+    /// Whether the change would be accepted.
     #[serde(alias = "safe")]
     pub allowed: bool,
-    /// The votes as they are.
+    /// The current vote counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Quorum>,
-    /// The votes as they would be.
+    /// The vote counts after the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Quorum>,
-    /// Why, or why not.
+    /// The reason for the decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Where it would be refused: what to do first.
+    /// What to do first, if the change would be rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
 
-/// How the votes of a cluster stand. Members that do not vote are not in it.
+/// The vote counts of a cluster. Members that do not vote are not included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Quorum {
-    /// Members that vote.
+    /// The number of voters.
     pub voters: u64,
-    /// Voters that are heard and were not asked to stop; a paused one is.
+    /// The number of voters that are reachable and not stopping, including paused ones.
     pub active: u64,
     /// How many voters make a majority.
     pub majority: u64,

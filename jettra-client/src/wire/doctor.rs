@@ -2,12 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The answer to `GET /api/cluster/doctor`.
+/// The result of a cluster health check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct Diagnosis {
-    /// Whether nothing was found.
+    /// Whether there are no findings.
     pub healthy: bool,
-    /// What was found, the gravest first.
+    /// The problems, most severe first.
     pub findings: Vec<Finding>,
 }
 
@@ -18,20 +19,21 @@ impl Diagnosis {
     }
 }
 
-/// One thing that is not as it should be, in plain sentences.
+/// A problem found by the health check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct Finding {
-    /// When it began, as far as the answering node knows, in milliseconds since 1970.
+    /// When the problem started, as far as this node knows, in milliseconds since 1970.
     pub since: u64,
     /// What is wrong.
     pub what: String,
-    /// What works in spite of it.
+    /// What still works.
     pub works: String,
     /// What could happen next.
     pub at_risk: String,
     /// What to do, with the command.
     pub next: String,
-    /// The collection that it is about, as `database/collection`, where it is about one.
+    /// The affected collection, if any, as `database/collection`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub collection: Option<String>,
 }

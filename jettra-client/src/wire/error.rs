@@ -5,12 +5,14 @@ use serde_json::{Map, Value};
 
 macro_rules! error_codes {
     ($($(#[$doc:meta])* $variant:ident = $name:literal, $status:literal;)*) => {
-        /// Why a request was refused. Each code has one HTTP status.
+        /// The reason for a failed request. Each code has one HTTP status.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+        #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
         pub enum ErrorCode {
             $($(#[$doc])* #[serde(rename = $name)] $variant,)*
             /// A code that this version of the client does not know.
             #[serde(other)]
+            #[cfg_attr(feature = "schemars", schemars(skip))]
             Unknown,
         }
 
@@ -38,41 +40,41 @@ macro_rules! error_codes {
 }
 
 error_codes! {
-    /// Malformed JSON, a missing or a wrong parameter.
+    /// Malformed JSON, or a missing or invalid parameter.
     BadRequest = "bad_request", 400;
-    /// A name that is none (see `docs/guarantees.md`), or one that users may not create.
+    /// The name of a database or collection is invalid or reserved.
     InvalidName = "invalid_name", 400;
-    /// No or wrong credentials.
+    /// The credentials are missing or wrong.
     Unauthorized = "unauthorized", 401;
-    /// The role is too low, or the node is in protected mode.
+    /// The user lacks the role or access to the database, or the node is in protected mode.
     Forbidden = "forbidden", 403;
-    /// No such document, version, database, collection or node.
+    /// The document, version, database, collection, transaction or node does not exist.
     NotFound = "not_found", 404;
-    /// It exists already, or a precondition does not hold.
+    /// The object already exists, a precondition failed, or a transaction conflicts with another write.
     Conflict = "conflict", 409;
-    /// The change would cost the cluster its majority.
+    /// The change would leave the cluster without a majority.
     QuorumAtRisk = "quorum_at_risk", 409;
-    /// A rule of the database's `_rules` refused the document.
+    /// The document violates a rule in the database's `_rules`.
     ValidationFailed = "validation_failed", 422;
-    /// A body, document or batch beyond the limit.
+    /// A body, document or batch exceeds its limit.
     TooLarge = "too_large", 413;
-    /// A position older than what is retained.
+    /// The requested revision is no longer retained.
     Compacted = "compacted", 410;
-    /// Back-pressure: try again later.
+    /// The node is overloaded; retry later.
     Busy = "busy", 429;
-    /// This node waits to be registered, was removed, is starting or is stopping.
+    /// The node is starting, stopping, not yet registered, or removed.
     Unavailable = "unavailable", 503;
-    /// No such route; with status 405, the route exists but not with this method.
+    /// The route does not exist or, with status 405, does not accept this method.
     Unsupported = "unsupported", 404;
-    /// This node does not lead and the client forbade forwarding.
+    /// This node is not the leader, and the request forbids forwarding.
     NotLeader = "not_leader", 421;
-    /// There is no leader within the request's time limit.
+    /// No leader was available within the request's time limit.
     NoLeader = "no_leader", 503;
-    /// The outcome is unknown: the write may or may not have happened.
+    /// The time limit expired; a write may or may not have been applied.
     Timeout = "timeout", 504;
     /// The disk is full.
     StorageFull = "storage_full", 507;
-    /// Anything else; the message names the log line.
+    /// An unexpected failure; the message identifies the log line.
     Internal = "internal", 500;
 }
 
@@ -82,21 +84,23 @@ impl std::fmt::Display for ErrorCode {
     }
 }
 
-/// The body of every answer that is not a success.
+/// The body of every error response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ErrorBody {
-    /// The error itself.
+    /// The error.
     pub error: ErrorDetail,
 }
 
-/// What is wrong and what to do next.
+/// An error. Some codes add fields, such as `leaderUrl` for `not_leader`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ErrorDetail {
-    /// The code, from the closed table.
+    /// The machine-readable reason.
     pub code: ErrorCode,
-    /// What is wrong, which value, and what to do next.
+    /// What is wrong and what to do next. The wording may change between releases.
     pub message: String,
-    /// Further fields, such as `leaderUrl` beside `not_leader`.
+    /// Additional fields, such as `leaderUrl` for `not_leader`.
     #[serde(flatten)]
     pub details: Map<String, Value>,
 }

@@ -3,60 +3,58 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// One event of the journal, an entry of the answer to `GET /api/cluster/events`.
-///
-/// ```json
-/// {"rev":812,"time":1767225600000,"kind":"promoted","node":"node2","message":"node2 votes from now on"}
-/// ```
+/// An entry of the cluster event log. Some kinds add fields, such as `term` for an election.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ClusterEvent {
-    /// The revision (log index) that journalled it. Events of one revision keep their order.
+    /// The revision (log index) that recorded the event.
     pub rev: u64,
     /// Cluster time, in milliseconds since 1970: the clock of the leader of that time.
     pub time: u64,
     /// What happened.
     pub kind: EventKind,
-    /// To which member.
+    /// The affected member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Which user asked for it.
+    /// The user who requested the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
-    /// The same as a sentence.
+    /// The event as a sentence.
     pub message: String,
     /// Further fields that the kind has, such as `term` of an election.
     #[serde(flatten)]
     pub details: Map<String, Value>,
 }
 
-/// What happened.
+/// The kind of a cluster event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum EventKind {
-    /// The cluster began. Details: `clusterId`.
+    /// The cluster was created. Details: `clusterId`.
     Created,
     /// A node got its id in the cluster. Details: `url`, `raftId`.
     Registered,
     /// A node became a member; it has no vote yet unless `voter` is true.
     Joined,
-    /// A member votes from now on.
+    /// A member became a voter.
     Promoted,
-    /// A member votes no more.
+    /// A member stopped being a voter.
     Demoted,
-    /// A node is a member no more.
+    /// A member was removed.
     Removed,
-    /// A member is reached under another URL. Details: `url`, `before`.
+    /// A member's URL changed. Details: `url`, `before`.
     Moved,
-    /// A member leads from now on. Details: `term`, `reason` (`first_start`, `restart`, `leader_silent`,
-    /// `handed_over`), and `former`, `silentMs` where known.
+    /// A member became the leader. Details: `term`, `reason` (`first_start`, `restart`, `leader_silent`,
+    /// `handed_over`), and `former` and `silentMs` if known.
     Elected,
-    /// The leader hears a member no more.
+    /// The leader lost contact with a member.
     Silent,
-    /// The leader hears a member again.
+    /// The leader regained contact with a member.
     Returned,
     /// A member was asked to stop.
     Stopped,
-    /// A member is not elected any more; it votes.
+    /// A member was paused: it votes but is not elected.
     Paused,
     /// A paused member may be elected again.
     Resumed,
@@ -64,13 +62,13 @@ pub enum EventKind {
     Settings,
     /// The feature level was raised. Details: `featureLevel`.
     Upgraded,
-    /// Somebody asked for a change. Details: `call`.
+    /// A user requested a change. Details: `call`.
     Asked,
-    /// Something is wrong. Details: `alarm`, its name, and what it is about.
+    /// An alarm was raised. Details: `alarm` (its name) and its subject.
     Alarm,
-    /// What was wrong is well again. Details as of the alarm.
+    /// An alarm was cleared. Details: the same as for `alarm`.
     AlarmOver,
-    /// A backup was made by schedule. Details: `file`, `bytes`, `documents`.
+    /// A scheduled backup finished. Details: `file`, `bytes`, `documents`.
     Backup,
 }
 

@@ -9,6 +9,7 @@ use serde_json::value::RawValue;
 
 /// The response to a request that creates or previews an index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct IndexReport {
     /// `created`, `building` or `dry_run`.
@@ -23,6 +24,7 @@ pub struct IndexReport {
 
 /// The effect of a TTL index on the existing documents.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(default, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct TtlReport {
@@ -36,18 +38,20 @@ pub struct TtlReport {
     pub complete: bool,
 }
 
-/// How far an index is.
+/// The build state of an index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum IndexState {
-    /// It is being filled; queries do not use it yet.
+    /// The index is being built; queries do not use it yet.
     Building,
-    /// Queries use it.
+    /// Queries use the index.
     Ready,
-    /// It could not be made, and is of no use until it is dropped.
+    /// The build failed; drop the index.
     Failed,
     /// A state that this version of the client does not know.
     #[serde(other)]
+    #[cfg_attr(feature = "schemars", schemars(skip))]
     Unknown,
 }
 
@@ -70,40 +74,42 @@ impl IndexState {
 
 /// One index of a collection.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct IndexView {
-    /// Its paths with commas between them, as old clients read it.
+    /// The indexed paths, separated by commas.
     pub field: String,
     /// Whether no two documents may have an equal key.
     pub unique: bool,
-    /// Kept and reported for old clients, without effect.
+    /// Stored for JettraDBVM clients; it has no effect.
     #[serde(default)]
     pub sequential: bool,
-    /// Its name, by which it is dropped; the old product's have none.
+    /// The name of the index.
     #[serde(default)]
     pub name: String,
-    /// How far it is.
+    /// The build state.
     #[serde(default = "IndexState::ready")]
     pub state: IndexState,
-    /// Its paths, each with 1 (ascending) or -1 (descending).
+    /// The indexed paths, each with 1 (ascending) or -1 (descending).
     #[serde(default)]
     pub keys: Vec<(String, i8)>,
-    /// How many entries it has.
+    /// The number of entries.
     #[serde(default)]
     pub entries: u64,
-    /// While it is building: the part that is done, from 0 to 1.
+    /// The completed fraction of a running build, from 0 to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<f64>,
-    /// Why it could not be made.
+    /// Why the build failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// Whether documents are left out in which every path is missing.
+    /// Whether documents that have none of the paths are skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sparse: bool,
-    /// Which documents it has; none: all.
+    /// The filter of a partial index.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "Option<serde_json::Map<String, serde_json::Value>>"))]
     pub filter: Option<Box<RawValue>>,
-    /// Seconds after the moment at its path at which a document is deleted.
+    /// For a TTL index, the seconds after the indexed date at which a document is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expire_after_seconds: Option<u64>,
 }

@@ -1,17 +1,22 @@
-//! The shapes that travel between a JettraDB node and its clients.
+//! The JSON types of the HTTP API.
 //!
-//! The server builds its answers from these types and the client reads them, so the two cannot
-//! drift apart. Documents are never modelled here: they travel as the raw JSON that was sent.
+//! The server and the client share these types. With the feature `schemars` they implement `JsonSchema`, and their doc
+//! comments become the descriptions in the OpenAPI document. Documents have no type here: they stay raw JSON.
 
+mod backup;
 mod cluster;
 mod doctor;
 mod error;
 mod events;
+mod import;
 mod index;
 mod query;
-mod transfer;
+mod rules;
+mod transaction;
+mod user;
 mod watch;
 
+pub use backup::{BackupFile, BackupMade, BackupSchedule, BackupVerified, LastBackup, Restored};
 pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,
     Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,
@@ -19,12 +24,12 @@ pub use cluster::{
 pub use doctor::{Diagnosis, Finding};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
+pub use import::{ImportError, Imported};
 pub use index::{IndexReport, IndexState, IndexView, TtlReport};
 pub use query::{Candidate, CommandAnswer, Explanation};
-pub use transfer::{
-    BackupFile, BackupMade, BackupSchedule, BackupVerified, BatchWritten, Begun, ImportError, Imported, LastBackup,
-    Restored, RulesChecked, UserInfo, Violation, WhoAmI,
-};
+pub use rules::{RulesChecked, Violation};
+pub use transaction::{BatchWritten, Begun};
+pub use user::{UserInfo, WhoAmI};
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 
 use serde::{Deserialize, Serialize};
@@ -32,77 +37,84 @@ use serde::{Deserialize, Serialize};
 /// The highest feature level that the server of this release supports.
 pub const FEATURE_LEVEL: u64 = 8;
 
-/// The answer to `POST /api/doc`.
+/// A saved document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "SavedDocument"))]
 pub struct Saved {
     /// The `_id` under which the document is stored.
     pub id: String,
-    /// The revision (log index) of the write.
+    /// The revision (log index) of the write; 0 inside a transaction.
     pub rev: u64,
 }
 
-/// The answer of calls that report only what became of them, such as `{"status":"deleted"}`.
+/// The outcome of a request that returns no data, such as `{"status":"deleted"}`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "StatusResponse"))]
 pub struct StatusAnswer {
-    /// What became of the call: `ok`, `created`, `deleted`, `renamed`, `restored`, …
+    /// The outcome, such as `ok`, `created`, `deleted`, `renamed` or `restored`.
     pub status: String,
-    /// The revision (log index) of the write, where the call wrote one document.
+    /// The revision (log index) of a commit, or of a write to one document.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rev: Option<u64>,
 }
 
-/// The answer to `POST /api/docs`.
+/// Documents that were saved together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct BulkSaved {
-    /// How many documents were stored.
+    /// The number of documents in the request.
     pub count: u64,
     /// Their ids, in the order of the request.
     pub ids: Vec<String>,
 }
 
-/// The answer to `GET /api/count`.
+/// The result of a count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "CountResponse"))]
 pub struct CountAnswer {
-    /// How many documents the collection holds.
+    /// The number of matching documents.
     pub count: u64,
 }
 
-/// One entry of `GET /api/dbs`.
+/// A database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct DatabaseInfo {
     /// The database's name.
     pub name: String,
-    /// The engine it was created with: `JettraBasicStore` or `JettraEngineStore`. Kept and reported only.
+    /// The engine name given at creation: `JettraBasicStore` or `JettraEngineStore`. It has no effect.
     pub engine: String,
 }
 
-/// The answer to `POST /api/login`.
+/// A new token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "LoginResponse"))]
 pub struct LoginAnswer {
     /// The value to send as the `Authorization` header, with its `Bearer ` prefix.
     pub token: String,
     /// The user's role.
     pub role: String,
-    /// When the token ends unless it is used before, in milliseconds since 1970.
+    /// When the token expires if it is not used, in milliseconds since 1970.
     pub expires: u64,
 }
 
-/// A login that is good: an item of `GET /api/tokens`. The token itself is shown to nobody.
+/// An active login. The token itself is never listed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct Login {
-    /// The token's id, to end it by.
+    /// The id with which the token can be revoked.
     pub id: String,
-    /// Who logged in.
+    /// The user name.
     pub user: String,
     /// The user's role.
     pub role: String,
-    /// When, in milliseconds since 1970.
+    /// When the token was issued, in milliseconds since 1970.
     pub issued: u64,
-    /// When the token ends unless it is used before, in milliseconds since 1970.
+    /// When the token expires if it is not used, in milliseconds since 1970.
     pub expires: u64,
-    /// When it ends however often it is used, in milliseconds since 1970.
+    /// When the token expires even if it is used, in milliseconds since 1970.
     pub ends: u64,
-    /// Whether the list was asked for with this very token.
+    /// Whether this is the token of the current request.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub current: bool,
 }

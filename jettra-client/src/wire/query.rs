@@ -3,56 +3,58 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// How a query was answered, and what that took: the answer to `GET /api/explain`.
+/// The plan and the cost of a query.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Explanation {
-    /// The steps, the last one outermost: each an object with its `stage`, and what it works on as `input` or
-    /// `inputs`.
+    /// The plan as a tree. Each step has a `stage` and reads from its `input` or `inputs`.
     pub plan: Value,
-    /// The indexes that were weighed.
+    /// The indexes that were considered.
     #[serde(default)]
     pub candidates: Vec<Candidate>,
-    /// Entries of indexes that were read.
+    /// The number of index entries read.
     pub keys_examined: u64,
-    /// Documents that were read.
+    /// The number of documents read.
     pub documents_examined: u64,
-    /// Documents that the query gives.
+    /// The number of documents in the result.
     pub returned: u64,
-    /// Whether the documents had to be put in order in memory.
+    /// Whether the documents were sorted in memory.
     pub sort_in_memory: bool,
-    /// How long it took, milliseconds.
+    /// The execution time in milliseconds.
     pub ms: f64,
-    /// The revision that it saw.
+    /// The revision that the query read.
     pub revision: u64,
-    /// The index that would help, in words.
+    /// A suggestion for an index that would make the query faster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<String>,
 }
 
-/// An index that a query could go by.
+/// An index that the planner considered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "IndexCandidate"))]
 pub struct Candidate {
-    /// Its name.
+    /// The name of the index.
     pub index: String,
-    /// Whether the query goes by it.
+    /// Whether the query uses the index.
     pub taken: bool,
-    /// Why, or why not: words, or a code such as `no_condition`.
+    /// The reason for the choice: a phrase, or a code such as `no_condition`.
     pub why: String,
 }
 
-/// What a command says that has no rows to show, such as `{"message":"3 documents updated","count":3}`.
+/// The result of a command that returns no rows, such as `{"message":"3 documents updated","count":3}`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "CommandResult"))]
 pub struct CommandAnswer {
-    /// What became of it, in words; of one document that was inserted, its `_id`.
+    /// A summary; after an insert of one document, its `_id`.
     pub message: String,
-    /// How many documents it was about: found, inserted, deleted, or matched by an update.
+    /// The number of documents counted, inserted, deleted, or matched by an update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub count: Option<u64>,
-    /// How many of them are different now.
+    /// The number of documents that an update changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub modified: Option<u64>,
-    /// The `_id`s of the documents that were made, in the order of the command.
+    /// The `_id`s of the inserted documents, in the order of the command.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ids: Vec<String>,
     /// The revision (log index) of the write.

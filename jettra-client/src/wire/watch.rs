@@ -59,7 +59,7 @@ pub struct NoPosition;
 
 impl fmt::Display for NoPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a position is <rev> or <rev>.<n>, such as 812 or 812.0")
+        f.write_str("a position has the form <rev> or <rev>.<n>, such as 812 or 812.0")
     }
 }
 
@@ -79,8 +79,9 @@ impl FromStr for Position {
     }
 }
 
-/// What a change did.
+/// The kind of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeOp {
     /// A document was created, replaced, patched or restored.
@@ -89,37 +90,40 @@ pub enum ChangeOp {
     Delete,
     /// A collection was dropped with all its documents, alone or with its database.
     DeleteCollection,
-    /// A collection goes by another name from here on, alone or with its database.
+    /// A collection or its database was renamed.
     RenameCollection,
 }
 
-/// The data of an event that tells a change; its fields stand in this order.
+/// A change in the change feed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ChangeData {
-    /// What it did.
+    /// The kind of change.
     pub op: ChangeOp,
     /// The database, by its name at that revision.
     pub db: String,
     /// The collection, by its name at that revision.
     pub col: String,
-    /// The document; absent where the change is the collection's.
+    /// The `_id` of the document; absent for a change to a collection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// The revision.
     pub rev: u64,
-    /// Of a renamed collection: where it is from then on.
+    /// The new name of a renamed collection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<CollectionPath>,
-    /// Who deleted a document, where it was nobody's request: `ttl` where its time was over.
+    /// `ttl` if a TTL index deleted the document.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
-    /// Of a saved document: what that revision wrote, where it is still kept.
+    /// The saved document, if that version is still retained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "Option<serde_json::Map<String, serde_json::Value>>"))]
     pub doc: Option<Box<RawValue>>,
 }
 
-/// A collection by its names.
+/// The full name of a collection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct CollectionPath {
     /// The database.
     pub db: String,
@@ -127,17 +131,19 @@ pub struct CollectionPath {
     pub col: String,
 }
 
-/// The data of the event `progress`: nothing up to this log index is left to tell.
+/// The data of a `progress` event: all changes up to this log index have been sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ProgressData {
     /// The log index.
     pub index: u64,
 }
 
-/// The data of the event `compacted`: what follows the stream's position is no longer kept.
+/// The data of a `compacted` event: the changes after the stream's position are no longer retained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct CompactedData {
-    /// The oldest revision after which a watch can still begin.
+    /// The oldest revision from which a watch can start.
     pub oldest: u64,
 }
 

@@ -8,7 +8,7 @@ async fn run(node: &Node, name: &str, arguments: &[&str], home: &std::path::Path
     let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name);
     assert!(program.exists(), "{} is missing: cargo build -p jettra-client --examples", program.display());
     let mut command = tokio::process::Command::new(program);
-    command.args(arguments).env("JETTRA_URL", node.url()).env("TMPDIR", home).kill_on_drop(true);
+    command.args(arguments).env("JETTRA_URL", node.url()).env("TMPDIR", home).current_dir(home).kill_on_drop(true);
     let output = tokio::time::timeout(30 * SECOND, command.output()).await.unwrap().unwrap();
     assert!(output.status.success(), "{name}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -29,4 +29,24 @@ async fn each_example_does_what_it_says() {
     assert_eq!(run("watch", &["1"]).await, "Save 4711\n");
     node.delete("/api/doc?db=shop&col=orders&id=4711").await.ok();
     assert_eq!(run("watch", &["1"]).await, "Delete 4711\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_code_in_the_guide_runs() {
+    let without_spaces = |code: &str| code.split_whitespace().collect::<String>();
+    let example = without_spaces(include_str!("../../../jettra-client/examples/guide.rs"));
+    let blocks: Vec<&str> = include_str!("../../../docs/guide/rust-client.md").split("```rust").skip(1).collect();
+    assert!(!blocks.is_empty());
+    let lines = blocks.iter().flat_map(|block| block.lines().take_while(|line| *line != "```"));
+    for line in lines.filter(|line| !line.starts_with("use ")) {
+        assert!(example.contains(&without_spaces(line)), "examples/guide.rs lacks this line of the guide: {line}");
+    }
+
+    let node = Node::standalone(json!({})).await;
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("stock.csv"), "sku,left\nink,4\ncap,many\n").unwrap();
+    let output = run(&node, "guide", &[], dir.path()).await;
+    assert!(output.starts_with("pen: 3 left\npen\nSave Some(\"pen\") at "), "{output}");
+    assert!(output.ends_with("sold: true\n1 imported, 1 skipped\n"), "{output}");
+    assert_eq!(node.get("/api/doc?db=shop&col=stock&id=pen").await.ok()["left"], 10);
 }

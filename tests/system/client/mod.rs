@@ -3,3 +3,4 @@
 mod calls;
 mod examples;
 mod queries;
+mod typed;

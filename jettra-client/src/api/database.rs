@@ -1,0 +1,96 @@
+//! The handle of one database.
+
+use super::collection::Collection;
+use super::command::CommandOutput;
+use super::watch::Watch;
+use crate::client::JettraClient;
+use crate::error::Result;
+use crate::options::{ReadOptions, WatchOptions};
+
+/// A database, from [`JettraClient::database`]. The handle is cheap to clone.
+///
+/// ```
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> jettra_client::Result<()> {
+/// # let node = jettra_client::testing::FakeNode::start().unwrap();
+/// # let client = node.client();
+/// use serde_json::{Value, json};
+///
+/// let shop = client.database("shop");
+/// shop.collection::<Value>("users").save(&json!({"_id": "ada"})).await?;
+/// assert!(shop.collection_names().await?.contains(&"users".to_owned()));
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug, Clone)]
+pub struct Database {
+    client: JettraClient,
+    name: String,
+    read: ReadOptions,
+}
+
+impl JettraClient {
+    /// Returns a handle to a database without sending a request. The first write creates the database.
+    pub fn database(&self, name: impl Into<String>) -> Database {
+        Database { client: self.clone(), name: name.into(), read: ReadOptions::new() }
+    }
+}
+
+impl Database {
+    /// The name of the database.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Sets the read options for [`command`](Self::command) and for the collections returned by this handle.
+    #[must_use]
+    pub fn reading(mut self, options: ReadOptions) -> Self {
+        self.read = options;
+        self
+    }
+
+    /// Returns a handle to a collection whose documents have type `T`. The first write creates the collection.
+    pub fn collection<T>(&self, name: impl Into<String>) -> Collection<T> {
+        self.client.collection(&self.name, name).reading(self.read.clone())
+    }
+
+    /// Lists the collections in name order. A database that does not exist has none.
+    ///
+    /// # Errors
+    /// Code `forbidden` if the user may not access the database.
+    pub async fn collection_names(&self) -> Result<Vec<String>> {
+        self.client.list_collections(&self.name).await
+    }
+
+    /// Creates the database unless it exists.
+    ///
+    /// # Errors
+    /// Code `invalid_name` for an invalid or reserved name; `forbidden` unless the user is an administrator.
+    pub async fn create(&self) -> Result<()> {
+        self.client.create_database(&self.name).await
+    }
+
+    /// Drops the database with all its collections, if it exists.
+    ///
+    /// # Errors
+    /// Code `forbidden` unless the user is an administrator.
+    pub async fn drop(&self) -> Result<()> {
+        self.client.delete_database(&self.name).await
+    }
+
+    /// Runs a SQL, JQL or mongosh statement. `params` supplies the values of `?`, or of `$1`, `$2` and so on.
+    ///
+    /// # Errors
+    /// See [`JettraClient::command_with`].
+    pub async fn command(&self, statement: &str, params: &[serde_json::Value]) -> Result<CommandOutput> {
+        self.client.command_with(&self.name, statement, params, &self.read).await
+    }
+
+    /// Watches the changes to all collections of the database, from now on.
+    ///
+    /// # Errors
+    /// See [`JettraClient::watch`].
+    pub async fn watch(&self) -> Result<Watch> {
+        self.client.watch_with(&self.name, &WatchOptions::new()).await
+    }
+}

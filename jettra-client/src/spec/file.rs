@@ -1,0 +1,281 @@
+//! The options of imports and exports.
+
+use std::collections::BTreeMap;
+
+use crate::request::Request;
+
+/// Query parameters. Setting one twice keeps the later value.
+type Parameters = BTreeMap<&'static str, String>;
+
+/// What an import does with a document whose `_id` exists.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ImportMode {
+    /// Replaces the existing document.
+    #[default]
+    Upsert,
+    /// Rejects the new document.
+    Insert,
+    /// Applies the new document as a merge patch.
+    Merge,
+}
+
+/// The type of a CSV column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ColumnType {
+    /// Text.
+    String,
+    /// A number; all digits are kept.
+    Number,
+    /// `true` or `false`.
+    Boolean,
+    /// A JSON value.
+    Json,
+    /// A date with the day first, stored as ISO 8601 text.
+    DayFirstDate,
+    /// A date with the month first, stored as ISO 8601 text.
+    MonthFirstDate,
+    /// A number or boolean if the cell is one, otherwise text.
+    Any,
+}
+
+/// The compression of an export.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Compression {
+    /// gzip (RFC 1952).
+    Gzip,
+    /// Zstandard (RFC 8878).
+    Zstd,
+}
+
+/// The layout of a CSV file. The node detects everything that is not set.
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct CsvOptions {
+    parameters: Parameters,
+    /// Entries of the form `column:type`.
+    types: Vec<String>,
+}
+
+impl CsvOptions {
+    /// Leaves the whole layout to detection.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the character between cells: a tab, a space or ASCII punctuation.
+    pub fn delimiter(self, delimiter: char) -> Self {
+        self.set("delimiter", delimiter)
+    }
+
+    /// Sets whether the decimal separator is a comma (`1.234,5`) or a point (`1,234.5`).
+    pub fn decimal_comma(self, is_comma: bool) -> Self {
+        self.set("decimal", if is_comma { "comma" } else { "point" })
+    }
+
+    /// Sets the line of the header, counted from 1.
+    pub fn header_line(self, line: u64) -> Self {
+        self.set("header", line)
+    }
+
+    /// Declares that the file has no header. The columns are named `column1`, `column2` and so on.
+    pub fn without_header(self) -> Self {
+        self.set("header", "none")
+    }
+
+    /// Sets the column that provides the `_id`.
+    pub fn key_column(self, name: &str) -> Self {
+        self.set("key", name)
+    }
+
+    /// Gives every row a generated `_id`.
+    pub fn generate_ids(self) -> Self {
+        self.set("key", "none")
+    }
+
+    /// Sets the type of a column.
+    pub fn column(mut self, name: &str, column_type: ColumnType) -> Self {
+        let column_type = match column_type {
+            ColumnType::String => "string",
+            ColumnType::Number => "number",
+            ColumnType::Boolean => "boolean",
+            ColumnType::Json => "json",
+            ColumnType::DayFirstDate => "dmy",
+            ColumnType::MonthFirstDate => "mdy",
+            ColumnType::Any => "any",
+        };
+        self.types.push(format!("{name}:{column_type}"));
+        self
+    }
+
+    /// Sets whether dots in column names create nested fields.
+    pub fn nest(self, nest: bool) -> Self {
+        self.set("nest", nest)
+    }
+
+    /// Sets whether spaces around cells are removed.
+    pub fn trim(self, trim: bool) -> Self {
+        self.set("trim", trim)
+    }
+
+    /// Sets whether the header declares the column types, as in [`ExportOptions::typed_csv`].
+    pub fn typed_header(self, is_typed: bool) -> Self {
+        self.set("typed", is_typed)
+    }
+
+    /// Keeps the apostrophe in front of a cell that was escaped as a formula.
+    pub fn raw(self) -> Self {
+        self.set("raw", true)
+    }
+
+    fn set(mut self, name: &'static str, value: impl ToString) -> Self {
+        self.parameters.insert(name, value.to_string());
+        self
+    }
+}
+
+/// The options of [`Collection::import`](crate::Collection::import). The node recognizes gzip and zstd files.
+///
+/// ```
+/// use jettra_client::{ColumnType, CsvOptions, ImportMode, ImportOptions};
+///
+/// let layout = CsvOptions::new().key_column("sku").column("zip", ColumnType::String);
+/// let options = ImportOptions::csv(layout).mode(ImportMode::Merge).skip_errors();
+/// ```
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct ImportOptions {
+    parameters: Parameters,
+}
+
+impl ImportOptions {
+    /// Imports a JSON array of documents.
+    pub fn json() -> Self {
+        Self { parameters: Parameters::new() }.set("format", "json")
+    }
+
+    /// Imports one JSON document per line.
+    pub fn ndjson() -> Self {
+        Self::json().set("format", "ndjson")
+    }
+
+    /// Imports one document per row of a CSV file.
+    pub fn csv(layout: CsvOptions) -> Self {
+        let options = Self { parameters: layout.parameters }.set("format", "csv");
+        if layout.types.is_empty() { options } else { options.set("types", &layout.types.join(",")) }
+    }
+
+    /// Sets what happens to a document whose `_id` exists.
+    pub fn mode(self, mode: ImportMode) -> Self {
+        let mode = match mode {
+            ImportMode::Upsert => "upsert",
+            ImportMode::Insert => "insert",
+            ImportMode::Merge => "merge",
+        };
+        self.set("mode", mode)
+    }
+
+    /// Skips and reports invalid documents instead of stopping at the first one.
+    pub fn skip_errors(self) -> Self {
+        self.set("on_error", "skip")
+    }
+
+    /// Reports what the import would do, without writing.
+    pub fn dry_run(self) -> Self {
+        self.set("dry_run", "true")
+    }
+
+    /// Sets the character encoding, such as `windows-1252`, instead of detecting it.
+    pub fn encoding(self, label: &str) -> Self {
+        self.set("encoding", label)
+    }
+
+    fn set(mut self, name: &'static str, value: &str) -> Self {
+        self.parameters.insert(name, value.to_owned());
+        self
+    }
+
+    pub(crate) fn apply(&self, request: Request) -> Request {
+        with_parameters(request, &self.parameters)
+    }
+}
+
+/// The options of [`Collection::export`](crate::Collection::export).
+///
+/// ```
+/// use jettra_client::{Compression, ExportOptions};
+///
+/// let options = ExportOptions::ndjson().filter(r#"{"city":"London"}"#).compression(Compression::Zstd);
+/// ```
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct ExportOptions {
+    parameters: Parameters,
+    compression: Option<Compression>,
+}
+
+impl ExportOptions {
+    /// Exports a JSON array of documents.
+    pub fn json() -> Self {
+        Self { parameters: Parameters::new(), compression: None }.set("format", "json")
+    }
+
+    /// Exports one JSON document per line.
+    pub fn ndjson() -> Self {
+        Self::json().set("format", "ndjson")
+    }
+
+    /// Exports CSV for a spreadsheet.
+    pub fn csv() -> Self {
+        Self::json().set("format", "csv")
+    }
+
+    /// Exports CSV whose header declares the column types, so that an import restores the same documents.
+    pub fn typed_csv() -> Self {
+        Self::csv().set("typed", true)
+    }
+
+    /// Exports only the documents that match `filter`.
+    pub fn filter(self, filter: impl ToString) -> Self {
+        self.set("filter", filter)
+    }
+
+    /// Sets the order, as for [`Find::sort`](crate::Find::sort).
+    pub fn sort(self, order: impl ToString) -> Self {
+        self.set("sort", order)
+    }
+
+    /// Selects the fields, as for [`Find::fields`](crate::Find::fields).
+    pub fn fields(self, fields: impl ToString) -> Self {
+        self.set("fields", fields)
+    }
+
+    /// Does not escape CSV cells that a spreadsheet would run as formulas.
+    pub fn raw(self) -> Self {
+        self.set("raw", true)
+    }
+
+    /// Compresses the file. The download returns the compressed bytes.
+    pub fn compression(self, compression: Compression) -> Self {
+        Self { compression: Some(compression), ..self }
+    }
+
+    fn set(mut self, name: &'static str, value: impl ToString) -> Self {
+        self.parameters.insert(name, value.to_string());
+        self
+    }
+
+    pub(crate) fn apply(&self, request: Request) -> Request {
+        let encoding = self.compression.map(|compression| match compression {
+            Compression::Gzip => "gzip".to_owned(),
+            Compression::Zstd => "zstd".to_owned(),
+        });
+        Request { encoding, ..with_parameters(request, &self.parameters) }
+    }
+}
+
+fn with_parameters(request: Request, parameters: &Parameters) -> Request {
+    parameters.iter().fold(request, |request, (name, value)| request.param(name, value))
+}

@@ -1,0 +1,117 @@
+//! New users and changes to users.
+
+use std::fmt;
+
+use serde::Serialize;
+
+/// What a user may do. Each role includes the ones before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum UserRole {
+    /// Reads documents.
+    Reader,
+    /// Also writes documents.
+    WriteReader,
+    /// Also manages collections, indexes and rules.
+    Owner,
+    /// Also manages databases, users, backups and the cluster, and may access every database.
+    Admin,
+}
+
+/// A user for [`JettraClient::add_user`](crate::JettraClient::add_user).
+///
+/// ```
+/// use jettra_client::{NewUser, UserRole};
+///
+/// let user = NewUser::new("eva", "correct horse").role(UserRole::WriteReader).databases(["shop"]);
+/// ```
+#[derive(Debug, Clone, Serialize)]
+#[must_use]
+pub struct NewUser {
+    username: String,
+    #[serde(flatten)]
+    fields: UserUpdate,
+}
+
+impl NewUser {
+    /// Describes a reader with access to no database. The password must have 8 to 1024 bytes.
+    pub fn new(name: impl Into<String>, password: impl Into<String>) -> Self {
+        Self { username: name.into(), fields: UserUpdate::new().password(password) }
+    }
+
+    /// Sets the role.
+    pub fn role(self, role: UserRole) -> Self {
+        Self { fields: self.fields.role(role), ..self }
+    }
+
+    /// Sets the databases that the user may access.
+    pub fn databases(self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self { fields: self.fields.databases(names), ..self }
+    }
+
+    /// Grants access to all databases, including future ones.
+    pub fn all_databases(self) -> Self {
+        Self { fields: self.fields.all_databases(), ..self }
+    }
+}
+
+/// Changes for [`JettraClient::update_user`](crate::JettraClient::update_user). Anything not set stays as it is.
+#[derive(Debug, Clone, Default, Serialize)]
+#[must_use]
+pub struct UserUpdate {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    password: Option<Password>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    role: Option<UserRole>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allowed_dbs: Option<Vec<String>>,
+}
+
+impl UserUpdate {
+    /// Starts an update that changes nothing.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the password, which must have 8 to 1024 bytes.
+    pub fn password(self, password: impl Into<String>) -> Self {
+        Self { password: Some(Password(password.into())), ..self }
+    }
+
+    /// Sets the role.
+    pub fn role(self, role: UserRole) -> Self {
+        Self { role: Some(role), ..self }
+    }
+
+    /// Replaces the list of databases that the user may access.
+    pub fn databases(self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self { allowed_dbs: Some(names.into_iter().map(Into::into).collect()), ..self }
+    }
+
+    /// Grants access to all databases, including future ones.
+    pub fn all_databases(self) -> Self {
+        self.databases(["*"])
+    }
+}
+
+/// Keeps a password out of `Debug` output.
+#[derive(Clone, Serialize)]
+struct Password(String);
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("<hidden>")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn debug_output_hides_the_password() {
+        let text = format!("{:?}", NewUser::new("eva", "correct horse"));
+        assert!(text.contains("eva") && !text.contains("horse"), "{text}");
+    }
+}

@@ -1,0 +1,97 @@
+//! Backups and restores.
+
+use serde::{Deserialize, Serialize};
+
+/// A new backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "CreatedBackup"))]
+pub struct BackupMade {
+    /// The file name.
+    pub file: String,
+    /// The revision that the backup contains.
+    pub rev: u64,
+    /// The file size in bytes.
+    pub bytes: u64,
+    /// The number of documents.
+    pub documents: u64,
+    /// The BLAKE3 hash of the file without its last 64 bytes, which hold these hexadecimal digits.
+    #[serde(default)]
+    pub digest: String,
+}
+
+/// A backup that passed verification.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+pub struct BackupVerified {
+    /// `verified`.
+    pub status: String,
+    /// The number of documents.
+    pub documents: u64,
+    /// The revision that the backup contains.
+    pub rev: u64,
+}
+
+/// A backup file on a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(extend("required" = ["file", "node"])))]
+pub struct BackupFile {
+    /// The file name.
+    pub file: String,
+    /// The node that stores the file.
+    pub node: String,
+    /// The file size in bytes; absent while the file is being written.
+    #[serde(default)]
+    pub bytes: Option<u64>,
+    /// The number of records so far, while the file is being written.
+    #[serde(default)]
+    pub records: Option<u64>,
+}
+
+/// The schedule of automatic backups of all databases.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+pub struct BackupSchedule {
+    /// The interval, such as `6h`; null if there are no scheduled backups.
+    pub every: Option<String>,
+    /// The number of backups to keep.
+    pub keep: u64,
+    /// `dir` for the node's `BackupDir` only, or a bucket that also gets a copy, such as `s3://bucket/folder`.
+    pub to: String,
+    /// The newest scheduled backup.
+    #[serde(default)]
+    pub last: Option<LastBackup>,
+    /// When the next backup is due, in milliseconds since 1970.
+    #[serde(default)]
+    pub next: Option<u64>,
+}
+
+/// A scheduled backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+pub struct LastBackup {
+    /// The file name.
+    pub file: String,
+    /// The node that stores the file.
+    pub node: String,
+    /// When the backup finished, in milliseconds since 1970.
+    pub time: u64,
+}
+
+/// The outcome or the progress of a restore.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+pub struct Restored {
+    /// `restored`; empty while the restore is in progress.
+    #[serde(default)]
+    pub status: String,
+    /// The number of documents written.
+    #[serde(default)]
+    pub documents: u64,
+    /// The number of skipped items: unreadable or rejected files of a JettraDBVM backup, and invalid rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed: Option<u64>,
+    /// The errors of the first skipped items.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<String>,
+}
