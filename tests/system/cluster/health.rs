@@ -45,7 +45,7 @@ async fn findings(node: &Node) -> Result<Vec<Value>, String> {
     // What is true of a machine that does much else at the same time.
     let is_of_machine = |finding: &Value| {
         let what = finding["what"].as_str().unwrap();
-        what.contains("is slow: one fsync") || what.contains("clocks are")
+        what.contains("fsync latency") || what.contains("clock skew")
     };
     Ok(findings.into_iter().filter(|finding| !is_of_machine(finding)).collect())
 }
@@ -140,8 +140,8 @@ async fn the_doctor_names_the_silent_voter_and_then_the_lost_majority() {
         })
         .await;
         let what = |n: usize| found[n]["what"].as_str().unwrap();
-        assert!(what(0).starts_with(&format!("{name}, a voter")) && what(0).contains("silent"), "{found:?}");
-        assert!(what(1).starts_with("no tolerance left: 2 of 3 voters"), "{found:?}");
+        assert!(what(0).starts_with(&format!("{name}, a voter")) && what(0).contains("unreachable"), "{found:?}");
+        assert!(what(1).starts_with("no failure tolerance left: 2 of 3 voters"), "{found:?}");
         let next = found[0]["next"].as_str().unwrap();
         assert!(next.contains(&format!("cluster deregister {name}")), "{next}");
     }
@@ -152,11 +152,11 @@ async fn the_doctor_names_the_silent_voter_and_then_the_lost_majority() {
     let found = eventually(LIMIT, "the doctor sees that there is no majority", async || {
         let found = findings(&cluster.nodes[other]).await?;
         let first = found.first().and_then(|first| first["what"].as_str()).unwrap_or_default();
-        if first.starts_with("there is no majority") { Ok(found.clone()) } else { Err(json!(found).to_string()) }
+        if first.starts_with("there has been no majority") { Ok(found.clone()) } else { Err(json!(found).to_string()) }
     })
     .await;
     let what = found[0]["what"].as_str().unwrap();
-    assert!(what.contains("hears 1 of 3 voters and 2 are needed") && what.contains(&name), "{what}");
+    assert!(what.contains("can reach 1 of 3 voters and needs 2") && what.contains(&name), "{what}");
     assert!(found[0]["since"].as_u64().is_some_and(|since| since > 1_600_000_000_000));
 
     for place in [victim, leader] {

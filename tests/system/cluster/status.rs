@@ -118,7 +118,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
     assert!(said.contains("[-] leader: none") && said.contains(&format!("1 of {voters} voters")), "{said}");
     let told = node.get("/api/cluster/doctor").await.ok();
     let first = told["findings"][0]["what"].as_str().unwrap_or_default();
-    assert!(first.starts_with("there is no majority"), "{told}");
+    assert!(first.starts_with("there has been no majority"), "{told}");
     let metrics = node.get("/metrics").await.body;
     assert!(metrics.contains("jettra_raft_state{state=\"leader\"} 0\n"), "{metrics}");
 }

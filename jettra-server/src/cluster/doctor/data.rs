@@ -17,7 +17,7 @@ pub(super) fn missing_backups(input: &HealthInput, found: &mut Vec<Found>) {
         key: format!("missing backups of {}", alarm.node.as_deref().unwrap_or_default()),
         since: Some(alarm.time),
         what: alarm.message.clone(),
-        works: "everything else; the next backup is made on schedule".to_owned(),
+        works: "everything else; the next backup will be created on schedule".to_owned(),
         at_risk: "that backup cannot be restored from the cluster".to_owned(),
         next: format!(
             "put the file back into BackupDir, or find out what removed it and back up all databases now: {}",

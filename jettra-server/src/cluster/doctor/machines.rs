@@ -31,7 +31,8 @@ pub(super) fn disks(input: &HealthInput, found: &mut Vec<Found>) {
         let leads = Some(&member.id) == input.leader.as_ref();
         let key = format!("disk {}", member.id);
         let next = format!(
-            "free or add space where {} keeps {} (df -h {}); LogRetainBytes bounds its log, maxVersions the versions: {}",
+            "free or add space where {} stores {} (df -h {}); LogRetainBytes limits its log, and maxVersions \
+             limits document versions: {}",
             member.id,
             report.data_dir,
             report.data_dir,
@@ -42,22 +43,24 @@ pub(super) fn disks(input: &HealthInput, found: &mut Vec<Found>) {
                 key,
                 since: None,
                 what: format!(
-                    "the disk of {} is full: {} of {} are free, and {} are kept in reserve",
+                    "the disk of {} is full: {} of {} are free, and {} are reserved",
                     member.id,
                     gib(free),
                     gib(report.disk_total),
                     gib(reserve)
                 ),
                 works: if leads {
-                    "reads, deletes, drops, settings; the cluster's own writes"
+                    "reads, deletes, drops, settings and the cluster's internal writes"
                 } else {
-                    "everything, as long as it does not lead"
+                    "everything, as long as this node is not the leader"
                 }
                 .to_owned(),
                 at_risk: if leads {
-                    "clients' other writes are refused (storage_full); with no space at all the node stops".to_owned()
+                    "other client writes are rejected (storage_full); the node stops if the disk fills completely"
+                        .to_owned()
                 } else {
-                    "with no space at all the node stops; if it leads, writes are refused".to_owned()
+                    "the node stops if the disk fills completely; writes are rejected if it becomes the leader"
+                        .to_owned()
                 },
                 next,
             });
@@ -72,7 +75,7 @@ pub(super) fn disks(input: &HealthInput, found: &mut Vec<Found>) {
                     gib(report.disk_total)
                 ),
                 works: "everything".to_owned(),
-                at_risk: format!("below {} the leader refuses writes", gib(reserve)),
+                at_risk: format!("the leader rejects writes when its free space is below {}", gib(reserve)),
                 next,
             });
         }
@@ -87,11 +90,15 @@ pub(super) fn unmerged_runs(input: &HealthInput, found: &mut Vec<Found>) {
         found.push(Found {
             key: format!("runs {}", member.id),
             since: None,
-            what: format!("the store of {} cannot be compacted: {} runs have piled up", member.id, report.unmerged_runs),
+            what: format!(
+                "the store of {} cannot be compacted: {} sorted runs have accumulated",
+                member.id, report.unmerged_runs
+            ),
             works: "everything, but reads get slower with each run".to_owned(),
             at_risk: format!("{} stops at 200 runs; no data is lost", member.id),
             next: format!(
-                "free or add space where {} keeps {dir} (df -h {dir}); if there is space, raise its limit of open files",
+                "free or add space where {} stores {dir} (df -h {dir}); if there is space, raise its open-file \
+                 limit",
                 member.id,
                 dir = report.data_dir
             ),
@@ -110,11 +117,16 @@ pub(super) fn fsyncs(input: &HealthInput, found: &mut Vec<Found>) {
         found.push(Found {
             key: format!("fsync {}", member.id),
             since: None,
-            what: format!("the disk of {} is slow: one fsync in a hundred takes {} ms or more", member.id, report.fsync_p99_us / 1000),
-            works: "everything, slowly".to_owned(),
-            at_risk: "writes wait for it where it is needed for the majority, and always where it leads".to_owned(),
+            what: format!(
+                "the disk of {} is slow: its 99th percentile fsync latency is {} ms",
+                member.id,
+                report.fsync_p99_us / 1000
+            ),
+            works: "everything, with higher latency".to_owned(),
+            at_risk: "writes wait for this disk whenever the node is the leader or is needed for a majority".to_owned(),
             next: format!(
-                "see what else uses the disk of {} (iostat -x 1), or move {} to a faster one; if it leads, hand over: {}",
+                "check what else uses the disk of {} (iostat -x 1), or move {} to a faster disk; if the node is \
+                 the leader, transfer leadership: {}",
                 report.data_dir,
                 report.data_dir,
                 shell(input, "cluster transfer <another node>")
@@ -139,13 +151,14 @@ pub(super) fn clocks(input: &HealthInput, found: &mut Vec<Found>) {
         found.push(Found {
             key: format!("clock {}", member.id),
             since: None,
-            what: format!("the clock of {} is wrong: it is {by} s {way} those of most members", member.id),
-            works: "everything: cluster time goes by what most clocks say".to_owned(),
+            what: format!("the clock of {} is wrong: it is {by} s {way} the clocks of most members", member.id),
+            works: "everything; cluster time follows the majority of the clocks".to_owned(),
             at_risk: format!(
-                "{} hands over when it leads; if more clocks go wrong, tokens and records of requests end early",
+                "{} gives up leadership if it is elected; if more clocks go wrong, tokens and idempotency \
+                 records expire early",
                 member.id
             ),
-            next: format!("set the clock of {} by NTP on its machine: timedatectl set-ntp true", member.id),
+            next: format!("synchronize the clock of {} with NTP: timedatectl set-ntp true", member.id),
         });
     }
     let right = || told.iter().filter(|m| !wrong(m));
@@ -159,14 +172,11 @@ pub(super) fn clocks(input: &HealthInput, found: &mut Vec<Found>) {
     found.push(Found {
         key: "clocks".to_owned(),
         since: None,
-        what: format!("clocks are apart: that of {} is {apart} ms ahead of that of {}", fastest.id, slowest.id),
-        works: "everything: no decision about documents rests on the nodes' clocks".to_owned(),
-        at_risk: "times in versions and in the journal jump when leadership moves, and tokens end early or late"
+        what: format!("clock skew: {} is {apart} ms ahead of {}", fastest.id, slowest.id),
+        works: "everything; consistency does not depend on the nodes' clocks".to_owned(),
+        at_risk: "timestamps of versions and events jump when the leader changes, and tokens expire early or late"
             .to_owned(),
-        next: format!(
-            "set the clocks of {} and {} by NTP on their machines: timedatectl set-ntp true",
-            fastest.id, slowest.id
-        ),
+        next: format!("synchronize the clocks of {} and {} with NTP: timedatectl set-ntp true", fastest.id, slowest.id),
     });
 }
 
@@ -183,12 +193,9 @@ pub(super) fn versions(input: &HealthInput, found: &mut Vec<Found>) {
         key: "versions".to_owned(),
         since: None,
         what: format!("versions differ: {}", said(&who)),
-        works: "everything that the oldest of them knows".to_owned(),
-        at_risk: "nothing new can be used, and a rolling upgrade that is not finished is forgotten easily".to_owned(),
-        next: format!(
-            "start the newer version on the remaining nodes, one after the other, then: {}",
-            shell(input, "cluster upgrade")
-        ),
+        works: "everything that the oldest version supports".to_owned(),
+        at_risk: "new features are unavailable until the rolling upgrade is complete".to_owned(),
+        next: format!("upgrade the remaining nodes one at a time, then run: {}", shell(input, "cluster upgrade")),
     });
 }
 
@@ -198,10 +205,10 @@ pub(super) fn backups(input: &HealthInput, found: &mut Vec<Found>) {
         key: format!("copies of backups of {}", alarm.node.as_deref().unwrap_or_default()),
         since: Some(alarm.time),
         what: alarm.message.clone(),
-        works: "everything else, and backups are made; it is tried again every ten minutes".to_owned(),
-        at_risk: "the newest backups are on the disks of the cluster alone".to_owned(),
+        works: "everything else, including local backups; the upload is retried at least every ten minutes".to_owned(),
+        at_risk: "the newest backups exist only on the cluster's own disks".to_owned(),
         next: format!(
-            "see to it that the node may write into the bucket, or name another one: {}",
+            "give the node write access to the bucket, or choose another bucket: {}",
             shell(input, "schedule backups")
         ),
     }));
@@ -209,9 +216,9 @@ pub(super) fn backups(input: &HealthInput, found: &mut Vec<Found>) {
         key: "backups".to_owned(),
         since: Some(alarm.time),
         what: alarm.message.clone(),
-        works: "everything else; it is tried again every ten minutes".to_owned(),
-        at_risk: "what was written since the last backup has no copy outside the cluster".to_owned(),
-        next: format!("mend that, then see whether one can be made: {}", shell(input, "backup")),
+        works: "everything else; the backup is retried at least every ten minutes".to_owned(),
+        at_risk: "data written since the last backup has no copy outside the cluster".to_owned(),
+        next: format!("fix the cause, then test with a manual backup: {}", shell(input, "backup")),
     }));
 }
 
@@ -219,8 +226,8 @@ pub(super) fn certificates(input: &HealthInput, found: &mut Vec<Found>) {
     for member in &input.members {
         let Some(tls) = member.report.as_ref().and_then(|report| report.tls.as_ref()) else { continue };
         let renew = format!(
-            "make new ones where the key of the authority is (ca-key.pem), and put them in place of its TlsCert and TlsKey, no \
-             restart is needed: jettra-server certs --dir <that folder> {}",
+            "create a new certificate in the directory with the CA key (ca-key.pem), then replace the node's \
+             TlsCert and TlsKey files (no restart is needed): jettra-server certs --dir <that folder> {}",
             host(&member.url)
         );
         if let Some(problem) = &tls.problem {
@@ -228,8 +235,8 @@ pub(super) fn certificates(input: &HealthInput, found: &mut Vec<Found>) {
                 key: format!("certificate {}", member.id),
                 since: None,
                 what: format!("the new certificate of {} is not used: {problem}", member.id),
-                works: "everything, with the certificate from before".to_owned(),
-                at_risk: format!("{} does not start with these files", member.id),
+                works: "everything, with the previous certificate".to_owned(),
+                at_risk: format!("{} cannot restart with these files", member.id),
                 next: renew,
             });
         } else if tls.good_until < input.now_ms + CERTIFICATE_MS {
@@ -243,10 +250,10 @@ pub(super) fn certificates(input: &HealthInput, found: &mut Vec<Found>) {
                 key: format!("certificate {}", member.id),
                 since: is_over.then_some(tls.good_until),
                 what,
-                works: if is_over { "connections that are open" } else { "everything" }.to_owned(),
+                works: if is_over { "existing connections" } else { "everything" }.to_owned(),
                 at_risk: format!(
                     "clients and other nodes {} connect to it",
-                    if is_over { "do not" } else { "will not" }
+                    if is_over { "cannot" } else { "will be unable to" }
                 ),
                 next: renew,
             });
@@ -258,10 +265,11 @@ pub(super) fn certificates(input: &HealthInput, found: &mut Vec<Found>) {
         found.push(Found {
             key: "in the clear".to_owned(),
             since: None,
-            what: format!("clients reach {} in the clear, and other members by TLS", said(&open)),
-            works: "everything; what nodes say to each other is sealed in any case".to_owned(),
-            at_risk: "passwords and documents that clients send there".to_owned(),
-            next: "give each of them TlsCert (jettra-server certs makes one) and start it again".to_owned(),
+            what: format!("clients reach {} without TLS, while other members use TLS", said(&open)),
+            works: "everything; traffic between nodes is always encrypted".to_owned(),
+            at_risk: "passwords and documents that clients send to these nodes are not encrypted".to_owned(),
+            next: "set TlsCert on each of these nodes (jettra-server certs creates a certificate) and restart it"
+                .to_owned(),
         });
     }
 }

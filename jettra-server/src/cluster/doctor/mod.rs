@@ -75,7 +75,7 @@ impl Doctor {
                     .await
                 {
                     Ok(diagnosis) => return diagnosis,
-                    Err(e) => tracing::debug!(error = %e, "the leader's doctor does not answer"),
+                    Err(e) => tracing::debug!(error = %e, "the leader did not return a diagnosis"),
                 }
             }
         }

@@ -7,11 +7,12 @@ pub(super) fn waits(input: &HealthInput, url: &str) -> Found {
     Found {
         key: "waits".to_owned(),
         since: None,
-        what: format!("{} at {url} waits to be registered by a member of a cluster", input.asked),
-        works: "probes and the views of the cluster; nothing is stored here yet".to_owned(),
-        at_risk: "nothing: no other node counts on this one".to_owned(),
+        what: format!("{} at {url} is waiting to be registered with a cluster", input.asked),
+        works: "health probes and cluster status; this node stores no data yet".to_owned(),
+        at_risk: "nothing; no other node depends on this one".to_owned(),
         next: format!(
-            "register it at a member, say at http://localhost:8080: curl -X POST http://localhost:8080/api/cluster/register -d '{{\"url\":\"{url}\"}}'"
+            "register it with any member, for example http://localhost:8080: curl -X POST \
+             http://localhost:8080/api/cluster/register -d '{{\"url\":\"{url}\"}}'"
         ),
     }
 }
@@ -20,11 +21,12 @@ pub(super) fn removed(input: &HealthInput, index: u64, data_dir: &str) -> Found 
     Found {
         key: "removed".to_owned(),
         since: None,
-        what: format!("{} was removed from the cluster, at index {index} at the latest", input.asked),
-        works: "nothing that needs the cluster; the other members go on without this node".to_owned(),
-        at_risk: "clients that still know only this node".to_owned(),
+        what: format!("{} was removed from the cluster at or before index {index}", input.asked),
+        works: "nothing that needs the cluster; the other members continue without this node".to_owned(),
+        at_risk: "clients that are configured with only this node".to_owned(),
         next: format!(
-            "stop it for good; or to use it anew: stop it, then: mv {data_dir} {data_dir}.removed, start it with \"Bootstrap\": false (and with its configuration file, if that lay there) and register it"
+            "stop the node; to reuse it, run mv {data_dir} {data_dir}.removed (keep its configuration file if \
+             that is in the directory), start it with \"Bootstrap\": false and register it"
         ),
     }
 }
@@ -33,11 +35,11 @@ pub(super) fn starts(input: &HealthInput) -> Found {
     Found {
         key: "starts".to_owned(),
         since: None,
-        what: format!("{} is opening its stores, or could not", input.asked),
+        what: format!("{} is opening its stores, or failed to open them", input.asked),
         works: "probes".to_owned(),
-        at_risk: "the other members have one node less until it is there".to_owned(),
-        next:
-            "wait a moment; if it stays so, read the node's log and: curl http://localhost:8080/readyz at its own port"
-                .to_owned(),
+        at_risk: "the cluster has one member fewer until this node is ready".to_owned(),
+        next: "wait a moment; if this persists, read the node's log and check its readiness, using its own port: \
+             curl http://localhost:8080/readyz"
+            .to_owned(),
     }
 }

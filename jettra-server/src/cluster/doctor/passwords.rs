@@ -14,10 +14,13 @@ pub(super) fn wrong_passwords(input: &HealthInput, found: &mut Vec<Found>) {
             key: format!("wrong passwords {}", member.id),
             since: None,
             what: format!("{count} wrong passwords were sent to {} within the last minute", member.id),
-            works: "everything; guesses are slowed, and who was right lately is let in at once".to_owned(),
-            at_risk: "a password that is easy to guess, and new logins from where the wrong ones come from".to_owned(),
+            works: "everything; failed logins are throttled, and recently verified credentials are accepted without \
+                 delay"
+                .to_owned(),
+            at_risk: "weak passwords, and new logins from the addresses that send the wrong passwords".to_owned(),
             next: format!(
-                "see in {}'s log from where (\"wrong passwords\"): mend the client there, or keep that network out",
+                "find the source addresses in {}'s log (\"wrong passwords\"), then fix that client or block its \
+                 network",
                 member.id
             ),
         });

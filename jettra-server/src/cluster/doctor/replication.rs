@@ -34,16 +34,19 @@ pub(super) fn digest_alarms(input: &HealthInput, found: &mut Vec<Found>) {
             |report| crate::sys::fatal::repair_command(std::path::Path::new(&report.data_dir)),
         );
         let certain = alarm.details.get("certain").and_then(Value::as_bool).unwrap_or(true);
-        let doubt =
-            if certain { "" } else { "; as many hold the one as the other, so it may be right and the leader wrong" };
+        let doubt = if certain {
+            ""
+        } else {
+            "; the members are evenly split, so this node may be correct and the leader wrong"
+        };
         found.push(Found {
             key: format!("{OF_COLLECTION}{node} {collection}"),
             since: Some(alarm.time),
-            what: format!("{node} holds something else in {collection} than the other members{doubt}"),
-            works: "writes go on, and reads on the other members are right".to_owned(),
-            at_risk: format!("reads on {node} may be wrong, and everything if it becomes the leader"),
+            what: format!("the data of {node} in {collection} differs from that of the other members{doubt}"),
+            works: "writes, and reads on the other members".to_owned(),
+            at_risk: format!("reads on {node} may be wrong, and all data is at risk if it becomes the leader"),
             next: format!(
-                "keep it from leading: {}; then stop it, give it another state: {repair} --refetch, and start it",
+                "prevent it from becoming the leader: {}; then stop it, run {repair} --refetch, and start it",
                 shell(input, &format!("cluster pause {node}"))
             ),
         });
@@ -66,15 +69,16 @@ pub(super) fn lagging(input: &HealthInput, found: &mut Vec<Found>) {
             key: format!("lag {}", member.id),
             since: None,
             what: format!("{} is {behind} log entries behind{age}", member.id),
-            works: "writes and reads go on; linearizable reads on it wait until it has caught up".to_owned(),
+            works: "writes and reads; linearizable reads on this node wait until it has caught up".to_owned(),
             at_risk: if member.replica {
-                "local reads on it are old, and it may need a whole snapshot"
+                "local reads on this node are stale, and it may need a full snapshot"
             } else {
-                "it cannot take over leadership soon, and may need a whole snapshot"
+                "this node cannot take over leadership quickly, and it may need a full snapshot"
             }
             .to_owned(),
             next: format!(
-                "check its load, its disk and the bandwidth to it: {}; if it cannot keep up with the writes, remove it: {}",
+                "check its load, its disk and the bandwidth to it: {}; if it cannot keep up with the writes, \
+                 remove it: {}",
                 shell(input, "cluster status"),
                 shell(input, &format!("cluster deregister {}", member.id))
             ),
@@ -96,9 +100,9 @@ pub(super) fn reverted(input: &HealthInput, found: &mut Vec<Found>) {
             works: "everything".to_owned(),
             at_risk: "acknowledged writes, if this happens while another member is down".to_owned(),
             next: format!(
-                "do not start a member from an older copy or snapshot of its data directory; if that was not the cause, its disk \
-                 loses synced data: deregister it ({}) and register it again with an empty directory on another disk. This \
-                 finding clears after {} min",
+                "do not start a member from an older copy or snapshot of its data directory; if that was not the \
+                 cause, its disk loses synced data: deregister it ({}) and register it again with an empty \
+                 directory on another disk. This finding clears after {} min",
                 shell(input, &format!("cluster deregister {}", member.id)),
                 REVERSION_REPORTED.as_secs() / 60
             ),
@@ -137,8 +141,8 @@ pub(super) fn oversized_logs(input: &HealthInput, found: &mut Vec<Found>) {
             works: "everything, while the disk has space".to_owned(),
             at_risk: "the log fills the disk, and a restart takes longer".to_owned(),
             next: format!(
-                "a purge needs a checkpoint and spare file descriptors: check the free space and speed of the disk (df -h {}), \
-                 the open-file limit and the log of {}",
+                "a purge needs a checkpoint and spare file descriptors: check the free space and speed of the \
+                 disk (df -h {}), the open-file limit and the log of {}",
                 report.data_dir, member.id
             ),
         });
@@ -152,8 +156,9 @@ pub(super) fn learners(input: &HealthInput, found: &mut Vec<Found>) {
         if joined_for < CATCHES_UP_MS || member.lag.is_some_and(|lag| lag <= CAUGHT_UP) {
             continue;
         }
-        let behind =
-            member.lag.map_or("it has nothing of the log yet".to_owned(), |lag| format!("{lag} entries are missing"));
+        let behind = member
+            .lag
+            .map_or("it has not received any log entries".to_owned(), |lag| format!("{lag} entries are missing"));
         found.push(Found {
             key: format!("learner {}", member.id),
             since: member.joined_at,
@@ -162,10 +167,10 @@ pub(super) fn learners(input: &HealthInput, found: &mut Vec<Found>) {
                 member.id,
                 lasting(input, member.joined_at)
             ),
-            works: "everything; it is not counted on".to_owned(),
-            at_risk: "it adds no safety until it votes".to_owned(),
+            works: "everything; this node does not count toward a majority".to_owned(),
+            at_risk: "this node adds no failure tolerance until it votes".to_owned(),
             next: format!(
-                "watch whether it gains: {}; if not, look at its log and disk, or take it out: {}",
+                "check whether its lag decreases: {}; if not, check its log and disk, or remove it: {}",
                 shell(input, "cluster status"),
                 shell(input, &format!("cluster deregister {}", member.id))
             ),

@@ -10,13 +10,16 @@ pub(super) fn lost(input: &HealthInput, claim: &Claim) -> Found {
         key: "lost".to_owned(),
         since: None,
         what: format!(
-            "{} has no data, and the cluster {} counts it as its member with raft id {} at {}: what was in {} is lost, or it was \
-             started on another directory",
+            "{} has no data, but cluster {} counts it as the member with Raft id {} at {}: the contents of {} \
+             are lost, or it was started with the wrong data directory",
             input.asked, claim.cluster, claim.raft_id, claim.url, input.data_dir
         ),
-        works: "probes and the views of the cluster; the other members go on without this node".to_owned(),
-        at_risk: "the cluster has one member less than it seems to have".to_owned(),
-        next: format!("start it on its data directory; if that is lost: {}", claim.way_back(&input.data_dir, false)),
+        works: "health probes and cluster status; the other members continue without this node".to_owned(),
+        at_risk: "the cluster has one working member fewer than it lists".to_owned(),
+        next: format!(
+            "start it with its own data directory; if that is lost, {}",
+            claim.way_back(&input.data_dir, false)
+        ),
     }
 }
 
@@ -26,11 +29,12 @@ pub(super) fn second(input: &HealthInput, claim: &Claim) -> Found {
         key: "second".to_owned(),
         since: None,
         what: format!(
-            "{} has begun a cluster of its own, and another one ({}) counts it as its member with raft id {} at {}",
+            "{} has created its own cluster, but another cluster ({}) counts it as the member with Raft id {} at \
+             {}",
             input.asked, claim.cluster, claim.raft_id, claim.url
         ),
-        works: "reads of what is here; writes are refused".to_owned(),
-        at_risk: "what was written here before it was told is on no other node".to_owned(),
+        works: "reads of this node's data; writes are rejected".to_owned(),
+        at_risk: "data written here before the conflict was detected exists on no other node".to_owned(),
         next: claim.ways_out(&input.data_dir),
     }
 }
@@ -39,8 +43,8 @@ pub(super) fn second(input: &HealthInput, claim: &Claim) -> Found {
 pub(super) fn of_other(input: &HealthInput, url: &str) -> String {
     let via = input.members.iter().find(|member| member.heard).map_or("http://<a member>", |member| &member.url);
     format!(
-        "look at the machine of {url}: if the node has lost its data, see that its data directory is empty and \"Bootstrap\" is \
-         false, start it, and run {}",
+        "check the machine of {url}: if the node has lost its data, make sure that its data directory is empty \
+         and \"Bootstrap\" is false, start it, and run {}",
         register_anew(via, url)
     )
 }

@@ -121,8 +121,8 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             "a silent voter, and so no tolerance",
             |s| silence(&mut s.members[2]),
             &[
-                ("node3, a voter, at http://n3:8080 is silent for 12 s", "cluster deregister node3"),
-                ("no tolerance left: 2 of 3 voters are heard and 2 are a majority", "bring node3 back"),
+                ("node3, a voter, at http://n3:8080 has been unreachable for 12 s", "cluster deregister node3"),
+                ("no failure tolerance left: 2 of 3 voters are reachable, and a majority is 2", "start node3"),
             ],
         ),
         (
@@ -139,7 +139,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                 s.members.push(MemberHealth { voter: false, ..member(4) });
                 silence(&mut s.members[3]);
             },
-            &[("node4, which does not vote", "cluster deregister node4")],
+            &[("node4, a learner", "cluster deregister node4")],
         ),
         (
             "a registration that nobody came for",
@@ -147,13 +147,13 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                 s.members.push(MemberHealth { voter: false, is_member: false, inactive: true, lag: None, ..member(4) });
                 silence(&mut s.members[3]);
             },
-            &[("node4 at http://n4:8080 is registered and never came", "cluster deregister node4")],
+            &[("node4 at http://n4:8080 is registered but never joined", "cluster deregister node4")],
         ),
-        ("two voters", |s| *s = healthy(2), &[("no tolerance left: 2 of 2", "cluster register")]),
+        ("two voters", |s| *s = healthy(2), &[("no failure tolerance left: 2 of 2", "cluster register")]),
         (
             "an election",
             leaderless,
-            &[("there is no leader for 30 s, though 3 of 3 voters answer node1", "cluster doctor")],
+            &[("there has been no leader for 30 s, although 3 of 3 voters are reachable from node1", "cluster doctor")],
         ),
         (
             "no majority",
@@ -162,14 +162,14 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                 s.members[1..].iter_mut().for_each(silence);
             },
             &[(
-                "no majority for 30 s: node1 hears 1 of 3 voters and 2 are needed; silent: node2 at http://n2:8080 for 12 s and node3",
-                "start node2 again",
+                "no majority for 30 s: node1 can reach 1 of 3 voters and needs 2; unreachable: node2 at http://n2:8080 for 12 s and node3",
+                "start node2 on its machine",
             )],
         ),
         (
             "a leader that has lost its majority",
             |s| s.members[1..].iter_mut().for_each(silence),
-            &[("no majority for 12 s: node1 hears 1 of 3 voters and 2 are needed", "start node2 again")],
+            &[("no majority for 12 s: node1 can reach 1 of 3 voters and needs 2", "start node2 on its machine")],
         ),
         ("a paused member", |s| s.members[1].paused = true, &[("node2 is paused", "cluster resume node2")]),
         (
@@ -190,7 +190,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         (
             "a slow fsync",
             |s| report(s, 1).fsync_p99_us = 180_000,
-            &[("the disk of node2 is slow: one fsync in a hundred takes 180 ms", "/data/node2")],
+            &[("the disk of node2 is slow: its 99th percentile fsync latency is 180 ms", "/data/node2")],
         ),
         (
             "a disk so slow that it does little",
@@ -200,7 +200,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             },
             &[
                 ("node2 needs 2000 ms to vote", "ElectionMinMs to 4000"),
-                ("the disk of node2 is slow: one fsync in a hundred takes 2000 ms", "/data/node2"),
+                ("the disk of node2 is slow: its 99th percentile fsync latency is 2000 ms", "/data/node2"),
             ],
         ),
         (
@@ -216,7 +216,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         (
             "runs that pile up",
             |s| report(s, 1).unmerged_runs = 40,
-            &[("the store of node2 cannot be compacted: 40 runs have piled up", "df -h /data/node2")],
+            &[("the store of node2 cannot be compacted: 40 sorted runs have accumulated", "df -h /data/node2")],
         ),
         (
             "clocks apart",
@@ -224,18 +224,21 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                 s.members[1].clock_ahead_ms = 400;
                 s.members[2].clock_ahead_ms = -300;
             },
-            &[("that of node2 is 700 ms ahead of that of node3", "timedatectl set-ntp true")],
+            &[("node2 is 700 ms ahead of node3", "timedatectl set-ntp true")],
         ),
         (
             "a wrong clock",
             |s| s.members[1].clock_ahead_ms = -172_800_000,
-            &[("the clock of node2 is wrong: it is 172800 s behind those of most members", "set the clock of node2")],
+            &[(
+                "the clock of node2 is wrong: it is 172800 s behind the clocks of most members",
+                "synchronize the clock of node2",
+            )],
         ),
         (
             "a second cluster begun",
             |s| s.claim = Some(claim()),
             &[(
-                "node1 has begun a cluster of its own, and another one (c-1)",
+                "node1 has created its own cluster, but another cluster (c-1)",
                 "mv /var/lib/jettra /var/lib/jettra.second",
             )],
         ),
@@ -270,17 +273,17 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                     details: details.as_object().unwrap().clone(),
                 });
             },
-            &[("node2 holds something else in db/c", "repair --data-dir /data/node2 --refetch")],
+            &[("the data of node2 in db/c differs", "repair --data-dir /data/node2 --refetch")],
         ),
         (
             "a node that waits",
             |s| s.standing = Standing::Waits { url: "http://n9:8080".to_owned() },
-            &[("waits to be registered", r#"api/cluster/register -d '{"url":"http://n9:8080"}'"#)],
+            &[("is waiting to be registered", r#"api/cluster/register -d '{"url":"http://n9:8080"}'"#)],
         ),
         (
             "a removed node",
             |s| s.standing = Standing::Removed { index: 77, data_dir: "/data/node1".to_owned() },
-            &[("was removed from the cluster, at index 77", "mv /data/node1 /data/node1.removed")],
+            &[("was removed from the cluster at or before index 77", "mv /data/node1 /data/node1.removed")],
         ),
         (
             "many wrong passwords",
@@ -371,7 +374,7 @@ fn since_is_when_it_began_where_that_is_known() {
 fn times_are_told_in_units_that_people_use() {
     let input = healthy(3);
     for (ms, said) in [
-        (300, " since just now"),
+        (300, " for less than 1 s"),
         (119_000, " for 119 s"),
         (120_000, " for 2 min"),
         (7_200_000, " for 2 h"),

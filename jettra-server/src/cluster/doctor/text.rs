@@ -6,7 +6,7 @@ use super::input::HealthInput;
 pub(super) fn lasting(input: &HealthInput, since: Option<u64>) -> String {
     match since.map(|since| input.now_ms.saturating_sub(since) / 1000) {
         None => String::new(),
-        Some(0) => " since just now".to_owned(),
+        Some(0) => " for less than 1 s".to_owned(),
         Some(seconds @ 1..120) => format!(" for {seconds} s"),
         Some(seconds @ 120..7200) => format!(" for {} min", seconds / 60),
         Some(seconds @ 7200..172_800) => format!(" for {} h", seconds / 3600),
@@ -25,7 +25,7 @@ pub(super) fn shell(input: &HealthInput, command: &str) -> String {
 
 pub(super) fn said(parts: &[String]) -> String {
     match parts {
-        [] => "nobody".to_owned(),
+        [] => "none".to_owned(),
         [one] => one.clone(),
         [first @ .., last] => format!("{} and {last}", first.join(", ")),
     }

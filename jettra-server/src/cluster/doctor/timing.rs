@@ -33,11 +33,11 @@ pub(super) fn round_trips(input: &HealthInput, found: &mut Vec<Found>) {
             "the round trip between {} and {} takes {} ms, and HeartbeatMs is {}",
             member.id, link.peer, link.round_trip_ms, raft.heartbeat_ms
         ),
-        works: "everything, while a majority answers heartbeats within twice HeartbeatMs".to_owned(),
+        works: "everything, while a majority responds to heartbeats within twice HeartbeatMs".to_owned(),
         at_risk: "late heartbeats do not count: linearizable reads can fail and elections can repeat".to_owned(),
         next: format!(
-            "set HeartbeatMs to {} on every node and restart them one at a time; if ElectionMinMs and ElectionMaxMs are set, \
-             remove them or raise them first",
+            "set HeartbeatMs to {} on every node and restart them one at a time; if ElectionMinMs and \
+             ElectionMaxMs are set, remove them or raise them first",
             suggestion(link.round_trip_ms)
         ),
     });
@@ -66,8 +66,8 @@ pub(super) fn votes(input: &HealthInput, found: &mut Vec<Found>) {
             works: "everything, while the current leader lasts".to_owned(),
             at_risk: "late votes do not count: if the leader fails, a new one may never be elected".to_owned(),
             next: format!(
-                "set ElectionMinMs to {} on every node, remove or raise ElectionMaxMs, and restart them one at a time; or move \
-                 {} to a faster disk",
+                "set ElectionMinMs to {} on every node, remove or raise ElectionMaxMs, and restart them one at a \
+                 time; or move {} to a faster disk",
                 suggestion(vote_ms),
                 report.data_dir
             ),

@@ -39,22 +39,27 @@ pub(super) fn leaderless(input: &HealthInput, found: &mut Vec<Found>) {
         silent.iter().map(|m| format!("{} at {}{}", m.id, m.url, lasting(input, m.silent_since))).collect();
     let since = input.leaderless_since.or_else(|| silent.iter().filter_map(|m| m.silent_since).max());
     let lasts = lasting(input, since);
-    let reads = "reads with consistency=local, on each node from its own state".to_owned();
+    let reads = "reads with consistency=local, from each node's own state".to_owned();
     found.push(if quorum.holds() {
         Found {
             key: "leader".to_owned(),
             since,
-            what: format!("there is no leader{lasts}, though {} of {} voters answer {}", quorum.active, quorum.voters, input.asked),
+            what: format!(
+                "there has been no leader{lasts}, although {} of {} voters are reachable from {}",
+                quorum.active, quorum.voters, input.asked
+            ),
             works: reads,
-            at_risk: "writes and linearizable reads wait; an election takes a few seconds at most".to_owned(),
-            next: "wait two seconds and ask again: jettra-shell -c \"cluster doctor\"; if it stays so, look whether the voters reach one another".to_owned(),
+            at_risk: "writes and linearizable reads wait; an election normally takes a few seconds".to_owned(),
+            next: "wait a few seconds and check again: jettra-shell -c \"cluster doctor\"; if this persists, check \
+                 that the voters can reach each other"
+                .to_owned(),
         }
     } else {
         Found {
             key: "majority".to_owned(),
             since,
             what: format!(
-                "there is no majority{lasts}: {} hears {} of {} voters and {} are needed; silent: {}",
+                "there has been no majority{lasts}: {} can reach {} of {} voters and needs {}; unreachable: {}",
                 input.asked,
                 quorum.active,
                 quorum.voters,
@@ -62,9 +67,12 @@ pub(super) fn leaderless(input: &HealthInput, found: &mut Vec<Found>) {
                 said(&who)
             ),
             works: reads,
-            at_risk: "writes and linearizable reads are refused; nothing that was acknowledged is lost on the silent nodes' disks".to_owned(),
+            at_risk: "writes and linearizable reads are rejected; acknowledged writes are safe as long as the disks \
+                 of the unreachable nodes are intact"
+                .to_owned(),
             next: format!(
-                "start {} again on its machine: jettra-server --config config.json; if the disks of most voters are lost for ever: jettra-server recover --plan DIR, with the data directories that are left",
+                "start {} on its machine: jettra-server --config config.json; if the disks of most voters are \
+                 permanently lost, run jettra-server recover --plan DIR with the remaining data directories",
                 silent.first().map_or("a voter", |m| m.id.as_str())
             ),
         }
@@ -81,13 +89,14 @@ pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
         let what = match (member.voter, member.replica) {
             (true, _) => "a voter",
             (false, true) => "a read replica",
-            (false, false) => "which does not vote",
+            (false, false) => "a learner",
         };
         let answers = member.other.map_or("", Other::said);
         let next = match member.other {
             Some(_) => split_brain::of_other(input, &member.url),
             None => format!(
-                "start {} again on its machine: jettra-server --config config.json; if it is gone for good: {}",
+                "start {} on its machine: jettra-server --config config.json; if it is permanently lost, remove \
+                 it: {}",
                 member.id,
                 shell(input, &format!("cluster deregister {}", member.id))
             ),
@@ -96,20 +105,23 @@ pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
             key: format!("silent {}", member.id),
             since: member.silent_since,
             what: format!(
-                "{}, {what}, at {} is silent{}{answers}",
+                "{}, {what}, at {} has been unreachable{}{answers}",
                 member.id,
                 member.url,
                 lasting(input, member.silent_since)
             ),
-            works: "writes and reads go on".to_owned(),
+            works: "writes and reads".to_owned(),
             at_risk: if member.voter && quorum.failure_tolerance == 0 {
-                format!("writing stops when one more of the {} voters fails", quorum.voters)
+                format!("writes stop if one more of the {} voters fails", quorum.voters)
             } else if member.voter {
-                format!("{} more of {} voters may fail before writing stops", quorum.failure_tolerance, quorum.voters)
+                format!(
+                    "{} more of the {} voters can fail without stopping writes",
+                    quorum.failure_tolerance, quorum.voters
+                )
             } else if member.replica {
-                "reads that it would serve; no vote is lost".to_owned()
+                "the reads that this node would serve; no vote is lost".to_owned()
             } else {
-                "no votes; it falls behind".to_owned()
+                "this node falls behind; no vote is lost".to_owned()
             },
             next,
         });
@@ -122,11 +134,12 @@ pub(super) fn absent(input: &HealthInput, found: &mut Vec<Found>) {
         found.push(Found {
             key: format!("absent {}", member.id),
             since: None,
-            what: format!("{} at {} is registered and never came", member.id, member.url),
-            works: "everything; it is not counted on".to_owned(),
-            at_risk: "it adds no safety, and its name and URL are taken".to_owned(),
+            what: format!("{} at {} is registered but never joined", member.id, member.url),
+            works: "everything; this node does not count toward a majority".to_owned(),
+            at_risk: "this node adds no failure tolerance, and its name and URL cannot be reused".to_owned(),
             next: format!(
-                "start it on its machine: jettra-server --config config.json, and look whether the leader reaches {}; if it is not to come: {}",
+                "start it on its machine: jettra-server --config config.json, and check that the leader can \
+                 reach {}; to cancel the registration: {}",
                 member.url,
                 shell(input, &format!("cluster deregister {}", member.id))
             ),
@@ -145,7 +158,7 @@ pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
     let next = match silent.first() {
         Some(member) if member.incompatible => FULL_STOP.to_owned(),
         Some(member) => {
-            format!("bring {} back: start it on its machine with jettra-server --config config.json", member.id)
+            format!("start {} on its machine: jettra-server --config config.json", member.id)
         }
         None => format!("register one more node: {}", shell(input, "cluster register http://<its host>:8080")),
     };
@@ -153,11 +166,11 @@ pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
         key: "tolerance".to_owned(),
         since,
         what: format!(
-            "no tolerance left: {} of {} voters are heard and {} are a majority",
+            "no failure tolerance left: {} of {} voters are reachable, and a majority is {}",
             quorum.active, quorum.voters, quorum.majority
         ),
-        works: "writes and reads go on".to_owned(),
-        at_risk: "if one more voter fails, writing stops; do not stop or restart any of them now".to_owned(),
+        works: "writes and reads".to_owned(),
+        at_risk: "writes stop if one more voter fails; do not stop or restart any voter now".to_owned(),
         next,
     });
 }
@@ -168,14 +181,21 @@ pub(super) fn paused(input: &HealthInput, found: &mut Vec<Found>) {
             key: format!("paused {}", member.id),
             since: None,
             what: if member.voter {
-                format!("{} is paused: it votes and is not elected", member.id)
+                format!("{} is paused: it votes but cannot be elected", member.id)
             } else {
                 format!("{} is paused", member.id)
             },
             works: "everything".to_owned(),
-            at_risk: if member.voter { "one node less that can take over" } else { "nothing: it does not vote" }
-                .to_owned(),
-            next: format!("when its maintenance is done: {}", shell(input, &format!("cluster resume {}", member.id))),
+            at_risk: if member.voter {
+                "one node fewer can take over leadership"
+            } else {
+                "nothing; this node does not vote"
+            }
+            .to_owned(),
+            next: format!(
+                "resume it when its maintenance is done: {}",
+                shell(input, &format!("cluster resume {}", member.id))
+            ),
         });
     }
 }

@@ -74,14 +74,14 @@ impl DiskGuard {
         }
         let next = match brings_in {
             true => {
-                "drop a collection, delete documents (with the setting tombstoneMs at 0, or they are kept), make room on the disk, or \
-                 lower DiskReserveBytes; reads and deletes go on"
+                "drop a collection, delete documents (set tombstoneMs to 0, or their data is retained), free \
+                 disk space, or lower DiskReserveBytes; reads and deletes still work"
             }
-            false => "make room on the disk; reads go on",
+            false => "free disk space; reads still work",
         };
         let (node, dir) = (self.local.member().name, self.local.full_data_dir());
         let message = format!(
-            "the disk of the leader, {node}, that holds {dir} has {free} bytes free, and {what} need {needed}: {next}"
+            "the disk of the leader, {node}, has {free} bytes free for {dir}, but {what} need {needed}: {next}"
         );
         let error = Error::new(ErrorCode::StorageFull, message);
         Err(error.with("node", node).with("directory", dir).with("free", free).with("needed", needed))
@@ -116,7 +116,13 @@ impl DiskGuard {
         let full = self.is_full();
         if full != was_full {
             let reserve = self.reserve();
-            tracing::warn!(full, free, reserve, directory = self.local.full_data_dir(), "the room on the disk");
+            tracing::warn!(
+                full,
+                free,
+                reserve,
+                directory = self.local.full_data_dir(),
+                "free disk space crossed the reserve"
+            );
         }
     }
 

@@ -86,7 +86,7 @@ impl Identity {
             if identity.membership.is_some() {
                 return Err(invalid(format!(
                     "NodeID is {configured:?}, but the data directory {} belongs to node {:?} of a cluster: \
-                     set NodeID back, or choose another DataDir",
+                     restore the previous NodeID, or choose another DataDir",
                     data_dir.display(),
                     identity.name
                 )));
@@ -106,7 +106,7 @@ impl Identity {
     pub fn check_version(&self, data_dir: &Path) -> Result<(), String> {
         if self.format != FORMAT {
             return Err(format!(
-                "{} has format {}, this version reads {FORMAT}: start the version that wrote it",
+                "{} has format {}, but this version reads format {FORMAT}: start the version that wrote it",
                 path(data_dir).display(),
                 self.format
             ));

@@ -77,7 +77,7 @@ impl IdentityStore {
             stored.store(&dir)
         });
         let stored = storing.await.map_err(|e| e.to_string())?;
-        stored.map_err(|e| FatalError::io("the membership could not be kept", &e).told(&self.data_dir))?;
+        stored.map_err(|e| FatalError::io("failed to store the membership", &e).told(&self.data_dir))?;
         if let Some(secret) = secret {
             *self.secrets.write() = Some(secret.into());
             *self.secret_is_ours.write() = true;
@@ -111,7 +111,7 @@ impl IdentityStore {
         change(&mut identity);
         let (dir, stored) = (self.data_dir.clone(), identity.clone());
         let stored = tokio::task::spawn_blocking(move || stored.store(&dir)).await.map_err(|e| e.to_string())?;
-        let what = || format!("{} could not be written", path(&self.data_dir).display());
+        let what = || format!("failed to write {}", path(&self.data_dir).display());
         stored.map_err(|e| FatalError::io(what(), &e).told(&self.data_dir))?;
         *self.identity.write() = identity;
         Ok(())

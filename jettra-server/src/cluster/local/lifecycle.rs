@@ -121,7 +121,7 @@ impl Lifecycle {
 
     /// Ends the process; `why` is for the person who is to mend it.
     pub fn fail(&self, why: String) {
-        tracing::error!(why, "this node cannot go on");
+        tracing::error!(why, "fatal error; this node is stopping");
         self.stop.send_if_modified(|stop| {
             let running = *stop == Stop::Running;
             if running {

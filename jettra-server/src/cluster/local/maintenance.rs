@@ -129,7 +129,7 @@ impl Maintenance {
                     return self
                         .local
                         .lifecycle
-                        .halt(&FatalError::io("the marks of log and state could not be written", &e));
+                        .halt(&FatalError::io("failed to write the watermarks of the log and the state", &e));
                 }
                 Err(e) => return self.local.lifecycle.fail(e.to_string()),
             }
@@ -170,7 +170,7 @@ impl Maintenance {
 
     /// Starts the work. It ends when the node stops.
     pub fn start(self: Arc<Self>, consensus: &Arc<Consensus>) {
-        self.local.supervise("what watches over the log and the store", self.clone().run(consensus.clone()));
+        self.local.supervise("the log and store maintenance task", self.clone().run(consensus.clone()));
         self.local.supervise("the task that releases disk space", self.clone().keep_releasing_space(consensus.clone()));
     }
 }

@@ -83,12 +83,12 @@ impl LocalNode {
     /// `unavailable` while the node waits to be registered or starts: the message says what to do.
     pub fn consensus(&self) -> Result<Arc<Consensus>> {
         if self.lifecycle.is_stopping() {
-            return Err(Error::unavailable("this node is stopping: ask another node"));
+            return Err(Error::unavailable("this node is stopping: use another node"));
         }
         if let Some(index) = self.peers.removed_at() {
             return Err(Error::unavailable(format!(
-                "this node was removed from the cluster, at index {index} at the latest: to use it again, stop it, \
-                 remove its data directory, start it with \"Bootstrap\": false and register it; else stop it"
+                "this node was removed from the cluster at or before index {index}: stop it; to reuse it, remove \
+                 its data directory, start it with \"Bootstrap\": false and register it"
             ))
             .with("removed", index));
         }
@@ -96,13 +96,14 @@ impl LocalNode {
             if self.identity.is_member() {
                 return match self.lifecycle.fetch_status() {
                     Some(why) => Error::unavailable(format!(
-                        "this node has lost its state and fetches it from another member, and has not got it yet: {why}"
+                        "this node has lost its state and is still fetching it from another member: {why}"
                     )),
                     None => Error::unavailable("this node is starting: try again in a moment"),
                 };
             }
             Error::unavailable(format!(
-                "this node waits to be registered: curl -X POST http://<a member>/api/cluster/register -d '{{\"url\":\"{}\"}}'",
+                "this node is waiting to be registered: curl -X POST http://<a member>/api/cluster/register -d \
+                 '{{\"url\":\"{}\"}}'",
                 self.options.url
             ))
         })

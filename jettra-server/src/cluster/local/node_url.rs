@@ -9,16 +9,16 @@ pub fn normalize_url(text: &str) -> Result<String> {
     let public = text.rsplit('@').next().unwrap_or_default();
     let wrong =
         |why: &str| Error::bad_request(format!("url: {} {why}; it should look like http://host:8081", shown(public)));
-    let url = url::Url::parse(text).map_err(|e| wrong(&format!("is no URL ({e})")))?;
+    let url = url::Url::parse(text).map_err(|e| wrong(&format!("is not a valid URL ({e})")))?;
     if !matches!(url.scheme(), "http" | "https") {
-        return Err(wrong("has another scheme than http and https"));
+        return Err(wrong("must use http or https"));
     }
     if !matches!(url.path(), "" | "/")
         || url.query().is_some()
         || !url.username().is_empty()
         || url.password().is_some()
     {
-        return Err(wrong("has more than host and port"));
+        return Err(wrong("must contain only a scheme, host and port"));
     }
     let host = url.host_str().filter(|h| !h.is_empty()).ok_or_else(|| wrong("has no host"))?;
     Ok(format!("{}://{host}:{}", url.scheme(), url.port_or_known_default().unwrap_or(80)))

@@ -25,9 +25,11 @@ pub async fn close(lifecycle: &Lifecycle) {
     match tokio::task::spawn_blocking(move || state.durable_point()).await {
         Ok(Ok(_)) => {}
         Ok(Err(e)) => {
-            tracing::warn!(error = %e, "no durable point at the end: the log gives again what is missing")
+            tracing::warn!(error = %e, "shutdown checkpoint failed; the Raft log will be replayed at the next start")
         }
-        Err(e) => tracing::warn!(error = %e, "no durable point at the end: the log gives again what is missing"),
+        Err(e) => {
+            tracing::warn!(error = %e, "shutdown checkpoint failed; the Raft log will be replayed at the next start")
+        }
     }
     lifecycle.set_closed();
 }

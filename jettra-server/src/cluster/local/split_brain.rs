@@ -44,13 +44,14 @@ impl Claim {
         } else {
             String::new()
         };
-        format!("{empty}run {}", register_anew("http://<a member of it>", &self.url))
+        format!("{empty}run {}", register_anew("http://<a member of that cluster>", &self.url))
     }
 
     /// What to do where this node has begun a cluster of its own.
     pub fn ways_out(&self, data_dir: &str) -> String {
         format!(
-            "if it has lost its data: {}. If that other cluster is given up: stop its nodes, then start this one again",
+            "if this node has lost its data, {}. If the other cluster is no longer needed, stop its nodes, then \
+             restart this node",
             self.way_back(data_dir, true)
         )
     }
@@ -97,7 +98,7 @@ impl SplitBrainGuard {
                 from = request.from,
                 raft_id = request.to,
                 url = request.url,
-                "a member of another cluster counts this node as a member of that"
+                "another cluster counts this node as its member"
             );
         }
     }
@@ -135,7 +136,8 @@ impl SplitBrainGuard {
         let Some(claim) = self.claim() else { return Ok(()) };
         let Some(own) = self.local.identity.get().membership else { return Ok(()) };
         let message = format!(
-            "this node has begun the cluster {} of its own, and another one ({}) counts it as its member: it takes no writes: {}",
+            "this node has created its own cluster {}, but another cluster ({}) counts it as a member, so it \
+             rejects writes: {}",
             own.cluster_id,
             claim.cluster,
             claim.ways_out(&self.local.full_data_dir())

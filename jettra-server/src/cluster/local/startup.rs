@@ -38,12 +38,12 @@ pub async fn open_stores(
         let log = options.data_dir.join("log");
         let log = LogStore::open_retaining(&log, options.retain_bytes).map_err(|e| match Kind::of(&e) {
             Kind::Damage => FatalError::new(Kind::Damage, e.to_string()),
-            _ => FatalError::io(format_args!("the raft log in {} cannot be opened", log.display()), &e),
+            _ => FatalError::io(format_args!("cannot open the Raft log in {}", log.display()), &e),
         })?;
         let dir = options.data_dir.join("state");
         let store = StateStore::open(&dir, &options.storage).map_err(|e| e.fault())?;
         let known = Addresses::load(&options.data_dir).unwrap_or_else(|e| {
-            tracing::warn!(error = %e, "going on without the members' addresses: they are written again");
+            tracing::warn!(error = %e, "cannot read the members' addresses; the file will be rewritten");
             None
         });
         Ok::<_, FatalError>((log, Arc::new(store), known.unwrap_or_default()))
@@ -59,7 +59,8 @@ pub async fn open_stores(
         // A state that has something and not enough is not what a repair leaves behind.
         if applied.is_some() || others.is_empty() {
             let what = format!(
-                "the state in {} ends before index {next} and the log begins at {first}: something in between is lost",
+                "the state in {} ends before index {next}, but the log begins at {first}: the entries in between \
+                 are lost",
                 store.dir().display()
             );
             return Err(FatalError::new(Kind::Damage, what));
@@ -85,7 +86,7 @@ async fn fetch_state(
     let mut stopped = local.lifecycle.stopped();
     let fetched = tokio::select! {
         () = ask_for_state(local, membership, store, others, at_least) => Ok(()),
-        _ = stopped.wait_for(|s| *s != Stop::Running) => Err("stopped while the state was fetched".to_owned()),
+        _ = stopped.wait_for(|s| *s != Stop::Running) => Err("stopped while fetching the state".to_owned()),
     };
     local.lifecycle.set_fetch_status(None);
     fetched
@@ -98,8 +99,8 @@ async fn ask_for_state(
     others: &[Address],
     at_least: u64,
 ) {
-    tracing::warn!(at_least, "this node has no state: fetching it from another member");
-    local.lifecycle.set_fetch_status(Some("asking the other members".to_owned()));
+    tracing::warn!(at_least, "this node has no state; fetching it from another member");
+    local.lifecycle.set_fetch_status(Some("contacting the other members".to_owned()));
     let mut told = None;
     loop {
         let mut asked = others.to_vec();
@@ -113,13 +114,13 @@ async fn ask_for_state(
         for other in &asked {
             match fetch_from(local, membership, store, other, at_least).await {
                 Ok(()) => {
-                    tracing::info!(from = other.name, at = store.state().applied().index, "the state was fetched");
+                    tracing::info!(from = other.name, at = store.state().applied().index, "fetched the state");
                     return;
                 }
                 Err(why) => {
                     let why = format!("{} at {}: {why}", other.name, other.url);
                     if told.as_ref() != Some(&why) {
-                        tracing::warn!(why, "the state was not fetched, asking on");
+                        tracing::warn!(why, "failed to fetch the state; retrying");
                     }
                     local.lifecycle.set_fetch_status(Some(why.clone()));
                     told = Some(why);
@@ -168,7 +169,7 @@ fn log_is_gone(data_dir: &Path, has_promised: bool) -> Option<String> {
 /// What is said of a log that is not there any more.
 fn log_is_lost(data_dir: &Path) -> String {
     format!(
-        "the raft log in {} is gone: this node has acknowledged entries and given votes that stood there",
+        "the Raft log in {} is missing: it held this node's votes and acknowledged entries",
         data_dir.join("log").display()
     )
 }
@@ -181,7 +182,7 @@ mod tests {
     fn a_log_may_be_missing_only_before_anything_was_promised() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(log_is_gone(dir.path(), false), None);
-        assert!(log_is_gone(dir.path(), true).unwrap().contains("is gone"));
+        assert!(log_is_gone(dir.path(), true).unwrap().contains("is missing"));
         std::fs::write(dir.path().join("log.acked"), "").unwrap();
         assert!(log_is_gone(dir.path(), false).is_some());
         std::fs::create_dir(dir.path().join("log")).unwrap();

@@ -49,13 +49,13 @@ impl Admission {
                 return conflict("cluster", message);
             }
             Some(own) if request.to != 0 && request.to != own.raft_id => {
-                return conflict("target", format!("this node has raft id {}, not {}", own.raft_id, request.to));
+                return conflict("target", format!("this node has Raft id {}, not {}", own.raft_id, request.to));
             }
             Some(own) if request.from == own.raft_id => {
-                return conflict("sender", format!("this node itself has raft id {}", own.raft_id));
+                return conflict("sender", format!("the caller claims this node's own Raft id {}", own.raft_id));
             }
             None if request.to != 0 => {
-                let message = format!("this node waits to be registered, and has no raft id {}", request.to);
+                let message = format!("this node is waiting to be registered and does not have Raft id {}", request.to);
                 return Err(not_let_in("waiting", Error::unavailable(message)));
             }
             _ => {}
@@ -75,8 +75,9 @@ impl Admission {
         let options = self.local.options();
         let refused = || {
             Error::conflict(format!(
-                "the node that answers here does not know {url} as its own URL: it has AdvertiseUrl {} and listens on port \
-                 {}: use its own URL, or set AdvertiseUrl (or AllowedHosts) in its config.json to the one that others reach",
+                "this node does not recognize {url} as its own URL: it has AdvertiseUrl {} and listens on port \
+                 {}: use that URL, or set AdvertiseUrl (or AllowedHosts) in its config.json to the address that \
+                 other nodes use",
                 self.local.url(),
                 options.port
             ))

@@ -198,7 +198,9 @@ impl Dispatcher {
             }
             ClusterCall::Promote { node } => (node, Action::Promote),
             ClusterCall::Demote { node } => (node, Action::Demote),
-            ClusterCall::Upgrade { .. } => return Err(Error::internal("an upgrade has a plan of its own")),
+            ClusterCall::Upgrade { .. } => {
+                return Err(Error::internal("an upgrade cannot be planned as a membership change"));
+            }
         };
         Ok(assess(&self.local, consensus, action(self.local.known_member(&node)?.raft_id)).await)
     }

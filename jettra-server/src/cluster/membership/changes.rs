@@ -49,7 +49,7 @@ impl Changes {
     /// A place in the queue of changes.
     pub async fn lock(&self, limit: Duration) -> Result<tokio::sync::MutexGuard<'_, ()>> {
         let place = tokio::time::timeout(limit, self.queue.lock()).await;
-        place.map_err(|_| Error::busy("another change of membership is under way: try again in a moment"))
+        place.map_err(|_| Error::busy("another membership change is in progress: try again in a moment"))
     }
 
     /// Takes the queue of changes unless a change is in progress.

@@ -25,14 +25,16 @@ pub async fn identify_joiner(local: &LocalNode, consensus: &Consensus, url: &str
 fn check_joiner(local: &LocalNode, consensus: &Consensus, url: &str, info: &NodeInfo) -> Result<()> {
     if info.rpc_version != RPC_VERSION {
         return Err(Error::conflict(format!(
-            "{url} runs version {} whose calls between nodes differ from this node's: run the same version on both",
+            "{url} runs version {}, whose node-to-node protocol differs from this node's: run the same version \
+             on both",
             info.version
         )));
     }
     let level = consensus.state().feature_level();
     if info.feature_level < level {
         return Err(Error::conflict(format!(
-            "{url} runs version {}, which supports feature level {} and the cluster is at {level}: install a newer version there",
+            "{url} runs version {}, which supports feature level {}, but the cluster is at {level}: install a \
+             newer version on that node",
             info.version, info.feature_level
         )));
     }
@@ -49,7 +51,8 @@ fn check_joiner(local: &LocalNode, consensus: &Consensus, url: &str, info: &Node
         && cluster != consensus.cluster()
     {
         return Err(Error::conflict(format!(
-            "{url} belongs to another cluster ({cluster}): to move it here, stop it, remove its data directory and start it with \"Bootstrap\": false"
+            "{url} belongs to another cluster ({cluster}): to move it here, stop it, remove its data directory \
+             and start it with \"Bootstrap\": false"
         )));
     }
     let members = consensus.state().members();
@@ -63,9 +66,9 @@ fn check_joiner(local: &LocalNode, consensus: &Consensus, url: &str, info: &Node
     for member in members {
         if member.id == info.name && member.incarnation != info.incarnation {
             return Err(Error::conflict(format!(
-                "{url} calls itself {:?} like the member at {}: give it a NodeID of its own; if it is that member \
-                     with a new disk, remove the old one first: curl -X POST {}/api/cluster/deregister -d \
-                     '{{\"node\":\"{}\"}}', then register it again",
+                "{url} has the same NodeID {:?} as the member at {}: give it a unique NodeID; if it is that \
+                 member with a new disk, remove the old member first: curl -X POST {}/api/cluster/deregister -d \
+                 '{{\"node\":\"{}\"}}', then register it again",
                 info.name,
                 member.url,
                 local.url(),
@@ -75,8 +78,8 @@ fn check_joiner(local: &LocalNode, consensus: &Consensus, url: &str, info: &Node
         }
         if member.url == url && member.id != info.name {
             return Err(Error::conflict(format!(
-                "{url} is the URL of the member {:?}: give this node another one, or remove that member first: \
-                     curl -X POST {}/api/cluster/deregister -d '{{\"node\":\"{}\"}}'",
+                "{url} is the URL of the member {:?}: give the new node another URL, or remove that member \
+                 first: curl -X POST {}/api/cluster/deregister -d '{{\"node\":\"{}\"}}'",
                 member.id,
                 local.url(),
                 member.id
@@ -117,15 +120,19 @@ pub async fn send_membership(
     let url = &peer.target().url;
     let secret = shareable_secret(local, url).map_err(PeerError::Refused)?;
     let Some(mut process) = OwnProcess::greet(url, local.peers.tls()).await? else {
-        return Err(PeerError::Unproved(format!("{url} has got a cluster secret meanwhile: register it again")));
+        return Err(PeerError::Unproved(format!(
+            "{url} acquired a cluster secret during the registration: register it again"
+        )));
     };
     let there = process.who(consensus.cluster(), consensus.id(), 0).await?;
     if (&there.name, &there.incarnation, &there.instance) != (&info.name, &info.incarnation, &info.instance) {
-        return Err(PeerError::Unproved(format!("another node answers at {url} than a moment ago: register it again")));
+        return Err(PeerError::Unproved(format!(
+            "the node at {url} changed during the registration: register it again"
+        )));
     }
     let call = Envelope { body: JoinRequest { secret: Some(secret.reveal().to_owned()), ..call.body }, ..call };
     process.tell::<Value>("/raft/rpc/join", &call, limit).await?;
-    tracing::info!(url, node = info.name, "the cluster secret was handed to a process of the same user");
+    tracing::info!(url, node = info.name, "sent the cluster secret to a process of the same user");
     Ok(())
 }
 
@@ -133,7 +140,8 @@ pub async fn send_membership(
 fn shareable_secret(local: &LocalNode, url: &str) -> Result<Secret> {
     local.identity.secrets().map(|secrets| secrets.now).filter(|_| local.identity.hands_out_secret()).ok_or_else(|| {
         Error::forbidden(format!(
-            "{url} has no cluster secret and this cluster's was configured: set the same ClusterSecret there"
+            "{url} has no cluster secret, but this cluster has a configured one: set the same ClusterSecret on \
+             that node"
         ))
     })
 }
@@ -144,14 +152,14 @@ fn is_for(e: &Error, reason: &str) -> bool {
 
 /// The error where a node is to register itself.
 pub fn itself(url: &str) -> Error {
-    Error::conflict(format!("{url} is this node itself, which is a member already"))
+    Error::conflict(format!("{url} is this node itself, which is already a member"))
 }
 
 /// The error where a node was a member before.
 pub fn was_removed() -> Error {
     Error::conflict(
-        "it was a member before and was removed: stop it, remove its data directory, start it with \"Bootstrap\": false \
-         and register it again",
+        "it is a former member that was removed: stop it, remove its data directory, start it with \
+         \"Bootstrap\": false and register it again",
     )
 }
 
@@ -164,21 +172,21 @@ pub fn cannot_register(url: &str, e: PeerError) -> Error {
             Error::bad_request(format!("cannot connect to {url}: {why}"))
         }
         PeerError::Unreachable { why, .. } => Error::bad_request(format!(
-            "nothing answers at {url} ({why}): start the node with \"distributed\": true and register it again"
+            "cannot reach {url} ({why}): start the node with \"distributed\": true and register it again"
         )),
         PeerError::NoAnswer { why, .. } => {
-            Error::bad_request(format!("{url} does not answer as a JettraDB node ({why}): check the URL"))
+            Error::bad_request(format!("{url} does not respond as a JettraDB node ({why}): check the URL"))
         }
         PeerError::Unproved(why) => Error::forbidden(why),
         // It is the node that does not let this one in. The client's own credentials are right, so it is no 401.
         PeerError::NotLetIn(e) if e.code() == ErrorCode::Unauthorized => Error::forbidden(format!(
-            "{url} has another cluster secret: if it is standalone or began a cluster of its own, stop it, remove its data \
-             directory and start it with \"distributed\": true, \"Bootstrap\": false; else set the same ClusterSecret \
-             (config) or JETTRA_CLUSTER_SECRET on every node"
+            "{url} has a different cluster secret: if it is standalone or has created its own cluster, stop it, \
+             remove its data directory and start it with \"distributed\": true, \"Bootstrap\": false; otherwise \
+             set the same ClusterSecret (config) or JETTRA_CLUSTER_SECRET on every node"
         )),
         PeerError::NotLetIn(e) if is_for(&e, "cluster") => Error::conflict(format!(
-            "{url} belongs to another cluster: to move it here, stop it, remove its data directory and start it with \
-             \"Bootstrap\": false"
+            "{url} belongs to another cluster: to move it here, stop it, remove its data directory and start it \
+             with \"Bootstrap\": false"
         )),
         PeerError::Refused(e) | PeerError::NotLetIn(e) => {
             // What went wrong there, or whom it does not know, says nothing of the client here.
@@ -186,7 +194,7 @@ pub fn cannot_register(url: &str, e: PeerError) -> Error {
                 ErrorCode::Unauthorized | ErrorCode::Internal => ErrorCode::BadRequest,
                 code => code,
             };
-            Error::new(code, format!("{url} refuses: {}", e.message()))
+            Error::new(code, format!("{url} rejected the registration: {}", e.message()))
         }
     }
 }

@@ -59,7 +59,7 @@ pub async fn accept_membership(
             return Ok(json!({"status": "joined"}));
         }
         return Err(Error::conflict(format!(
-            "this node is member {} of cluster {}: remove its data directory before it joins anew",
+            "this node is member {} of cluster {}: remove its data directory before it joins again",
             membership.raft_id, membership.cluster_id
         )));
     }
@@ -81,7 +81,7 @@ pub async fn accept_membership(
 
 async fn open_or_fail(local: &LocalNode, open: impl Future<Output = std::result::Result<(), String>>) -> Result<()> {
     if let Err(e) = open.await {
-        local.lifecycle.fail(format!("the node joined but raft did not open: {e}"));
+        local.lifecycle.fail(format!("the node joined, but Raft failed to start: {e}"));
         return Err(Error::internal(e));
     }
     Ok(())
@@ -100,7 +100,7 @@ pub async fn request_registration(local: Arc<LocalNode>, peers: Vec<String>, vot
             if let Err(e) = ask_peer(&local, url, voter).await
                 && told.as_deref() != Some(e.message())
             {
-                tracing::info!(peer = url, error = e.message(), "not registered yet, asking on");
+                tracing::info!(peer = url, error = e.message(), "not registered yet; retrying");
                 told = Some(e.message().to_owned());
             }
         }

@@ -43,7 +43,7 @@ impl JoinRequests {
         {
             let mut asking = self.asking.lock();
             if asking.len() >= ASKING {
-                return Err(Error::busy("many nodes are being registered: ask again in a moment"));
+                return Err(Error::busy("too many registrations are in progress: try again in a moment"));
             }
             if !asking.insert(url.clone()) {
                 return Ok(());
@@ -63,7 +63,7 @@ impl JoinRequests {
             if let Err(e) = registered {
                 // It asks again each second.
                 node.unregistered.tell(move |times| {
-                    tracing::warn!(url, times, error = %e, "a node that asked to be registered was not");
+                    tracing::warn!(url, times, error = %e, "failed to register a node that asked to join");
                 });
             }
         });

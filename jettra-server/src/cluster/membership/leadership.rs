@@ -60,7 +60,7 @@ pub async fn stand_aside(
     }
     if !transfer_leadership(local, consensus, limit.min(Duration::from_secs(5))).await {
         return Err(Error::conflict(
-            "this node leads and no other voter could take over: try again when one has caught up",
+            "this node is the leader and no other voter could take over: try again when one has caught up",
         ));
     }
     Ok(Some(not_leading(consensus).unwrap_or(NotLeader { leader: None })))
@@ -82,7 +82,7 @@ pub async fn transfer_if_skewed(
     }
     tracing::warn!(
         apart_ms = own.abs_diff(most),
-        "most other clocks agree on another time than this node's: handing over"
+        "this node's clock differs from the majority; transferring leadership"
     );
     let agrees = |id: u64| others.iter().any(|(other, clock)| *other == id && clock.abs_diff(most) <= MAX_SKEW_MS);
     transfer_leadership_among(local, consensus, HAND_OVER, agrees).await

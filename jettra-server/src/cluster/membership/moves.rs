@@ -38,10 +38,10 @@ pub async fn announce_move(local: Arc<LocalNode>, consensus: Arc<Consensus>, pee
                 Err(PeerError::Refused(e) | PeerError::NotLetIn(e))
                     if e.code() != ErrorCode::Unavailable && refused.as_deref() != Some(e.message()) =>
                 {
-                    tracing::warn!(peer = url, error = e.message(), "a member does not believe that this node is here");
+                    tracing::warn!(peer = url, error = e.message(), "a member rejected this node's URL");
                     refused = Some(e.message().to_owned());
                 }
-                Err(e) => tracing::debug!(peer = url, error = %e, "not told yet where this node is"),
+                Err(e) => tracing::debug!(peer = url, error = %e, "failed to announce this node's URL; retrying"),
                 Ok(_) => {}
             }
         }
@@ -89,7 +89,7 @@ async fn send_move(local: &LocalNode, consensus: &Consensus, url: &str) -> std::
 pub async fn check_move(local: &LocalNode, raft_id: u64, url: &str) -> Result<()> {
     let url = normalize_url(url)?;
     let member = local.members()?.into_iter().find(|doc| doc.raft_id == raft_id);
-    let member = member.ok_or_else(|| Error::conflict(format!("there is no member with the raft id {raft_id}")))?;
+    let member = member.ok_or_else(|| Error::conflict(format!("no member has Raft id {raft_id}")))?;
     prove_move(local, &member, &url).await?;
     local.peers.note_moved(raft_id, &url);
     Ok(())
@@ -110,7 +110,7 @@ async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()>
         other => Error::from(other),
     })?;
     if !is_it(&here) {
-        return Err(Error::conflict(format!("another node than member {:?} answers at {url}", doc.id)));
+        return Err(Error::conflict(format!("the node at {url} is not member {:?}", doc.id)));
     }
     if doc.url != url
         && let Ok(there) = at(&doc.url).who().await
@@ -118,8 +118,8 @@ async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()>
         && there.instance != here.instance
     {
         return Err(Error::conflict(format!(
-            "two nodes run on copies of the data directory of {:?}, at {} and at {url}: stop the one at {url}, and \
-                 never start a copy beside its original",
+            "two nodes are running on copies of the data directory of {:?}, at {} and at {url}: stop the one at \
+             {url}, and never run a copy while the original is running",
             doc.id, doc.url
         )));
     }
@@ -145,7 +145,7 @@ pub async fn follow_moves(
         match prove_move(&changes.local, &doc, &url).await {
             Ok(()) => proved.push((doc, url)),
             Err(e) => {
-                tracing::warn!(node = doc.id, url, error = %e, "a member is not where it said that it is");
+                tracing::warn!(node = doc.id, url, error = %e, "failed to verify a member's new URL");
                 changes.local.peers.forget_move(doc.raft_id, &url);
             }
         }

@@ -41,7 +41,7 @@ pub async fn deregister(
     // It hears nothing more of the cluster: tell it. If it is away, members tell it when it calls.
     let (peer, call) = call_to(&changes.local, &consensus, &doc, json!({"index": consensus.applied_index()}));
     let told = peer.call_json::<Value>("/raft/rpc/removed", &call, Duration::from_secs(1)).await;
-    tracing::info!(node = doc.id, told = told.is_ok(), "removed from the cluster");
+    tracing::info!(node = doc.id, told = told.is_ok(), "removed a member from the cluster");
     Ok(Ok(json!({"status": "deregistered"})))
 }
 
@@ -80,7 +80,8 @@ pub async fn stop_node(
             Err(PeerError::NoAnswer { url, why }) => {
                 // Asking again would come to the same.
                 return Err(Error::conflict(format!(
-                    "{url} takes connections, and does not answer ({why}): it may still run; end its process on its machine"
+                    "{url} accepts connections but does not respond ({why}): it may still be running; stop its \
+                     process on its machine"
                 )));
             }
             Err(_) => {
@@ -99,7 +100,7 @@ pub async fn stop_standalone(changes: &Changes, node: &str, principal: &str, dry
     let doc = changes.local.known_member(node)?;
     let (before, after) = (Quorum::new(1, 1), Quorum::new(1, 0));
     if dry_run {
-        let reason = format!("{} is standalone: nothing is served until it is started again", doc.id);
+        let reason = format!("{} is standalone: the database is unavailable until the node is restarted", doc.id);
         return Ok(json!({"allowed": true, "before": before, "after": after, "reason": reason}));
     }
     changes.events.record_request(principal, "stop", &doc.id).await;
@@ -132,7 +133,8 @@ pub async fn pause_node(
     if !transfer_leadership(&changes.local, &consensus, limit.min(Duration::from_secs(5))).await {
         set_paused(changes, &doc, false).await?;
         return Err(Error::conflict(
-            "this node leads and no other voter could take over: try again when one has caught up, see GET /api/cluster",
+            "this node is the leader and no other voter could take over: try again when one has caught up (see \
+             GET /api/cluster)",
         ));
     }
     Ok(Ok(json!({"status": "paused"})))
@@ -179,5 +181,5 @@ pub async fn transfer_to(
             return Ok(done());
         }
     }
-    Err(Error::timeout(format!("{:?} did not take over in time: see GET /api/cluster for who leads", doc.id)))
+    Err(Error::timeout(format!("{:?} did not take over in time: see GET /api/cluster for the current leader", doc.id)))
 }

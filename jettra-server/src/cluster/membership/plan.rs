@@ -80,13 +80,13 @@ impl Verdict {
 
     fn into_error(self) -> Error {
         let detail = |q: Quorum| serde_json::to_value(q).unwrap_or_default();
-        let mut message = format!("refused: {} (now: {}; then: {})", self.reason, self.before, self.after);
+        let mut message = format!("rejected: {} (before: {}; after: {})", self.reason, self.before, self.after);
         if let Some(next) = &self.next {
             message.push_str("; next: ");
             message.push_str(next);
         }
         if self.forceable {
-            message.push_str("; or repeat it with \"force\":true");
+            message.push_str("; or retry with \"force\":true");
         }
         let error = Error::new(self.code, message);
         let error = error.with("before", detail(self.before)).with("after", detail(self.after));
@@ -102,7 +102,8 @@ impl Verdict {
             return self;
         }
         let reason =
-            "no majority of the voters is active, and it has to confirm this: start one again first".to_owned();
+            "this change needs a majority of the voters, and too few are active: start an inactive voter first"
+                .to_owned();
         Verdict { allowed: false, forceable: false, code: ErrorCode::NoLeader, reason, ..self }
     }
 }
@@ -113,19 +114,21 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
     let (before, after) = (view.quorum(), then.quorum());
     let name = |id: u64| view.member(id).map_or_else(|| format!("raft id {id}"), |m| m.id.clone());
     let (what, target) = match action {
-        Action::Add => ("adding it".to_owned(), None),
-        Action::AddReplica => ("adding it as a read replica, which does not count,".to_owned(), None),
+        Action::Add => ("adding the node".to_owned(), None),
+        Action::AddReplica => ("adding the node as a read replica, which does not vote,".to_owned(), None),
         Action::Promote(id) => (format!("promoting {}", name(id)), Some(id)),
         Action::Demote(id) => (format!("demoting {}", name(id)), Some(id)),
-        Action::Keep => ("it is a member already, so nothing changes: that".to_owned(), None),
-        Action::Lead(id) => (format!("handing leadership to {}", name(id)), Some(id)),
+        Action::Keep => ("the node is already a member, so registering it".to_owned(), None),
+        Action::Lead(id) => (format!("transferring leadership to {}", name(id)), Some(id)),
         Action::Stop(id) => (format!("stopping {}", name(id)), Some(id)),
         Action::Remove(id) => (format!("removing {}", name(id)), Some(id)),
         Action::Pause(id) => (format!("pausing {}", name(id)), Some(id)),
         Action::Resume(id) => (format!("resuming {}", name(id)), Some(id)),
     };
-    let counts =
-        format!("{what} leaves {} of {} voters active, {} are a majority", after.active, after.voters, after.majority);
+    let counts = format!(
+        "{what} leaves {} of {} voters active, and a majority is {}",
+        after.active, after.voters, after.majority
+    );
     let done = Verdict {
         allowed: true,
         before,
@@ -155,8 +158,9 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
     }
     if let Action::Promote(_) = action {
         let silent = !target.voter && !target.active();
-        let reason = format!("{what} is not possible now: it is not heard, and its vote would be needed and not come");
-        let next = Some(format!("start {} at {} again", target.id, target.url));
+        let reason =
+            format!("{what} is not possible now: it is unreachable, and its vote would count toward the majority");
+        let next = Some(format!("start {} at {}", target.id, target.url));
         return if silent { Verdict { next, ..refuse(reason, ErrorCode::Conflict, false) } } else { done };
     }
     let takes_its_vote = matches!(action, Action::Remove(_) | Action::Demote(_));
@@ -166,24 +170,24 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
     }
     let hands_over = target.leads && (takes_its_vote || matches!(action, Action::Pause(_)));
     if after.voters == 0 {
-        return refuse(format!("{what} leaves no voter: it is the last one"), ErrorCode::QuorumAtRisk, false);
+        return refuse(format!("{what} would remove the last voter"), ErrorCode::QuorumAtRisk, false);
     }
     if !after.holds() && !matches!(action, Action::Pause(_)) {
         // A change of membership is committed by the new majority, too: without one it could not be finished.
         let forceable = matches!(action, Action::Stop(_));
-        return refuse(format!("{counts}: writing would stop"), ErrorCode::QuorumAtRisk, forceable);
+        return refuse(format!("{counts}: writes would stop"), ErrorCode::QuorumAtRisk, forceable);
     }
     let electable = |view: &MembershipView| view.voters().any(|m| m.active() && !m.paused);
     if electable(view) && !electable(&then) {
         let forceable = !matches!(action, Action::Pause(_) | Action::Demote(_));
         return refuse(
-            format!("{what} leaves no voter that may lead: the others are paused or silent"),
+            format!("{what} leaves no voter that can be elected: the others are paused or unreachable"),
             ErrorCode::QuorumAtRisk,
             forceable,
         );
     }
     if hands_over && !view.voters().any(|m| !m.leads && why_not_lead(m).is_none()) {
-        let reason = format!("{what} is not possible now: it leads, and no other voter has caught up to take over");
+        let reason = format!("{what} is not possible now: it is the leader, and no other voter has caught up");
         return refuse(reason, ErrorCode::Conflict, false);
     }
     done
@@ -230,7 +234,7 @@ pub fn why_not_lead(member: &MemberState) -> Option<&'static str> {
         return Some("is paused");
     }
     if !member.active() || member.silence.is_none_or(|s| s >= HEARD) {
-        return Some("is not heard");
+        return Some("is unreachable");
     }
     if member.lag.is_none_or(|lag| lag > CAUGHT_UP) {
         return Some("is behind");
@@ -243,16 +247,17 @@ fn next_to_lead(target: &MemberState, url: &str) -> String {
     let MemberState { id, url: at, .. } = target;
     if !target.voter && target.replica {
         return format!(
-            "let {id} vote first, then hand over: curl -X POST {url}/api/cluster/promote -d '{{\"node\":\"{id}\"}}'"
+            "promote {id}, then transfer leadership: curl -X POST {url}/api/cluster/promote -d \
+             '{{\"node\":\"{id}\"}}'"
         );
     }
     if target.voter && target.paused {
-        return format!("let {id} lead again: curl -X POST {url}/api/cluster/resume -d '{{\"node\":\"{id}\"}}'");
+        return format!("resume {id}: curl -X POST {url}/api/cluster/resume -d '{{\"node\":\"{id}\"}}'");
     }
     if !target.active() {
-        return format!("start {id} at {at} again");
+        return format!("start {id} at {at}");
     }
-    format!("wait until {id} has caught up, look at its lag: curl {url}/api/cluster")
+    format!("wait until {id} has caught up; check its lag: curl {url}/api/cluster")
 }
 
 /// What would make a refused action possible.
@@ -260,8 +265,8 @@ fn next_step(view: &MembershipView, target: Option<u64>, url: &str) -> String {
     let others = || view.voters().filter(|m| Some(m.raft_id) != target);
     let call = |call: &str, id: &str| format!("curl -X POST {url}/api/cluster/{call} -d '{{\"node\":\"{id}\"}}'");
     if let Some(silent) = others().find(|m| !m.active()) {
-        let since = silent.silence.map_or_else(String::new, |s| format!(", silent for {} s,", s.as_secs()));
-        let start = format!("start {} at {}{since} again", silent.id, silent.url);
+        let since = silent.silence.map_or_else(String::new, |s| format!(" (unreachable for {} s)", s.as_secs()));
+        let start = format!("start {} at {}{since}", silent.id, silent.url);
         // Without a majority nothing is removed.
         return match view.quorum().holds() {
             true => format!("{start}, or remove it: {}", call("deregister", &silent.id)),
@@ -269,14 +274,14 @@ fn next_step(view: &MembershipView, target: Option<u64>, url: &str) -> String {
         };
     }
     if let Some(paused) = others().find(|m| m.paused) {
-        return format!("let {} lead again: {}", paused.id, call("resume", &paused.id));
+        return format!("resume {}: {}", paused.id, call("resume", &paused.id));
     }
     if view.voters().count() < 3 {
         return format!(
             "add a node: curl -X POST {url}/api/cluster/register -d '{{\"url\":\"http://<host>:<port>\"}}'"
         );
     }
-    format!("look at the members and their lag: curl {url}/api/cluster")
+    format!("check the members and their lag: curl {url}/api/cluster")
 }
 
 #[cfg(test)]
@@ -330,7 +335,7 @@ mod tests {
         );
         let error = refused.into_error();
         assert_eq!(error.code(), ErrorCode::QuorumAtRisk);
-        assert!(error.message().contains("now: 3 voters, 2 active, 2 are a majority, 0 can be lost"), "{error}");
+        assert!(error.message().contains("before: 3 voters, 2 active, 2 are a majority, 0 can be lost"), "{error}");
         assert!(judge(&all, Action::Stop(3)).allowed, "it is down already");
         assert!(judge(&all, Action::Remove(3)).allowed);
         assert!(!judge(&all, Action::Remove(1)).allowed);
@@ -392,7 +397,7 @@ mod tests {
         assert_eq!(promoted.after, Quorum { voters: 4, active: 4, majority: 3, failure_tolerance: 1 });
         all.members[3].status = Status::Inactive;
         let silent = judge(&all, Action::Promote(4));
-        assert!(!silent.allowed && !silent.forceable && silent.reason.contains("is not heard"), "{}", silent.reason);
+        assert!(!silent.allowed && !silent.forceable && silent.reason.contains("is unreachable"), "{}", silent.reason);
         assert!(judge(&all, Action::Promote(2)).allowed, "it votes already");
     }
 

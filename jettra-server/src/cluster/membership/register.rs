@@ -59,8 +59,8 @@ fn joiners_url(local: &LocalNode, url: &str) -> Result<String> {
     let url = normalize_url(url)?;
     if local.tls.server().is_some() && url.starts_with("http:") {
         return Err(Error::bad_request(format!(
-            "url: {url} is called in the clear, and this cluster speaks TLS: start that node with TlsCert (jettra-server \
-                 certs makes one) and register its https URL"
+            "url: {url} does not use TLS, but this cluster does: start that node with TlsCert (jettra-server \
+             certs creates a certificate) and register its https URL"
         )));
     }
     Ok(url)
@@ -150,8 +150,8 @@ pub async fn register(
             }
             Joined::Waiting { name, why } => {
                 let message = format!(
-                    "the node was registered and then gone ({why}): it goes on as soon as it answers; to give it up: \
-                         curl -X POST {}/api/cluster/deregister -d '{{\"node\":\"{name}\"}}'",
+                    "the node was registered but then became unreachable ({why}): the join continues when it \
+                     responds; to cancel it: curl -X POST {}/api/cluster/deregister -d '{{\"node\":\"{name}\"}}'",
                     changes.local.url()
                 );
                 return Ok(
@@ -161,7 +161,7 @@ pub async fn register(
         },
         Err(_) => changes.local.find_member(&url)?.map(|doc| doc.id),
     };
-    let message = "the node is catching up, and is what it is to be when it has: watch lagEntries in GET /api/cluster";
+    let message = "the node will assume its role when it has caught up: watch lagEntries in GET /api/cluster";
     let mut answer = json!({"status": "joining", "message": message});
     if let Some(name) = name {
         answer["node"] = serde_json::to_value(member_view(&changes.local, &name)?).unwrap_or_default();
@@ -185,7 +185,7 @@ pub async fn join_node(
     let (raft_id, existed) = match changes.writer.propose(op).await? {
         Answer::Member { raft_id, existed } => (raft_id, existed),
         _ => {
-            let what = "a registration was answered as something else: this is a fault of this version";
+            let what = "unexpected result of a registration: this is a bug";
             return Err(Error::internal(what));
         }
     };
@@ -233,8 +233,9 @@ pub async fn wait_until_joined(local: &LocalNode, consensus: &Consensus, member:
         }
         if let Some(not) = not_leading(consensus) {
             return Err(Error::no_leader(format!(
-                "leadership moved to {} while the node was joining: it goes on there, see GET /api/cluster",
-                not.leader.map_or_else(|| "nobody yet".to_owned(), |(_, m)| m.name)
+                "leadership moved to {} while the node was joining: the new leader continues the join; see GET \
+                 /api/cluster",
+                not.leader.map_or_else(|| "an unknown node".to_owned(), |(_, m)| m.name)
             )));
         }
         if local.find_member(member)?.is_none_or(|m| m.raft_id != raft_id) {
@@ -254,11 +255,11 @@ fn moved_role_conflict(local: &LocalNode, info: &NodeInfo, voter: Option<bool>) 
 fn role_conflict(local: &LocalNode, doc: &MemberDoc, voter: Option<bool>) -> Option<Error> {
     let (is, call) = match voter {
         Some(true) if doc.replica => ("a read replica", "promote"),
-        Some(false) if !doc.replica => ("a member that votes", "demote"),
+        Some(false) if !doc.replica => ("a voter", "demote"),
         _ => return None,
     };
     Some(Error::conflict(format!(
-        "{:?} is {is} already; to change that: curl -X POST {}/api/cluster/{call} -d '{{\"node\":\"{}\"}}'",
+        "{:?} is already {is}; to change that: curl -X POST {}/api/cluster/{call} -d '{{\"node\":\"{}\"}}'",
         doc.id,
         local.url(),
         doc.id

@@ -39,7 +39,7 @@ pub async fn promote(
     match tokio::time::timeout(limits::JOIN.min(limit), waiting).await {
         Ok(done) => done.map(|()| json!({"status": "promoted"})),
         Err(_) => {
-            let message = "it will vote when it has caught up: watch lagEntries in GET /api/cluster";
+            let message = "the node will vote when it has caught up: watch lagEntries in GET /api/cluster";
             Ok(json!({"status": "joining", "message": message}))
         }
     }

@@ -14,8 +14,9 @@ use crate::state::Op;
 const ASK: Duration = Duration::from_secs(2);
 
 /// The remedy for members that cannot communicate because their RPC versions differ.
-pub const FULL_STOP: &str = "a rolling upgrade between these versions is not possible, and no data is lost: stop \
-    all nodes, install the same version on each, start them all, then run jettra-shell -c \"cluster upgrade\"";
+pub const FULL_STOP: &str = "a rolling upgrade between these versions is not possible, and no data is lost: \
+    stop all nodes, install the same version on each, start them all, then run \
+    jettra-shell -c \"cluster upgrade\"";
 
 /// What a member said of itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,7 +78,7 @@ async fn ask_support(local: &LocalNode, consensus: &Consensus) -> Result<Vec<Sup
             let told = match tokio::time::timeout(ASK, peer.who()).await {
                 Ok(Ok(info)) => Ok((info.version, info.feature_level)),
                 Ok(Err(e)) => Err(e.to_string()),
-                Err(_) => Err(format!("nothing within {} s", ASK.as_secs())),
+                Err(_) => Err(format!("no response within {} s", ASK.as_secs())),
             };
             Support { id: doc.id, url: doc.url, told }
         });
@@ -89,20 +90,21 @@ async fn ask_support(local: &LocalNode, consensus: &Consensus) -> Result<Vec<Sup
 
 /// The level that the cluster goes to.
 fn decide(now: u64, wanted: Option<u64>, members: &[Support]) -> Result<u64> {
-    let refuse = |why: String| Err(Error::conflict(format!("the feature level stays {now}: {why}")));
+    let refuse = |why: String| Err(Error::conflict(format!("the feature level remains {now}: {why}")));
     let mut highest = u64::MAX;
     for member in members {
         match &member.told {
             Err(why) => {
                 let Support { id, url, .. } = member;
                 return refuse(format!(
-                    "{id:?} at {url} did not tell what it supports ({why}): start it, or deregister it"
+                    "{id:?} at {url} did not report its feature level ({why}): start it, or deregister it"
                 ));
             }
             Ok((version, level)) => {
                 if wanted.is_some_and(|wanted| wanted > *level) {
                     return refuse(format!(
-                        "{:?} runs version {version}, which supports {level} at most: upgrade that node first",
+                        "{:?} runs version {version}, which supports at most level {level}: upgrade that node \
+                         first",
                         member.id
                     ));
                 }
@@ -112,7 +114,7 @@ fn decide(now: u64, wanted: Option<u64>, members: &[Support]) -> Result<u64> {
     }
     let level = wanted.unwrap_or(highest).max(now);
     if wanted.is_some_and(|wanted| wanted < now) {
-        return refuse(format!("it is never lowered (asked for {})", wanted.unwrap_or_default()));
+        return refuse(format!("it cannot be lowered (requested {})", wanted.unwrap_or_default()));
     }
     Ok(level)
 }

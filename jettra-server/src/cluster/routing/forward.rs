@@ -71,7 +71,7 @@ impl Forwarder {
             };
             if !call.forward {
                 // Raft remembers a leader that is dead: nobody is sent there.
-                let nobody = || Error::no_leader("no leader is known to this node now: try again, or ask another node");
+                let nobody = || Error::no_leader("no leader is known to this node: try again, or use another node");
                 return Err(if consensus.standing().1.is_some() { not_leader(&not) } else { nobody() });
             }
             match not.leader {
@@ -93,7 +93,7 @@ impl Forwarder {
                             return Err(if doubt { Error::in_doubt(e.message()) } else { e });
                         }
                         Err(PeerError::NoAnswer { url, why }) if !repeatable => {
-                            return Err(Error::in_doubt(&format!("no answer from the leader at {url}: {why}")));
+                            return Err(Error::in_doubt(&format!("no response from the leader at {url}: {why}")));
                         }
                         Err(e) => {
                             doubt |= match &e {
@@ -117,7 +117,8 @@ impl Forwarder {
     /// Clients are told little of what nodes say to each other about who they are: so it stands in the log.
     fn note_distrust(&self, member: &Member, e: &PeerError) {
         let (url, why) = (member.url.clone(), e.to_string());
-        self.distrust.tell(move |times| tracing::warn!(url, why, times, "the leader does not let this node in"));
+        self.distrust
+            .tell(move |times| tracing::warn!(url, why, times, "the leader rejected a session with this node"));
     }
 
     async fn send(
@@ -163,7 +164,7 @@ impl Forwarder {
                 if !repeatable && !was_silent {
                     tokio::time::sleep(2 * timings.election_max).await;
                 }
-                return format!("{name} leads now");
+                return format!("{name} is now the leader");
             }
             consensus.changed(timings.heartbeat).await;
         }
@@ -181,7 +182,7 @@ fn never_begun(e: &Error) -> bool {
 }
 
 pub fn not_leader(not: &NotLeader) -> Error {
-    let error = Error::new(ErrorCode::NotLeader, "this node does not lead: send the request to the leader");
+    let error = Error::new(ErrorCode::NotLeader, "this node is not the leader: send the request to the leader");
     match &not.leader {
         Some((_, member)) => error.with("leader", member.name.clone()).with("leaderUrl", member.url.clone()),
         None => error,

@@ -55,5 +55,5 @@ pub enum Forwarded {
 }
 
 pub fn wrong_answer() -> Error {
-    Error::internal("the leader answered with something else than was asked")
+    Error::internal("the leader returned an unexpected type of response")
 }

@@ -34,7 +34,9 @@ pub async fn check_forwarded_permission(
     let applied = consensus.state().applied();
     let base = applied.rev - applied.index.unwrap_or(applied.rev);
     if !consensus.wait_applied(by.rev.saturating_sub(base), limit.min(KNOWS)).await {
-        return Err(Error::unavailable("this node does not know the user's last change yet: try again in a moment"));
+        return Err(Error::unavailable(
+            "this node has not applied the latest change to the user yet: try again in a moment",
+        ));
     }
     check_permission(local, Some(by))
 }

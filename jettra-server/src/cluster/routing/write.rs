@@ -82,7 +82,8 @@ impl Writer {
             && command.op.modifies_staging()
         {
             return Err(Error::conflict(
-                "this is the staging area of a restore: wait until the restore is complete, or drop it to cancel the restore",
+                "this is the staging area of a restore: wait until the restore is complete, or drop it to cancel \
+                 the restore",
             ));
         }
         Ok(())
@@ -156,8 +157,8 @@ impl Writer {
             return Ok(());
         }
         Err(Error::conflict(format!(
-            "this needs feature level {needed} and the cluster is at {level}: once all members run a version that supports \
-             it, raise it: curl -X POST {}/api/cluster/upgrade",
+            "this needs feature level {needed}, but the cluster is at {level}: when all members run a version \
+             that supports it, raise the level: curl -X POST {}/api/cluster/upgrade",
             self.local.url()
         ))
         .with("featureLevel", level))
@@ -174,7 +175,7 @@ impl Writer {
         // What the log holds every node must be able to apply.
         let unstamped = bytes::Bytes::copy_from_slice(raw.get().as_bytes());
         let decoded = Command::decode(&unstamped);
-        let (command, _) = decoded.map_err(|e| Error::bad_request(format!("the forwarded command: {e}")))?;
+        let (command, _) = decoded.map_err(|e| Error::bad_request(format!("invalid forwarded command: {e}")))?;
         if who.principal != NODE_PRINCIPAL {
             check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
             self.disk.check_leader_space(consensus, command.op.brings_in())?;
@@ -199,5 +200,5 @@ fn anew(command: &Command, attempt: u64) -> Result<String> {
 }
 
 fn not_json(e: serde_json::Error) -> Error {
-    Error::internal(format!("a command that is no JSON: {e}"))
+    Error::internal(format!("the command is not valid JSON: {e}"))
 }

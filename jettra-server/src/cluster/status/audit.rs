@@ -61,7 +61,7 @@ impl AuditLog {
     pub fn record<T>(self: &Arc<Self>, call: &Call, audited: AuditedAction, answered: &Result<T>) {
         let (action, target) = audited;
         let outcome = answered.as_ref().map_or_else(|e| e.code().as_str(), |_| "ok");
-        tracing::info!(user = call.principal, action, target, outcome, "asked to change");
+        tracing::info!(user = call.principal, action, target, outcome, "administrative request");
         let level = self.local.state().map_or(0, |state| state.feature_level());
         if level < feature::AUDIT {
             return;
@@ -77,7 +77,7 @@ impl AuditLog {
         let node = self.clone();
         tokio::spawn(async move {
             if let Err(e) = node.writer.commit(&Call::internal(EVENT_TIMEOUT), &Command::new(Op::Audit(entry))).await {
-                tracing::warn!(error = %e, "the line before is not in the audit log");
+                tracing::warn!(error = %e, "failed to write an entry to the audit log");
             }
         });
     }

@@ -48,7 +48,8 @@ impl EventLog {
     pub async fn record(&self, event: NewEvent) {
         let key = crate::sys::random::hex::<16>();
         if let Err(e) = self.write(&Call::internal(EVENT_TIMEOUT), key, &event).await {
-            tracing::warn!(event = event.message, kind = event.kind.as_str(), error = %e, "an event is not in the journal");
+            let (kind, event) = (event.kind.as_str(), &event.message);
+            tracing::warn!(event, kind, error = %e, "failed to write to the cluster event log");
         }
     }
 
@@ -93,11 +94,11 @@ pub async fn recent_events(consensus: &Consensus) -> Vec<ClusterEvent> {
     match tokio::task::spawn_blocking(move || state.newest_events(RECENT)).await {
         Ok(Ok(events)) => events,
         Ok(Err(e)) => {
-            tracing::warn!(error = %e, "the journal cannot be read");
+            tracing::warn!(error = %e, "cannot read the cluster event log");
             Vec::new()
         }
         Err(e) => {
-            tracing::warn!(error = %e, "the journal cannot be read");
+            tracing::warn!(error = %e, "cannot read the cluster event log");
             Vec::new()
         }
     }

@@ -185,15 +185,18 @@ impl Renderer {
         }
         let quorum = view.quorum();
         let counted =
-            format!("{} of {} voters are heard and {} are needed", quorum.active, quorum.voters, quorum.majority);
+            format!("{} of {} voters are reachable and {} are needed", quorum.active, quorum.voters, quorum.majority);
         Some(match view.members.iter().find(|member| member.leads) {
             Some(led) if led.raft_id == picture.id => format!("none: no majority follows this node: {counted}"),
             Some(led) => match consensus.contact().silence_of(led.raft_id) {
                 Some(silence) => {
                     let (id, url) = (&led.id, &led.url);
-                    format!("none: {id} at {url}, which led, has been silent for {} s: {counted}", silence.as_secs())
+                    format!(
+                        "none: the last leader, {id} at {url}, has been unreachable for {} s: {counted}",
+                        silence.as_secs()
+                    )
                 }
-                None => format!("none was heard since this node started: {counted}"),
+                None => format!("none since this node started: {counted}"),
             },
             None => format!("none is known: {counted}"),
         })
@@ -276,7 +279,7 @@ impl Renderer {
 pub fn node_view(local: &LocalNode, doc: &MemberDoc) -> Result<NodeView> {
     let (picture, _, view) = observe(local, local.consensus()?.as_ref());
     let fact = view.member(doc.raft_id);
-    let fact = fact.ok_or_else(|| Error::conflict(format!("{:?} was removed meanwhile", doc.id)))?;
+    let fact = fact.ok_or_else(|| Error::conflict(format!("{:?} was removed during the request", doc.id)))?;
     Ok(node(&picture, doc, fact, local.peers.hearing.silence(doc.raft_id)))
 }
 

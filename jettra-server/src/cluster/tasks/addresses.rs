@@ -18,7 +18,7 @@ const EVERY: Duration = Duration::from_secs(1);
 pub(super) struct AddressRecorder(Option<Addresses>);
 
 impl PeriodicTask for AddressRecorder {
-    const NAME: &'static str = "what keeps the members' addresses";
+    const NAME: &'static str = "the task that stores the members' addresses";
 
     fn due(&self) -> Due {
         Due::Every(EVERY)
@@ -37,7 +37,7 @@ impl PeriodicTask for AddressRecorder {
         let written = tokio::task::spawn_blocking(move || crate::sys::files::write(&path, &content?)).await;
         match written.map_err(io::Error::other).flatten() {
             Ok(()) => self.0 = Some(now),
-            Err(e) => tracing::warn!(error = %e, "the members' addresses could not be written down, trying again"),
+            Err(e) => tracing::warn!(error = %e, "failed to store the members' addresses; retrying"),
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) struct Backups {
 }
 
 impl PeriodicTask for Backups {
-    const NAME: &'static str = "what makes backups";
+    const NAME: &'static str = "the backup task";
 
     fn due(&self) -> Due {
         Due::Every(INTERVAL)
@@ -51,7 +51,7 @@ impl PeriodicTask for Backups {
         if every.is_zero() {
             self.failed = None;
             if is_maker && is_alarmed(&events) {
-                is_over(cx, "no backups are made by themselves any more").await;
+                is_over(cx, "scheduled backups were disabled").await;
             }
             return;
         }
@@ -66,14 +66,14 @@ impl PeriodicTask for Backups {
             Ok(()) => {
                 self.failed = None;
                 if is_alarmed(&events) {
-                    is_over(cx, "backups are made again").await;
+                    is_over(cx, "scheduled backups are succeeding again").await;
                 }
             }
             Err(e) => {
                 self.failed = Some(Instant::now());
                 let name = cx.local.name();
-                let message = format!("{name} could not make the backup that is due: {}", e.message());
-                tracing::warn!(error = %e, "the backup that is due cannot be made");
+                let message = format!("{name} failed to create a scheduled backup: {}", e.message());
+                tracing::warn!(error = %e, "failed to create a scheduled backup");
                 if !is_alarmed(&events) {
                     cx.events.record(NewEvent::new(EventKind::Alarm, message).with("alarm", BACKUP_FAILED)).await;
                 }
@@ -102,7 +102,7 @@ async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     let what = what(consensus);
     let made = cx.backups.write(consensus.state(), consensus.cluster().to_owned(), None, &what, now_ms).await?;
     let name = cx.local.name();
-    let message = format!("{name} made the backup {} of {} documents", made.file, made.documents);
+    let message = format!("{name} created the backup {} of {} documents", made.file, made.documents);
     let event = NewEvent::new(EventKind::Backup, message).node(name).with("file", made.file).with(BEGUN, now_ms);
     cx.events.record(event.with("bytes", made.bytes).with("documents", made.documents)).await;
     Ok(())
@@ -118,7 +118,7 @@ fn tidy(cx: &TaskContext, what: &str, made: &[LastBackup], events: &[ClusterEven
         if let Ok(path) = cx.backups.path(name)
             && let Err(e) = std::fs::remove_file(&path)
         {
-            tracing::warn!(path = %path.display(), error = %e, "a backup that is not kept cannot be removed");
+            tracing::warn!(path = %path.display(), error = %e, "failed to remove an expired backup");
         }
     }
 }

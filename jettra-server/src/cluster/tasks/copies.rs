@@ -36,7 +36,7 @@ pub(super) struct Copies {
 }
 
 impl PeriodicTask for Copies {
-    const NAME: &'static str = "what copies backups";
+    const NAME: &'static str = "the backup upload task";
 
     fn due(&self) -> Due {
         Due::After(self.pause)
@@ -51,7 +51,7 @@ impl PeriodicTask for Copies {
         }
         if self.to.is_empty() {
             self.pause = LOOK;
-            return end_alarm(cx, consensus, "backups are copied nowhere").await;
+            return end_alarm(cx, consensus, "copying backups to a bucket was disabled").await;
         }
         let what = what(consensus);
         let own = own_files(cx, &what);
@@ -63,12 +63,12 @@ impl PeriodicTask for Copies {
         match copy(cx, consensus, &self.to, own, keep(&settings)).await {
             Ok(known) => {
                 (self.known, self.failed) = (known, None);
-                end_alarm(cx, consensus, "backups are copied again").await;
+                end_alarm(cx, consensus, "backups are being copied to the bucket again").await;
             }
             Err(why) => {
                 self.failed = Some(Instant::now());
                 let name = cx.local.name();
-                tracing::warn!(error = why, "backups cannot be copied");
+                tracing::warn!(error = why, "failed to copy backups to the bucket");
                 if !is_alarmed(cx, consensus).await {
                     let event = NewEvent::new(EventKind::Alarm, format!("{name} could not copy its backups: {why}"));
                     cx.events.record(event.node(name).with("alarm", BACKUP_NOT_COPIED)).await;
@@ -111,7 +111,7 @@ async fn copy(
     for name in there.iter().filter(|name| !retained.contains(name.as_str())) {
         if let Err(why) = bucket.remove(name).await {
             // All that is to be there is there.
-            tracing::warn!(error = why, name, "an old copy of a backup cannot be removed");
+            tracing::warn!(error = why, name, "failed to remove an expired backup from the bucket");
         }
     }
     // A pending file displaces an older copy only once it is logged.

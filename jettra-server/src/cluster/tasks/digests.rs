@@ -101,7 +101,7 @@ impl Default for Comparison {
 }
 
 impl PeriodicTask for Comparison {
-    const NAME: &'static str = "what compares the members";
+    const NAME: &'static str = "the digest comparison";
 
     fn due(&self) -> Due {
         Due::Every(EVERY)
@@ -167,7 +167,7 @@ async fn propose(cx: &TaskContext, forward: bool) -> bool {
     match cx.writer.submit(&call, &Command::new(Op::DigestCheck)).await {
         Ok(_) => true,
         Err(e) => {
-            tracing::debug!(error = %e, "no digest check now, trying again");
+            tracing::debug!(error = %e, "failed to propose a digest check; retrying");
             false
         }
     }
@@ -237,7 +237,7 @@ async fn judge(cx: &TaskContext, consensus: &Arc<Consensus>, round: Round, shown
     let differs: BTreeSet<(String, String)> =
         found.iter().flat_map(|d| d.nodes.iter().map(|node| (node.clone(), names[&d.collection].clone()))).collect();
     for (node, collection) in &differs {
-        tracing::error!(node, collection, index = round.check.index, "a member holds something else");
+        tracing::error!(node, collection, index = round.check.index, "a member's data differs from that of the others");
     }
     show(shown, differs);
     let compared: BTreeSet<String> = replicas.into_iter().map(|(name, _)| name).collect();
@@ -258,8 +258,8 @@ fn departed(open: &BTreeMap<AlarmKey, ClusterEvent>, present: &BTreeSet<String>)
     let over = gone.filter_map(|(_, node, collection)| {
         let (node, collection) = (node.as_ref()?, collection.as_ref()?);
         let message = match present.contains(node) {
-            true => format!("there is no other member any more to compare {node} with"),
-            false => format!("{node} is no member any more, so what it holds in {collection} does not matter"),
+            true => format!("no other member is left to compare {node} with"),
+            false => format!("{node} is no longer a member, so its data in {collection} is no longer compared"),
         };
         let event = NewEvent::new(EventKind::AlarmOver, message).node(node.clone());
         Some(event.with("alarm", DIGEST_MISMATCH).with("collection", collection.as_str()))
@@ -282,8 +282,8 @@ fn events(
     for difference in found {
         let Some(collection) = names.get(&difference.collection) else { continue };
         for node in &difference.nodes {
-            let sure = if difference.certain { "" } else { " (as many hold the one as the other)" };
-            let message = format!("{node} holds something else in {collection} than the others{sure}");
+            let sure = if difference.certain { "" } else { " (the members are evenly split)" };
+            let message = format!("the data of {node} in {collection} differs from that of the other members{sure}");
             let event = NewEvent::new(EventKind::Alarm, message).node(node.clone()).with("alarm", DIGEST_MISMATCH);
             let event = event.with("collection", collection.as_str()).with("index", index);
             differs.insert(key(node, collection), event.with("certain", difference.certain));
@@ -292,7 +292,7 @@ fn events(
     let over = open.keys().filter(|key| key.0 == DIGEST_MISMATCH && !differs.contains_key(*key)).filter_map(
         |(_, node, collection)| {
             let (node, collection) = (node.as_ref().filter(|node| compared.contains(*node))?, collection.as_ref()?);
-            let message = format!("{node} holds the same in {collection} as the others again");
+            let message = format!("the data of {node} in {collection} matches that of the other members again");
             let event = NewEvent::new(EventKind::AlarmOver, message).node(node.clone());
             Some(event.with("alarm", DIGEST_MISMATCH).with("collection", collection.as_str()))
         },
@@ -355,7 +355,7 @@ mod tests {
         let journal = &mut Vec::new();
         assert_eq!(told(journal, &["a", "b", "c"], &[]), []);
         assert_eq!(told(journal, &["a", "b", "c"], &wrong), [(Alarm, "b".to_owned())]);
-        assert!(journal[0].message.contains("b holds something else in db/c"), "{journal:?}");
+        assert!(journal[0].message.contains("the data of b in db/c differs"), "{journal:?}");
         assert_eq!(told(journal, &["a", "b", "c"], &wrong), []);
         assert_eq!(told(journal, &["a", "c"], &[]), [], "b was away");
         assert_eq!(told(journal, &["a", "b"], &[]), [(AlarmOver, "b".to_owned())]);

@@ -26,7 +26,7 @@ pub(super) struct Elections {
 }
 
 impl PeriodicTask for Elections {
-    const NAME: &'static str = "what keeps the journal";
+    const NAME: &'static str = "the task that records elections";
     const LEADER_ONLY: bool = true;
 
     fn due(&self) -> Due {
@@ -52,7 +52,7 @@ impl PeriodicTask for Elections {
         let call = Call { forward: false, ..Call::internal(EVENT_TIMEOUT) };
         match cx.events.write(&call, format!("elected-{}", picture.term), &event).await {
             Ok(()) => self.told = Some(picture.term),
-            Err(e) => tracing::debug!(error = %e, "an election is not in the journal yet"),
+            Err(e) => tracing::debug!(error = %e, "failed to record the election in the cluster event log; retrying"),
         }
     }
 }
@@ -60,21 +60,21 @@ impl PeriodicTask for Elections {
 /// The event that `node` was elected.
 fn elected(node: &str, term: u64, cause: Cause, name: impl Fn(u64) -> String) -> NewEvent {
     let event = |why: &str, reason: &str| {
-        let message = format!("{node} leads in term {term}: {why}");
+        let message = format!("{node} is the leader in term {term}: {why}");
         NewEvent::new(EventKind::Elected, message).node(node).with("term", term).with("reason", reason)
     };
     match cause {
         Cause::HandedOver(from) => {
             let former = name(from);
-            event(&format!("{former} handed leadership over"), "handed_over").with("former", former)
+            event(&format!("{former} transferred leadership"), "handed_over").with("former", former)
         }
         Cause::Silent(from, silence) => {
             let (former, ms) = (name(from), u64::try_from(silence.as_millis()).unwrap_or(u64::MAX));
-            let why = format!("{former}, which led before, was silent for {ms} ms");
+            let why = format!("the previous leader, {former}, was unreachable for {ms} ms");
             event(&why, "leader_silent").with("former", former).with("silentMs", ms)
         }
-        Cause::NoneHeard if term <= 1 => event("it began the cluster", "first_start"),
-        Cause::NoneHeard => event("it has heard no leader since it started", "restart"),
+        Cause::NoneHeard if term <= 1 => event("it created the cluster", "first_start"),
+        Cause::NoneHeard => event("it has had no contact with a leader since it started", "restart"),
     }
 }
 
@@ -86,15 +86,10 @@ mod tests {
     fn an_election_says_why() {
         let name = |id: u64| format!("node{id}");
         for (cause, term, reason, said) in [
-            (Cause::NoneHeard, 1, "first_start", "it began the cluster"),
-            (Cause::NoneHeard, 9, "restart", "no leader since it started"),
-            (Cause::HandedOver(2), 9, "handed_over", "node2 handed leadership over"),
-            (
-                Cause::Silent(3, Duration::from_millis(412)),
-                9,
-                "leader_silent",
-                "node3, which led before, was silent for 412 ms",
-            ),
+            (Cause::NoneHeard, 1, "first_start", "it created the cluster"),
+            (Cause::NoneHeard, 9, "restart", "no contact with a leader since it started"),
+            (Cause::HandedOver(2), 9, "handed_over", "node2 transferred leadership"),
+            (Cause::Silent(3, Duration::from_millis(412)), 9, "leader_silent", "node3, was unreachable for 412 ms"),
         ] {
             let event = elected("node1", term, cause, name);
             assert_eq!(event.details["reason"], reason);

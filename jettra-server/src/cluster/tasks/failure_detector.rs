@@ -23,7 +23,7 @@ const ASK: Duration = Duration::from_millis(500);
 pub(super) struct FailureDetector;
 
 impl PeriodicTask for FailureDetector {
-    const NAME: &'static str = "what listens for the members";
+    const NAME: &'static str = "the failure detector";
 
     fn due(&self) -> Due {
         Due::Every(EVERY)
@@ -61,5 +61,5 @@ async fn ask(cx: &TaskContext, consensus: &Consensus, docs: &[MemberDoc]) {
         );
     }
     let answered = asked.join_all().await.into_iter().filter(|answered| *answered).count();
-    tracing::debug!(answered, "nobody leads: the members were asked");
+    tracing::debug!(answered, "no leader; probed the members");
 }

@@ -24,7 +24,7 @@ impl PeriodicTask for HealthCheck {
         let (state, leader) = consensus.standing();
         if state == ServerState::Leader || leader.is_none() {
             for finding in cx.doctor.examine().await.findings {
-                tracing::debug!(what = finding.what, "the doctor found something");
+                tracing::debug!(what = finding.what, "doctor finding");
             }
         } else {
             // The leader tells.

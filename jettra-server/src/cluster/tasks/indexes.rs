@@ -32,7 +32,7 @@ pub(super) struct Indexes {
 }
 
 impl PeriodicTask for Indexes {
-    const NAME: &'static str = "what builds indexes";
+    const NAME: &'static str = "the index build and expiry task";
     const LEADER_ONLY: bool = true;
 
     fn due(&self) -> Due {
@@ -84,7 +84,7 @@ async fn propose(cx: &TaskContext, op: Op) -> bool {
         Ok(crate::state::Answer::Done { changed }) => changed,
         Ok(_) => false,
         Err(e) => {
-            tracing::debug!(error = %e, "a step of an index was not done, trying again");
+            tracing::debug!(error = %e, "an index build or expiry step failed; retrying");
             false
         }
     }

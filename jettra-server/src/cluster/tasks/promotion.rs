@@ -53,7 +53,7 @@ impl Default for Promotion {
 }
 
 impl PeriodicTask for Promotion {
-    const NAME: &'static str = "what lets members vote";
+    const NAME: &'static str = "the promotion task";
     const LEADER_ONLY: bool = true;
 
     fn due(&self) -> Due {
@@ -83,7 +83,7 @@ impl Promotion {
         if consensus.picture().is_joint() {
             let Some(_queue) = cx.changes.try_lock() else { return };
             if let Err(e) = finish_joint_change(consensus, LIMIT).await {
-                self.fail("a change of membership is still between its steps", e);
+                self.fail("failed to finish a membership change; retrying", e);
             }
             return;
         }
@@ -110,8 +110,8 @@ impl Promotion {
         // It may have gone since it was looked at, or be a replica now.
         if is_ready(&consensus.picture(), id) && !self::replicas(consensus).contains(&id) {
             match consensus.promote(id, LIMIT).await {
-                Ok(()) => tracing::info!(raft_id = id, "a learner has caught up and votes now"),
-                Err(e) => self.fail("a learner was not promoted, trying again", e),
+                Ok(()) => tracing::info!(raft_id = id, "promoted a learner to voter"),
+                Err(e) => self.fail("failed to promote a learner; retrying", e),
             }
         }
         self.ready.remove(&id);
@@ -135,7 +135,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
     if !moves.is_empty() {
         let Some(_queue) = cx.changes.try_lock() else { return };
         if let Err(e) = follow_moves(&cx.changes, consensus, moves).await {
-            tracing::debug!(error = %e, "members that have moved are not registered there yet, trying again");
+            tracing::debug!(error = %e, "failed to register the new URLs of members; retrying");
         }
     }
     for doc in consensus.state().members() {
@@ -160,7 +160,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
             _ => join_node(&cx.changes, consensus, &doc.url, None, doc.replica).await.map(drop),
         };
         if let Err(e) = done {
-            tracing::debug!(node = doc.id, error = %e, "a registration is not finished yet, trying again");
+            tracing::debug!(node = doc.id, error = %e, "failed to finish a registration; retrying");
         }
     }
 }
@@ -187,6 +187,6 @@ async fn finish_demotion(cx: &TaskContext, consensus: &Arc<Consensus>, id: u64) 
         return;
     }
     if let Err(e) = consensus.demote(id, LIMIT).await {
-        tracing::info!(raft_id = id, error = %e, "a voter is no read replica yet, trying again");
+        tracing::info!(raft_id = id, error = %e, "failed to demote a voter to read replica; retrying");
     }
 }

@@ -29,7 +29,7 @@ pub(super) struct Roles {
 }
 
 impl PeriodicTask for Roles {
-    const NAME: &'static str = "what keeps the members' roles";
+    const NAME: &'static str = "the task that updates the members' roles";
 
     fn due(&self) -> Due {
         Due::Every(EVERY)
@@ -49,7 +49,7 @@ impl PeriodicTask for Roles {
             return;
         }
         if self.leads_in != Some(picture.term) {
-            tracing::info!(term = picture.term, "this node leads");
+            tracing::info!(term = picture.term, "this node is the leader");
             self.leads_in = Some(picture.term);
             self.since.clear();
             // Whoever was asked to stop is heard until it has, also by the next leader; but nobody was before this node began.
@@ -77,7 +77,7 @@ impl PeriodicTask for Roles {
         if !nodes.is_empty()
             && let Err(e) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await
         {
-            tracing::debug!(error = %e, "roles were not written, trying again");
+            tracing::debug!(error = %e, "failed to update the members' roles; retrying");
         }
     }
 }

@@ -99,7 +99,7 @@ async fn ask(cx: &TaskContext, consensus: &Consensus, picture: &Picture) -> Opti
             Some(told.samples)
         }
         Err(e) => {
-            tracing::debug!(error = %e, "the leader told no samples");
+            tracing::debug!(error = %e, "failed to fetch samples from the leader");
             None
         }
     }

@@ -71,7 +71,7 @@ impl PeriodicTask for Passes {
             }
             Ok(Ok(Scrubbed::Pass)) => {
                 let took = self.began.elapsed();
-                tracing::info!(keys = self.read, took = ?took, "everything on disk was read and is as it was written");
+                tracing::info!(keys = self.read, took = ?took, "scrub complete; no corruption found");
                 metrics::counter!("jettra_scrub_passes_total").increment(1);
                 metrics::gauge!("jettra_scrub_last_pass_seconds").set(took.as_secs_f64());
                 self.pause = EVERY.saturating_sub(took).max(FIRST);
@@ -83,7 +83,10 @@ impl PeriodicTask for Passes {
                 if halt.is_damage()
                     && let Err(e) = crate::raft::mark_damaged(&dir.join("state"), &halt.to_string())
                 {
-                    tracing::error!(error = %e, "the damage is not noted: do not start this node before it is repaired");
+                    tracing::error!(
+                        error = %e,
+                        "failed to write the corruption marker; run `jettra-server repair` before restarting this node"
+                    );
                 }
                 cx.local.lifecycle.fail(damaged(&halt, &dir));
             }
@@ -95,8 +98,8 @@ impl PeriodicTask for Passes {
 /// What to tell of damage, with the command that mends it.
 fn damaged(halt: &Halt, data_dir: &std::path::Path) -> String {
     format!(
-        "the scrub found damage in {}: {halt}. The node stops, so that it serves nothing wrong; look at it and mend it \
-         with: {}",
+        "the scrub found corruption in {}: {halt}. The node is stopping so that it does not serve wrong data; \
+         inspect and repair it with: {}",
         data_dir.join("state").display(),
         crate::sys::fatal::repair_command(data_dir)
     )

@@ -82,14 +82,14 @@ async fn what_cannot_join_is_told_why_and_changes_nothing() {
     };
 
     let dead = format!("http://localhost:{}", free_ports(1));
-    refused(&story, &dead, "bad_request", "nothing answers at").await;
+    refused(&story, &dead, "bad_request", "cannot reach").await;
     refused(&story, "ftp://localhost", "bad_request", "http://host:8081").await;
     let web = web_server().await;
     refused(&story, &web, "forbidden", "is no JettraDB node").await;
     let silent = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let mute = format!("http://localhost:{}", silent.local_addr().unwrap().port());
     let error = act(story.node("node2"), "register", json!({ "url": mute })).await.error("bad_request");
-    assert!(error["message"].as_str().unwrap().contains("does not answer as a JettraDB node"), "{error}");
+    assert!(error["message"].as_str().unwrap().contains("does not respond as a JettraDB node"), "{error}");
     story.stands(&members).await;
 
     // The URL of the node that is asked; of another member it would be a second registration.
@@ -110,7 +110,7 @@ async fn what_cannot_join_is_told_why_and_changes_nothing() {
     config["DataDir"] = json!("data");
     story.cluster.add("other", config).start().await;
     let other = story.node("other").url();
-    refused(&story, &other, "conflict", "give it a NodeID of its own").await;
+    refused(&story, &other, "conflict", "give it a unique NodeID").await;
     story.stands(&members).await;
     let node = story.node_mut("other");
     node.kill();
@@ -133,7 +133,7 @@ async fn what_cannot_join_is_told_why_and_changes_nothing() {
     );
     let (joined, refused_one) = if a.status == 200 { (a, b) } else { (b, a) };
     assert_eq!(joined.ok()["status"], "registered");
-    assert!(refused_one.error("conflict")["message"].as_str().unwrap().contains("give it a NodeID of its own"));
+    assert!(refused_one.error("conflict")["message"].as_str().unwrap().contains("give it a unique NodeID"));
     act(story.node("node1"), "deregister", json!({ "node": "twin" })).await.ok();
     story.forget("left");
     story.forget("right");

@@ -76,7 +76,7 @@ async fn members_are_removed() {
     let name = story.leader().await.id.clone();
     for body in [json!({ "node": name }), json!({ "node": name, "force": true })] {
         let error = act(story.node(&name), "deregister", body).await.error("quorum_at_risk");
-        assert!(error["message"].as_str().unwrap().contains("it is the last one"), "{error}");
+        assert!(error["message"].as_str().unwrap().contains("the last voter"), "{error}");
         assert_eq!((&error["before"]["voters"], &error["after"]["voters"]), (&json!(1), &json!(0)), "{error}");
     }
     story.stands(&last).await;
@@ -160,7 +160,7 @@ async fn members_are_stopped() {
     let still = story.follower().await.id.clone();
     story.node(&still).pause();
     let answer = story.leader().await.post("/api/cluster/stop", json!({ "node": still })).await.error("conflict");
-    assert!(answer["message"].as_str().unwrap().contains("may still run"), "{answer}");
+    assert!(answer["message"].as_str().unwrap().contains("may still be running"), "{answer}");
     story.node_mut(&still).restart().await;
     story.stands(&all).await;
 

@@ -158,7 +158,9 @@ async fn the_last_voter_that_may_lead_is_not_paused() {
     for body in [json!({ "node": leader }), json!({ "node": leader, "force": true })] {
         let error = act(story.node(&other), "pause", body).await.error("quorum_at_risk");
         let message = error["message"].as_str().unwrap();
-        for said in ["no voter that may lead", "2 voters", "2 are a majority", "0 can be lost", "/api/cluster/resume"] {
+        for said in
+            ["no voter that can be elected", "2 voters", "2 are a majority", "0 can be lost", "/api/cluster/resume"]
+        {
             assert!(message.contains(said), "{said} is missing: {message}");
         }
         assert!(!message.contains("force"), "it cannot be forced: {message}");

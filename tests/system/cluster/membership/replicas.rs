@@ -76,7 +76,7 @@ async fn a_replica_gets_everything_and_counts_for_nothing() {
     }
     // Nothing is wrong with it; a busy machine's disk may be slow.
     let told = story.node("node4").get("/api/cluster/doctor").await.ok().to_string();
-    for wrong in ["has been joining", "no tolerance left", "silent", "behind"] {
+    for wrong in ["has been joining", "no failure tolerance left", "unreachable", "behind"] {
         assert!(!told.contains(wrong), "{told}");
     }
 
@@ -132,7 +132,7 @@ async fn a_replica_gets_everything_and_counts_for_nothing() {
     assert_eq!(votes(story.node("node4"), 3, 2).await["failureTolerance"], 0);
     let other = story.follower_but("node4").await;
     act(story.leader().await, "stop", json!({ "node": other })).await.error("quorum_at_risk");
-    finds(story.node("node4"), "no tolerance left").await;
+    finds(story.node("node4"), "no failure tolerance left").await;
     story.node_mut(&dead).start().await;
     story.stands(&FOUR).await;
 
@@ -239,7 +239,7 @@ async fn replicas_are_promoted_and_voters_demoted() {
     story.stands(&two).await;
     act(story.node(&leads), "demote", json!({ "node": dead })).await.ok();
     let error = act(story.node(&leads), "demote", json!({ "node": leads })).await.error("quorum_at_risk");
-    assert!(error["message"].as_str().unwrap().contains("it is the last one"), "{error}");
+    assert!(error["message"].as_str().unwrap().contains("the last voter"), "{error}");
 
     // A restart of all changes nothing; the way back is a command in a refusal.
     for node in &mut story.cluster.nodes {

@@ -222,10 +222,10 @@ fn agree(call: &str, plan: &Answer, deed: &Answer) {
 /// A sentence without how long somebody has been silent: time passes between a plan and its deed.
 fn timeless(said: &Value) -> Value {
     let Some(text) = said.as_str() else { return said.clone() };
-    let mut parts = text.split("silent for ");
+    let mut parts = text.split("unreachable for ");
     let first = parts.next().unwrap_or_default().to_owned();
     let rest = parts.map(|part| part.trim_start_matches(|c: char| c.is_ascii_digit()));
-    rest.fold(first, |text, rest| text + "silent for …" + rest).into()
+    rest.fold(first, |text, rest| text + "unreachable for …" + rest).into()
 }
 
 /// The command in a message or a next step, from `curl` to its closing quote.
@@ -248,7 +248,7 @@ pub async fn paste(command: &str) -> Value {
 pub async fn waits(node: &Node) {
     eventually(LIMIT, "the node waits to be registered", async || {
         let ready = node.try_get("/readyz").await?;
-        if ready.body.contains("waits to be registered") { Ok(()) } else { Err(ready.shown()) }
+        if ready.body.contains("to be registered") { Ok(()) } else { Err(ready.shown()) }
     })
     .await;
 }

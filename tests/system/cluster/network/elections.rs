@@ -53,7 +53,7 @@ async fn a_forwarded_write_is_given_up_once_its_silent_leader_is_replaced() {
     // The test's own client gives up long before this timeout.
     let unknown = cluster.nodes[1].post("/api/doc?db=shop&col=orders&timeout=600", "{}").await;
     unknown.error("timeout");
-    assert!(unknown.body.contains("leads now"), "{}", unknown.body);
+    assert!(unknown.body.contains("is now the leader"), "{}", unknown.body);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -20,7 +20,7 @@ async fn max_lag_fails_on_a_node_without_a_confirmed_leader() {
     for place in [0, 3] {
         let rejected = cluster.nodes[place].get(&BOUNDED.replace("max_lag=0", "max_lag=1000")).await;
         rejected.error("unavailable");
-        assert!(rejected.body.contains("cannot tell how far behind it is"), "{}", rejected.body);
+        assert!(rejected.body.contains("its lag is unknown"), "{}", rejected.body);
     }
     cluster.nodes[3].restart().await;
     let replica = &cluster.nodes[3];

@@ -54,7 +54,7 @@ impl ReadBarrier {
                 confirmed.ok().and_then(Result::ok)
             }
         };
-        let unknown = "this node cannot reach a leader, so it cannot tell how far behind it is: ask another node, or omit max_lag";
+        let unknown = "this node cannot reach a leader, so its lag is unknown: use another node, or omit max_lag";
         check(confirmed.ok_or_else(|| Error::unavailable(unknown))?, consensus, max)
     }
 
@@ -77,6 +77,6 @@ fn check(index: u64, consensus: &Consensus, max: u64) -> Result<()> {
     if lag <= max {
         return Ok(());
     }
-    let message = format!("this node is {lag} entries behind, the request allows {max}: ask another node");
+    let message = format!("this node is {lag} entries behind, but the request allows {max}: use another node");
     Err(Error::unavailable(message).with("lag", lag))
 }

@@ -79,7 +79,7 @@ impl ReadBarrier {
             && !consensus.wait_applied(min, call.left()).await
         {
             return Err(Error::timeout(format!(
-                "this node has applied index {} and not {min} yet: try again, or ask another node",
+                "this node has applied index {} and has not reached {min} yet: try again, or use another node",
                 consensus.applied_index()
             ))
             .with("appliedIndex", consensus.applied_index()));
@@ -113,7 +113,7 @@ impl ReadBarrier {
         if !self.caught_up.load(Ordering::Relaxed) {
             self.ready_to_read(call, Consistency::Linearizable, None).await?;
             if !self.wait_for_identity(call.left()).await {
-                return Err(Error::unavailable("this cluster is just being begun: try again in a moment"));
+                return Err(Error::unavailable("this cluster is still initializing: try again in a moment"));
             }
             self.caught_up.store(true, Ordering::Relaxed);
         }
@@ -151,7 +151,7 @@ impl ReadBarrier {
             return;
         }
         if let Err(e) = self.catch_up_once(&Call::internal(limit)).await {
-            tracing::debug!(error = %e, "asked without a leader");
+            tracing::debug!(error = %e, "could not catch up with a leader; using the local state");
         }
     }
 
@@ -163,7 +163,8 @@ impl ReadBarrier {
             return Ok(());
         }
         Err(Error::no_leader(format!(
-            "this node has applied index {} of {index} and did not catch up in time: try again, or ask another node",
+            "this node has applied index {} of {index} and did not catch up in time: try again, or use another \
+             node",
             consensus.applied_index()
         ))
         .with("appliedIndex", consensus.applied_index()))
@@ -205,7 +206,7 @@ fn check_populated(consensus: &Consensus) -> Result<()> {
     if consensus.state().has_member(consensus.id()) {
         return Ok(());
     }
-    Err(Error::unavailable("this node has not received the cluster's data yet: try again, or ask another node"))
+    Err(Error::unavailable("this node has not received the cluster's data yet: try again, or use another node"))
 }
 
 fn unconfirmed() -> Error {

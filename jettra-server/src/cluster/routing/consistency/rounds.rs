@@ -102,9 +102,7 @@ impl ReadRounds {
 }
 
 fn lost() -> crate::error::Error {
-    crate::error::Error::unavailable(
-        "this node broke off what would have confirmed the read: try again, or ask another node",
-    )
+    crate::error::Error::unavailable("the leadership check for this read was aborted: try again, or use another node")
 }
 
 #[cfg(test)]
