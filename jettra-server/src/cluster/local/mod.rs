@@ -7,6 +7,7 @@
 //! - `disk_guard`: rejects writes when the disk is nearly full
 //! - `clock`: cluster time
 //! - `split_brain`: detects that another cluster counts this node as a member
+//! - `timeouts`: time limits that scale with the Raft timing
 //! - `node_url`: the canonical form of a node's URL
 
 pub mod addresses;
@@ -22,3 +23,4 @@ pub mod options;
 pub mod shutdown;
 pub mod split_brain;
 pub mod startup;
+pub mod timeouts;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::plan::why_not_lead;
 use crate::cluster::local::clock::{ClusterClock, MAX_SKEW_MS};
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::timeouts;
 use crate::cluster::status::view::MembershipView;
 use crate::error::{Error, Result};
 use crate::raft::{Consensus, NotLeader, Picture, ServerState};
@@ -28,6 +29,7 @@ pub async fn transfer_leadership_among(
     may: impl Fn(u64) -> bool,
 ) -> bool {
     let deadline = Instant::now() + limit;
+    let per_attempt = timeouts::transfer_attempt(&local.options().raft);
     loop {
         let picture = consensus.picture();
         if picture.state != ServerState::Leader {
@@ -41,7 +43,7 @@ pub async fn transfer_leadership_among(
             .min_by_key(|m| (m.lag, m.raft_id));
         let left = deadline.saturating_duration_since(Instant::now());
         match best {
-            Some(best) if consensus.transfer(best.raft_id, left.min(Duration::from_secs(2))).await => return true,
+            Some(best) if consensus.transfer(best.raft_id, left.min(per_attempt)).await => return true,
             _ if left.is_zero() || picture.voters().len() < 2 => return false,
             _ => tokio::time::sleep(Duration::from_millis(20).min(left)).await,
         }

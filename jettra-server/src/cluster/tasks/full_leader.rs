@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::timeouts;
 use crate::cluster::membership::leadership::transfer_leadership_among;
 use crate::cluster::status::report::Report;
 use crate::raft::Consensus;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Transfers leadership if this node's disk is full and those of a majority are not.
 pub(super) struct FullLeader;
@@ -39,7 +39,8 @@ impl PeriodicTask for FullLeader {
         }
         // A change of membership that is in progress goes first.
         let Some(_queue) = cx.changes.try_lock() else { return };
-        if transfer_leadership_among(&cx.local, consensus, TRANSFER_TIMEOUT, |id| voters.contains(&id)).await {
+        let limit = timeouts::transfer(&cx.local.options().raft);
+        if transfer_leadership_among(&cx.local, consensus, limit, |id| voters.contains(&id)).await {
             tracing::warn!("transferred leadership because the disk of this node is full");
         }
     }

@@ -4,13 +4,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::Value;
 
 use super::context::TaskContext;
 use super::schedule::{Logged, keep, logged, maker};
+use crate::cluster::local::timeouts;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::{BACKUP_MISSING, open_alarms};
@@ -25,8 +25,6 @@ const FILES: &str = "files";
 const FOUND: &str = "found";
 /// The maximum number of files in one event, which has a size limit.
 const MAX_FILES: usize = 100;
-/// The time limit for catching up with the leader before an alarm is raised.
-const CATCH_UP: Duration = Duration::from_secs(2);
 
 fn is_ours(event: &ClusterEvent) -> bool {
     event.details.get("alarm").is_some_and(|name| name == BACKUP_MISSING)
@@ -84,7 +82,8 @@ pub(super) async fn check(cx: &TaskContext, consensus: &Arc<Consensus>, events: 
     let is_found = files.is_empty();
     if !unreported(events, files).is_empty() {
         // A node that shares the directory may have removed the file after a backup that this node has not applied yet.
-        if cx.reads.ready_to_read(&Call::internal(CATCH_UP), Consistency::Linearizable, None).await.is_err() {
+        let call = Call::internal(timeouts::catch_up(&cx.local.options().raft));
+        if cx.reads.ready_to_read(&call, Consistency::Linearizable, None).await.is_err() {
             return;
         }
         let events = recent_events(consensus).await;
