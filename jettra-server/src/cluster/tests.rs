@@ -34,7 +34,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         None,
         true,
         Arc::new(HostMetrics::new(dir)),
-        Tls::load(&crate::config::Config::default()).unwrap(),
+        Tls::load(&Default::default()).unwrap(),
     )
     .unwrap()
 }

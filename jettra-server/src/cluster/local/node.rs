@@ -112,7 +112,7 @@ impl LocalNode {
     /// The state in use.
     ///
     /// # Errors
-    /// As [`Cluster::consensus`].
+    /// As [`Self::consensus`].
     pub fn state(&self) -> Result<State> {
         Ok(self.consensus()?.state())
     }
