@@ -4,8 +4,8 @@ use jettra_client::nearest;
 
 use crate::commands::{self, Command};
 use crate::failure::Failure;
-use crate::line::Statement;
-use crate::report::{self, Report};
+use crate::output::{self, Report};
+use crate::parse::Statement;
 use crate::shell::Shell;
 
 /// The commands that still run in a failed transaction: those that end it, and those that decide where later statements go.
@@ -18,20 +18,20 @@ impl Shell {
     /// What the command reports, or that there is no such command.
     pub async fn run(&mut self, statement: &Statement) -> Result<Report, Failure> {
         let mut words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
-        self.is_agreed = words.pop_if(|last| *last == "--yes").is_some();
+        self.is_confirmed = words.pop_if(|last| *last == "--yes").is_some();
         let found = commands::find(&words);
         let name = found.map_or("", |(command, _)| command.name);
         let was_in_transaction = self.transaction.is_some();
         let result = match (statement.iter().find_map(|word| word.ambiguous_line.as_deref()), found) {
             (Some(line), _) => Err(ambiguous(line)),
             (None, Some((command, arguments))) => self.run_command(command, arguments).await,
-            (None, None) => Err(Failure::Said(commands::unknown(&words))),
+            (None, None) => Err(Failure::Message(commands::unknown(&words))),
         };
         let fails_transaction = match (&result, name) {
             // Otherwise the statements that were meant for the transaction would be written one by one.
             (Err(_), _) if !was_in_transaction => means_begin(name, &words),
             // A person sees the error, and decides whether to commit.
-            _ if self.is_attended || !was_in_transaction => false,
+            _ if self.is_interactive || !was_in_transaction => false,
             // If the outcome is unknown, `commit` may be repeated.
             (Ok(_) | Err(Failure::Client(_)), "commit") => false,
             (_, "commit" | "rollback") => self.transaction.is_some(),
@@ -39,16 +39,16 @@ impl Shell {
             _ => result.is_err() || self.transaction.is_none(),
         };
         if fails_transaction && result.is_ok() {
-            report::hint(&format!("{name} has ended the transaction; nothing of it is written"));
+            output::note(&format!("{name} has ended the transaction; nothing of it is written"));
         }
         self.is_transaction_failed |= fails_transaction;
         result
     }
 
     async fn run_command(&mut self, command: &Command, arguments: &[&str]) -> Result<Report, Failure> {
-        let may_run = AFTER_FAILURE.contains(&command.name) || (self.is_attended && command.name == "begin");
+        let may_run = AFTER_FAILURE.contains(&command.name) || (self.is_interactive && command.name == "begin");
         if self.is_transaction_failed && !may_run {
-            return Err(Failure::Said("not run, because the transaction has failed; end it with: rollback".into()));
+            return Err(Failure::Message("not run, because the transaction has failed; end it with: rollback".into()));
         }
         (command.run)(self, arguments).await
     }
@@ -65,7 +65,7 @@ fn means_begin(name: &str, words: &[&str]) -> bool {
 
 fn ambiguous(line: &str) -> Failure {
     let line: String = line.chars().take(60).collect();
-    Failure::Said(format!(
+    Failure::Message(format!(
         "the line {line:?} could continue the query before it or be a command of its own, so neither was run; end the query with \
          ';', or join the two lines"
     ))

@@ -4,7 +4,7 @@ use std::io;
 
 use jettra_client::{Error, ErrorCode};
 
-use crate::{pointer, text};
+use crate::text::{self, caret};
 
 /// Why a command failed.
 #[derive(Debug)]
@@ -16,13 +16,13 @@ pub enum Failure {
     /// What was asked for is not there, as a sentence.
     NotFound(String),
     /// Something else, as a sentence.
-    Said(String),
+    Message(String),
     /// The result cannot be written: what comes after it would not be seen either.
     Output(io::Error),
     /// Any other input or output.
     Io(io::Error),
     /// One of the above, with the line of a text in which something is wrong and a caret under the place.
-    At(Box<Failure>, String),
+    Located(Box<Failure>, String),
 }
 
 impl Failure {
@@ -30,18 +30,18 @@ impl Failure {
     pub fn in_text(error: Error, text: &str) -> Failure {
         let Error::Server { details, .. } = &error else { return error.into() };
         let number = |name: &str| details.get(name)?.as_u64()?.try_into().ok();
-        let path = || pointer::at_path(text, details.get("at")?.as_str()?);
+        let path = || caret::at_path(text, details.get("at")?.as_str()?);
         let place =
-            number("line").zip(number("column")).and_then(|(line, column)| pointer::at_column(text, line, column));
+            number("line").zip(number("column")).and_then(|(line, column)| caret::at_column(text, line, column));
         match place.or_else(path) {
-            Some(place) => Failure::At(Box::new(error.into()), place),
+            Some(place) => Failure::Located(Box::new(error.into()), place),
             None => error.into(),
         }
     }
 
     /// The input ends inside this quote, bracket or comment.
     pub fn not_closed(open: &str) -> Failure {
-        Failure::Said(format!("the input ends inside of {open}, which is not closed"))
+        Failure::Message(format!("the input ends inside of {open}, which is not closed"))
     }
 
     /// What the program's end tells of it.
@@ -49,7 +49,7 @@ impl Failure {
         match self {
             Failure::Client(Error::Connect { .. }) => 3,
             Failure::Client(Error::Server { code: ErrorCode::Unauthorized | ErrorCode::Forbidden, .. }) => 4,
-            Failure::At(failure, _) => failure.exit_code(),
+            Failure::Located(failure, _) => failure.exit_code(),
             _ => 1,
         }
     }
@@ -66,10 +66,10 @@ impl std::fmt::Display for Failure {
         let said = match self {
             Failure::Client(error) => error.to_string(),
             Failure::Usage(usage) => format!("usage: {usage}"),
-            Failure::NotFound(said) | Failure::Said(said) => said.clone(),
+            Failure::NotFound(said) | Failure::Message(said) => said.clone(),
             Failure::Output(error) => format!("the result cannot be written: {error}"),
             Failure::Io(error) => error.to_string(),
-            Failure::At(failure, _) => return failure.fmt(f),
+            Failure::Located(failure, _) => return failure.fmt(f),
         };
         f.write_str(&text::without_credentials(&said))
     }

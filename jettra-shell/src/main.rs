@@ -2,52 +2,43 @@
 //!
 //! # Layout
 //!
-//! | module | holds |
+//! Each module uses only the modules below it.
+//!
+//! | module | contents |
 //! |---|---|
-//! | `cli`, `conceal`, `connections` | the command line, how a password is taken off it, and clusters by name |
-//! | `repl`, `complete`, `vocabulary`, `paint`, `history`, `script` | where lines come from: a terminal, with completion, colours and history; arguments and pipes |
-//! | `encoding`, `line/`, `language/`, `relaxed` | bytes → lines → statements → words; where queries start and end; JSON as people type it |
-//! | `dispatch`, `missing` | statements → commands; the notice about a collection that does not exist |
-//! | `commands/` | the table of commands, one file each: usage, help, completion, what it does |
-//! | `shell`, `failure` | what commands work on: the client, the database in use; why they fail |
-//! | `report`, `rows`, `pointer`, `text`, `utc` | what commands return, as tables or JSON, with nothing in it that drives a terminal; where in a text something is wrong |
-//! | `pager`, `progress` | results longer than the terminal; how far long work is |
-//! | `bench/` | `jettra-shell bench` |
+//! | `cli` | the command line |
+//! | `bench` | `jettra-shell bench`, the load generator |
+//! | `terminal`, `script` | the two sources of statements: an interactive terminal; arguments, files and pipes |
+//! | `dispatch` | runs a statement, and tracks whether it fails a transaction |
+//! | `parse` | splits input into statements and words |
+//! | `commands` | the command table, with one file per command: usage, help, completion and implementation |
+//! | `shell` | the session state: the client, the current database and the transaction |
+//! | `config` | connection options and `config.toml` |
+//! | `output` | results as tables, JSON or CSV; errors, notes and progress |
+//! | `failure` | the error type and its exit codes |
+//! | `text` | terminal-safe text, error carets, timestamps and file encodings |
+
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod bench;
 mod cli;
 mod commands;
-mod complete;
-mod conceal;
-mod connections;
+mod config;
 mod dispatch;
-mod encoding;
 mod failure;
-mod history;
-mod language;
-mod line;
-mod missing;
-mod pager;
-mod paint;
-mod pointer;
-mod progress;
-mod relaxed;
-mod repl;
-mod report;
-mod rows;
+mod output;
+mod parse;
 mod script;
 mod shell;
+mod terminal;
 mod text;
-mod utc;
-mod vocabulary;
 
 use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
 
-use cli::{Cli, Task};
+use cli::{Cli, Task, hide_password};
 use failure::Failure;
 use script::first;
 use shell::Shell;
@@ -60,8 +51,8 @@ fn main() -> ExitCode {
         Ok(matches) => matches,
         Err(told) => return tell(&told),
     };
-    if conceal::is_on_command_line(&matches) {
-        report::hint(&conceal::start_anew());
+    if hide_password::is_on_command_line(&matches) {
+        output::note(&hide_password::restart());
     }
     let cli = match Cli::from_arg_matches(&matches) {
         Ok(cli) => cli.with_short_f_resolved(),
@@ -72,7 +63,7 @@ fn main() -> ExitCode {
         Ok(code) => code.into(),
         Err(failure) if failure.is_hang_up() => HUNG_UP.into(),
         Err(failure) => {
-            report::complain(&failure, format);
+            output::print_error(&failure, format);
             failure.exit_code().into()
         }
     }
@@ -84,7 +75,7 @@ fn tell(told: &clap::Error) -> ExitCode {
         Ok(()) => u8::try_from(told.exit_code()).unwrap_or(1).into(),
         Err(failure) if failure.is_hang_up() => HUNG_UP.into(),
         Err(failure) => {
-            report::complain(&failure, report::Format::Table);
+            output::print_error(&failure, output::Format::Table);
             ExitCode::FAILURE
         }
     }
@@ -101,14 +92,14 @@ fn run(mut cli: Cli) -> Result<u8, Failure> {
         Some(Task::Completions { shell }) => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "jettra-shell", &mut text);
-            return report::print_line(String::from_utf8_lossy(&text).trim_end()).map(|()| 0);
+            return output::print_line(String::from_utf8_lossy(&text).trim_end()).map(|()| 0);
         }
         Some(Task::Man) => {
             let mut text = Vec::new();
             clap_mangen::Man::new(Cli::command()).render(&mut text)?;
-            return report::print_line(String::from_utf8_lossy(&text).trim_end()).map(|()| 0);
+            return output::print_line(String::from_utf8_lossy(&text).trim_end()).map(|()| 0);
         }
-        Some(Task::Config) => return report::print_line(connections::EXAMPLE.trim_end()).map(|()| 0),
+        Some(Task::Config) => return output::print_line(config::EXAMPLE.trim_end()).map(|()| 0),
         Some(Task::Import { from_url, url, database }) => {
             let words = [Some(from_url), database].into_iter().flatten().map(|word| format!(" '{word}'"));
             cli.run(url, format!("import --from-url{}", words.collect::<String>()));
@@ -117,8 +108,8 @@ fn run(mut cli: Cli) -> Result<u8, Failure> {
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let mut shell = Shell::new(cli.settings()?)?;
-    if cli.command.is_empty() && cli.file.is_none() && repl::at_terminal() {
-        return repl::run(&runtime, shell, cli.url().is_some()).map(|()| 0);
+    if cli.command.is_empty() && cli.file.is_none() && terminal::at_terminal() {
+        return terminal::run(&runtime, shell, cli.url().is_some()).map(|()| 0);
     }
     runtime.block_on(async {
         let code = run_scripts(&cli, &mut shell).await?;

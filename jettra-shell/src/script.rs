@@ -4,11 +4,11 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Seek};
 use std::path::Path;
 
-use crate::encoding::Decoder;
 use crate::failure::Failure;
-use crate::line::{Reader, Statement};
-use crate::report::{self, Report};
+use crate::output::{self, Report};
+use crate::parse::{Reader, Statement};
 use crate::shell::Shell;
+use crate::text::encoding::Decoder;
 
 /// The maximum length of a statement, in bytes: larger than any document a node takes.
 const MAX_STATEMENT_BYTES: usize = 32 * 1024 * 1024;
@@ -41,7 +41,7 @@ pub async fn run_file(shell: &mut Shell, path: &Path, keep_going: bool) -> Resul
         Ok(input)
     };
     let input =
-        open().map_err(|error: io::Error| Failure::Said(format!("{} cannot be read: {error}", path.display())))?;
+        open().map_err(|error: io::Error| Failure::Message(format!("{} cannot be read: {error}", path.display())))?;
     run(shell, input, keep_going).await
 }
 
@@ -53,14 +53,14 @@ pub async fn run_file(shell: &mut Shell, path: &Path, keep_going: bool) -> Resul
 pub async fn run(shell: &mut Shell, input: impl BufRead, keep_going: bool) -> Result<u8, Failure> {
     let mut script = Script { shell, reader: Reader::default(), keep_going, code: 0 };
     let mut decoder = Decoder::new(input);
-    let unreadable = |error| Failure::Said(format!("the commands cannot be read: {error}"));
+    let unreadable = |error| Failure::Message(format!("the commands cannot be read: {error}"));
     while !script.is_stopped()
         && let Some(text) = decoder.next().map_err(unreadable)?
     {
         script.push(&text).await?;
         if script.reader.pending() > MAX_STATEMENT_BYTES {
             let line = decoder.line();
-            return Err(Failure::Said(format!(
+            return Err(Failure::Message(format!(
                 "line {line}: a statement is longer than {MAX_STATEMENT_BYTES} bytes, or not closed"
             )));
         }
@@ -114,8 +114,8 @@ pub async fn end(shell: &Shell) -> u8 {
     // Where its node is not reached, it ends by itself.
     transaction.rollback().await.ok();
     let failure =
-        Failure::Said("the commands end in a transaction, so nothing of it is written; end it with: commit".into());
-    report::complain(&failure, shell.settings.format.unwrap_or_default());
+        Failure::Message("the commands end in a transaction, so nothing of it is written; end it with: commit".into());
+    output::print_error(&failure, shell.settings.format.unwrap_or_default());
     failure.exit_code()
 }
 
@@ -129,17 +129,17 @@ async fn step(shell: &mut Shell, statement: &Statement) -> Result<u8, Failure> {
     let format = shell.settings.format;
     let began = std::time::Instant::now();
     let result = match shell.run(statement).await {
-        Ok(report) => report::print(&report, format).map(|()| u8::from(matches!(report, Report::Alarming(..)))),
+        Ok(report) => output::print(&report, format).map(|()| u8::from(matches!(report, Report::Problem(..)))),
         Err(failure) => Err(failure),
     };
     if shell.settings.timing {
-        report::took(began.elapsed());
+        output::print_timing(began.elapsed());
     }
     match result {
         // Nobody is left to tell of what comes next.
         Err(Failure::Output(error)) => Err(Failure::Output(error)),
         Err(failure) => {
-            report::complain(&failure, format.unwrap_or_default());
+            output::print_error(&failure, format.unwrap_or_default());
             Ok(failure.exit_code())
         }
         Ok(code) => Ok(code),

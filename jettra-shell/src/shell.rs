@@ -6,7 +6,7 @@ use std::time::Duration;
 use jettra_client::{JettraClient, ReadOptions, Tls, Transaction};
 
 use crate::failure::Failure;
-use crate::report::Format;
+use crate::output::Format;
 use crate::text;
 
 /// What the shell begins with.
@@ -41,9 +41,9 @@ pub struct Shell {
     /// Whether `exit` was said.
     pub finished: bool,
     /// Whether a person is there to be asked.
-    pub is_attended: bool,
+    pub is_interactive: bool,
     /// Whether `--yes` stands behind the command that runs.
-    pub is_agreed: bool,
+    pub is_confirmed: bool,
     /// The transaction under way, and the client that is within none.
     pub transaction: Option<(Transaction, JettraClient)>,
     /// Whether `begin` failed, or a statement of a script's transaction. Statements are skipped until `commit` or `rollback`.
@@ -65,8 +65,8 @@ impl Shell {
             settings,
             database: None,
             finished: false,
-            is_attended: false,
-            is_agreed: false,
+            is_interactive: false,
+            is_confirmed: false,
             transaction: None,
             is_transaction_failed: false,
             listed_collections: Default::default(),
@@ -78,12 +78,12 @@ impl Shell {
     /// # Errors
     /// If the answer is another one than yes.
     pub fn confirm(&self, question: &str) -> Result<(), Failure> {
-        if !self.is_attended || self.is_agreed {
+        if !self.is_interactive || self.is_confirmed {
             return Ok(());
         }
         let asked = rustyline::DefaultEditor::new().and_then(|mut line| line.readline(&format!("{question} [y/N] ")));
         let is_yes = asked.is_ok_and(|answer| matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"));
-        if is_yes { Ok(()) } else { Err(Failure::Said("nothing was changed".into())) }
+        if is_yes { Ok(()) } else { Err(Failure::Message("nothing was changed".into())) }
     }
 
     /// Goes on within a transaction.
@@ -120,7 +120,7 @@ impl Shell {
     /// If there is none.
     pub fn transaction(&self) -> Result<Transaction, Failure> {
         let transaction = self.transaction.as_ref().map(|(transaction, _)| transaction.clone());
-        transaction.ok_or_else(|| Failure::Said("no transaction is under way; begin one with: begin".into()))
+        transaction.ok_or_else(|| Failure::Message("no transaction is under way; begin one with: begin".into()))
     }
 
     /// How queries read.
@@ -133,7 +133,9 @@ impl Shell {
     /// # Errors
     /// If there is none.
     pub fn database(&self) -> Result<&str, Failure> {
-        self.database.as_deref().ok_or_else(|| Failure::Said("no database is in use; choose one with: use <db>".into()))
+        self.database
+            .as_deref()
+            .ok_or_else(|| Failure::Message("no database is in use; choose one with: use <db>".into()))
     }
 }
 
@@ -180,10 +182,10 @@ pub fn credentials(user: Option<&str>, password: Option<String>) -> Result<Optio
 pub fn password_for(user: &str) -> Result<String, Failure> {
     if !std::io::stdin().is_terminal() {
         let said = format!("no password for {user:?}; give --password-file or set JETTRA_PASSWORD");
-        return Err(Failure::Said(said));
+        return Err(Failure::Message(said));
     }
     rpassword::prompt_password(format!("Password of {}: ", text::plain(user))).map_err(|error| match error.kind() {
-        std::io::ErrorKind::Interrupted => Failure::Said("cancelled".into()),
+        std::io::ErrorKind::Interrupted => Failure::Message("cancelled".into()),
         _ => Failure::Io(error),
     })
 }

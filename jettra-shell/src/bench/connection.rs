@@ -13,9 +13,9 @@ use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_util::either::Either;
 
-use super::answer::Answer;
 use super::closed_loop::Client;
-use super::target::{PATIENCE, Target, key};
+use super::response::Response;
+use super::target::{TIMEOUT, Target, key};
 
 type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
@@ -34,7 +34,7 @@ pub struct Connection {
     put: String,
     /// The request that is under way.
     request: String,
-    answer: Answer,
+    response: Response,
 }
 
 impl Connection {
@@ -59,7 +59,7 @@ impl Connection {
             get: (format!("GET {doc}&consistency={consistency}&id="), format!(" HTTP/1.1\r\n{common}\r\n")),
             put: format!("POST {doc} HTTP/1.1\r\n{common}{content}\r\n"),
             request: String::new(),
-            answer: Answer::default(),
+            response: Response::default(),
         }
     }
 
@@ -80,22 +80,22 @@ impl Connection {
             };
             stream.write_all(self.request.as_bytes()).await?;
             stream.flush().await?;
-            self.answer.clear();
+            self.response.clear();
             loop {
-                let length = stream.read(self.answer.room()).await?;
-                if self.answer.came(length).map_err(std::io::Error::other)? {
+                let length = stream.read(self.response.room()).await?;
+                if self.response.came(length).map_err(std::io::Error::other)? {
                     break;
                 }
             }
-            if self.answer.keeps_connection() {
+            if self.response.keeps_connection() {
                 self.stream = Some(stream);
             }
             Ok::<_, std::io::Error>(())
         };
-        match timeout(PATIENCE, exchange).await {
-            Ok(Ok(())) => self.answer.outcome(),
+        match timeout(TIMEOUT, exchange).await {
+            Ok(Ok(())) => self.response.outcome(),
             Ok(Err(error)) => Err(super::target::explained(error.to_string())),
-            Err(_) => Err(format!("no answer within {} s", PATIENCE.as_secs())),
+            Err(_) => Err(format!("no answer within {} s", TIMEOUT.as_secs())),
         }
     }
 }

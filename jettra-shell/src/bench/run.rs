@@ -10,12 +10,14 @@ use tokio_rustls::rustls::ClientConfig;
 
 use super::closed_loop::{Mode, Plan, Row, measure};
 use super::connection::Connection;
+use super::options::{BenchOptions, OWN};
 use super::target::{Filling, Target, http, key, send};
-use super::{BenchOptions, OWN, workload};
-use crate::cli::DEFAULT_URL;
+use super::workload;
+use crate::config::DEFAULT_URL;
 use crate::failure::Failure;
-use crate::report::{self, Report};
+use crate::output::{self, Report};
 use crate::shell::{credentials, full_url};
+use crate::text::counted;
 
 const HEADER: [&str; 9] = ["", "Clients", "ops/s", "p50 ms", "p95", "p99", "p99.9", "max", "Errors"];
 
@@ -27,7 +29,7 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
     let credentials = credentials(options.user.as_deref(), options.password.given()?)?;
     let tls = options.tls.read()?;
     let client = client(&options.url, credentials.as_ref(), tls.clone())?;
-    let tls = Arc::new(tls.client_config().map_err(|error| Failure::Said(error.to_string()))?);
+    let tls = Arc::new(tls.client_config().map_err(|error| Failure::Message(error.to_string()))?);
     let http = http(&tls)?;
     let target = target(options, authorization(&http, credentials.as_ref())?, tls)?;
     if let Some(workload) = options.workload {
@@ -36,7 +38,7 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
             client.delete_collection(&target.database, &target.collection).await?;
         }
         let (report, failed) = ran?;
-        report::print(&report, Some(options.format))?;
+        output::print(&report, Some(options.format))?;
         return Ok(failed == 0);
     }
     let prepared = if options.again.is_some() { Ok(()) } else { prepare(&http, &target).await };
@@ -50,10 +52,10 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
         false => client.delete_collection(&target.database, &target.collection).await,
     };
     let rows = measured?;
-    report::print(&result(options, &target, &rows), Some(options.format))?;
+    output::print(&result(options, &target, &rows), Some(options.format))?;
     for row in rows.iter().filter(|row| row.tally.errors > 0) {
         let example = row.tally.example.as_deref().unwrap_or_default();
-        report::hint(&format!("{} with {}: {example}", row.operation, report::counted(row.clients as u64, "client")));
+        output::note(&format!("{} with {}: {example}", row.operation, counted(row.clients as u64, "client")));
     }
     tidied?;
     Ok(rows.iter().all(|row| row.tally.errors == 0))
@@ -73,7 +75,7 @@ async fn measure_all(options: &BenchOptions, target: &Target) -> Result<Vec<Row>
         for &clients in &options.clients {
             let clients = (0..clients.into()).map(|place| Connection::new(target, place, consistency)).collect();
             let measured = measure(&plan, clients).await;
-            rows.extend(measured.map_err(|error| Failure::Said(format!("a client of the load failed: {error}")))?);
+            rows.extend(measured.map_err(|error| Failure::Message(format!("a client of the load failed: {error}")))?);
         }
     }
     Ok(rows)
@@ -122,7 +124,7 @@ fn client(urls: &[String], credentials: Option<&(String, String)>, tls: Tls) -> 
 fn authorization(http: &Client, credentials: Option<&(String, String)>) -> Result<Option<HeaderValue>, Failure> {
     let Some((user, password)) = credentials else { return Ok(None) };
     let example = http.get(DEFAULT_URL).basic_auth(user, Some(password)).build();
-    let headers = example.map_err(|error| Failure::Said(format!("user and password fit no header: {error}")))?;
+    let headers = example.map_err(|error| Failure::Message(format!("user and password fit no header: {error}")))?;
     Ok(headers.headers().get(AUTHORIZATION).cloned())
 }
 
@@ -133,8 +135,8 @@ fn target(
 ) -> Result<Target, Failure> {
     let parse = |url: &String| match Url::parse(&full_url(url)) {
         Ok(parsed) if matches!(parsed.scheme(), "http" | "https") => Ok(parsed),
-        Ok(_) => Err(Failure::Said(format!("{url:?} is no URL of a node: name it by http:// or https://"))),
-        Err(error) => Err(Failure::Said(format!("{url:?} is no URL of a node: {error}"))),
+        Ok(_) => Err(Failure::Message(format!("{url:?} is no URL of a node: name it by http:// or https://"))),
+        Err(error) => Err(Failure::Message(format!("{url:?} is no URL of a node: {error}"))),
     };
     let mut target = Target {
         urls: options.url.iter().map(parse).collect::<Result<_, _>>()?,
@@ -152,8 +154,8 @@ fn target(
 
 /// Saves every document once, so that gets find them.
 async fn prepare(http: &Client, target: &Target) -> Result<(), Failure> {
-    let documents = report::counted(target.keys.into(), "document");
-    report::progress(&format!("preparing {documents} in {}.{}", target.database, target.collection));
+    let documents = counted(target.keys.into(), "document");
+    output::print_progress(&format!("preparing {documents} in {}.{}", target.database, target.collection));
     let url = target.url(0, "/api/docs");
     let mut first = 0;
     while first < target.keys {
@@ -162,7 +164,7 @@ async fn prepare(http: &Client, target: &Target) -> Result<(), Failure> {
         let mut request = target.request(Method::POST, url.clone());
         *request.body_mut() = Some(lines.join("\n").into());
         let sent = send(http, request).await;
-        sent.map_err(|said| Failure::Said(format!("the documents cannot be saved: {said}")))?;
+        sent.map_err(|said| Failure::Message(format!("the documents cannot be saved: {said}")))?;
         first = last;
     }
     Ok(())
@@ -189,7 +191,7 @@ mod tests {
         tally.errors = 10_000;
         let mut cells = cells(&Row { operation: "put", clients: 4096, seconds: 5, tally });
         cells[2] = "123456".into();
-        let drawn = report::table(&HEADER, &[cells]);
+        let drawn = output::table(&HEADER, &[cells]);
         assert!(drawn.lines().all(|line| line.chars().count() <= 80), "{drawn}");
     }
 

@@ -13,7 +13,7 @@ use tokio_rustls::rustls::ClientConfig;
 use crate::failure::Failure;
 
 /// How long one request may take before it counts as an error.
-pub const PATIENCE: Duration = Duration::from_secs(10);
+pub const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What all clients share.
 #[derive(Clone)]
@@ -112,9 +112,9 @@ pub fn http(tls: &ClientConfig) -> Result<Client, Failure> {
         .no_proxy()
         .http1_only()
         .tcp_nodelay(true)
-        .timeout(PATIENCE);
+        .timeout(TIMEOUT);
     let built = builder.redirect(reqwest::redirect::Policy::none()).build();
-    built.map_err(|error| Failure::Said(format!("the HTTP client cannot be set up: {error:?}")))
+    built.map_err(|error| Failure::Message(format!("the HTTP client cannot be set up: {error:?}")))
 }
 
 /// Sends a request and waits for the whole answer, of which only the status matters.

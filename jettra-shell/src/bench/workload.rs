@@ -9,11 +9,12 @@ use serde_json::json;
 use tokio::time::MissedTickBehavior;
 
 use super::closed_loop::{REST, Tally};
+use super::options::{BenchOptions, Workload};
 use super::sizes::{Size, sizes};
 use super::target::{Target, key, scatter, send};
-use super::{BenchOptions, Workload};
 use crate::failure::Failure;
-use crate::report::{self, Report};
+use crate::output::{self, Report};
+use crate::text::counted;
 
 /// A request that failed so often ends the run.
 const ATTEMPTS: usize = 200;
@@ -94,12 +95,12 @@ pub async fn run(
     });
     let clients = usize::from(options.clients.first().copied().unwrap_or(1));
     let header = "s, documents, documents/s, p99 ms, errors, each node's MiB: memory / documents + log on disk";
-    report::progress(&format!("{}; {header}", report::counted(clients as u64, "client")));
+    output::print_progress(&format!("{}; {header}", counted(clients as u64, "client")));
     let began = Instant::now();
     let writers: Vec<_> = (0..clients).map(|number| tokio::spawn(Arc::clone(&stream).write(number))).collect();
     let writing = async {
         for writer in writers {
-            writer.await.map_err(|error| Failure::Said(format!("a client of the load failed: {error}")))??;
+            writer.await.map_err(|error| Failure::Message(format!("a client of the load failed: {error}")))??;
         }
         Ok::<_, Failure>(())
     };
@@ -115,7 +116,7 @@ pub async fn run(
             _ = tick.tick() => {}
         }
         let row = stream.row(began, rows.last()).await;
-        report::progress(&row.cells().join("  "));
+        output::print_progress(&row.cells().join("  "));
         rows.push(row);
     }
     let outcome = report_of(options, &rows);
@@ -186,7 +187,7 @@ impl Stream {
             }
             tokio::time::sleep(REST).await;
         }
-        Err(Failure::Said(format!("the documents cannot be saved: {said}")))
+        Err(Failure::Message(format!("the documents cannot be saved: {said}")))
     }
 
     fn tally(&self) -> MutexGuard<'_, Tally> {

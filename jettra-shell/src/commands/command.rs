@@ -3,7 +3,7 @@
 use std::pin::Pin;
 
 use crate::failure::Failure;
-use crate::report::Report;
+use crate::output::Report;
 use crate::shell::Shell;
 
 /// What a command does: the future of its result.
@@ -82,7 +82,7 @@ pub fn flags<'a, const N: usize>(arguments: &[&'a str], known: [&str; N]) -> (Ve
 pub fn checked_name(name: &str) -> Result<&str, Failure> {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '.' | '-');
     if name.trim().is_empty() || !name.chars().all(fits) {
-        return Err(Failure::Said(format!("{name:?} is no name; use letters, digits, blanks, '_', '.' and '-'")));
+        return Err(Failure::Message(format!("{name:?} is no name; use letters, digits, blanks, '_', '.' and '-'")));
     }
     Ok(name)
 }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{Argument, Command, TABLE};
 use crate::failure::Failure;
-use crate::report::Report;
+use crate::output::Report;
 use crate::shell::Shell;
 use crate::text;
 
@@ -29,7 +29,7 @@ async fn run(_shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> 
     let is_wanted = |name: &str| format!(" {name}").contains(&format!(" {wanted}"));
     let chosen: Vec<&Command> = TABLE.iter().filter(|command| command.names().any(is_wanted)).collect();
     if chosen.is_empty() {
-        return Err(Failure::Said(super::unknown(arguments)));
+        return Err(Failure::Message(super::unknown(arguments)));
     }
     let line = |command: &&Command| {
         let also = match command.aliases {
@@ -49,7 +49,7 @@ async fn run(_shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> 
         })
     };
     let said = chosen.iter().map(line).collect::<Vec<_>>().join("\n");
-    Ok(Report::Said(said, chosen.iter().map(json).collect()))
+    Ok(Report::Message(said, chosen.iter().map(json).collect()))
 }
 
 /// A usage on lines that break at no blank in brackets.

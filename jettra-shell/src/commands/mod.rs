@@ -1,160 +1,95 @@
-//! The table of commands. Adding one is a file and a line here.
+//! The table of commands. To add a command, write its file in one of the folders and add a line to [`TABLE`].
 
-mod aggregate;
 mod backup;
-mod batch;
-mod begin;
-mod change_password;
-mod change_user;
-mod check_rules;
-mod clear;
-mod cluster_demote;
-mod cluster_deregister;
-mod cluster_doctor;
-mod cluster_events;
-mod cluster_pause;
-mod cluster_promote;
-mod cluster_register;
-mod cluster_resume;
-mod cluster_settings;
-mod cluster_status;
-mod cluster_stop;
-mod cluster_transfer;
-mod cluster_upgrade;
+mod cluster;
 mod command;
-mod commit;
-mod connect;
-mod copy;
-mod count;
-mod create_col;
-mod create_db;
-mod create_index;
-mod create_user;
-mod delete;
-mod drop_backup;
-mod drop_col;
-mod drop_db;
-mod drop_index;
-mod drop_user;
-mod end_token;
-mod exit;
-mod explain;
-mod export;
-mod federated_leader;
-mod federated_nodes;
-mod fetch_backup;
-mod find;
-mod get;
+mod documents;
+mod files;
 mod help;
-mod history;
-mod import;
-mod insert;
-mod login;
-mod logout;
-mod membership;
-mod patch;
-mod rename_col;
-mod rename_db;
-mod restore;
-mod revert;
-mod rollback;
-mod schedule_backups;
-mod show_audit;
-mod show_backup_schedule;
-mod show_backups;
-mod show_collections;
-mod show_dbs;
-mod show_indexes;
-mod show_tokens;
-mod show_users;
-mod show_version;
-mod sql;
-mod update;
-mod use_db;
-mod verify_backup;
-mod watch;
-mod whoami;
+mod query;
+mod relaxed;
+mod schema;
+mod session;
+mod users;
 
 pub use command::{Argument, Command};
-use command::{checked_name, exactly, flags};
 use jettra_client::nearest;
 
-use crate::history::begins_like_login;
 use crate::text;
 
 /// Every command, as `help` lists them.
 pub const TABLE: &[Command] = &[
-    connect::COMMAND,
-    login::COMMAND,
-    logout::COMMAND,
-    whoami::COMMAND,
-    change_password::COMMAND,
-    show_tokens::COMMAND,
-    end_token::COMMAND,
-    federated_nodes::COMMAND,
-    federated_leader::COMMAND,
-    cluster_status::COMMAND,
-    cluster_doctor::COMMAND,
-    cluster_events::COMMAND,
-    cluster_register::COMMAND,
-    cluster_deregister::COMMAND,
-    cluster_promote::COMMAND,
-    cluster_demote::COMMAND,
-    cluster_stop::COMMAND,
-    cluster_pause::COMMAND,
-    cluster_resume::COMMAND,
-    cluster_transfer::COMMAND,
-    cluster_settings::COMMAND,
-    cluster_upgrade::COMMAND,
-    show_users::COMMAND,
-    create_user::COMMAND,
-    change_user::COMMAND,
-    drop_user::COMMAND,
-    show_audit::COMMAND,
-    show_dbs::COMMAND,
-    use_db::COMMAND,
-    show_collections::COMMAND,
-    create_db::COMMAND,
-    create_col::COMMAND,
-    rename_db::COMMAND,
-    rename_col::COMMAND,
-    drop_db::COMMAND,
-    drop_col::COMMAND,
-    show_indexes::COMMAND,
-    create_index::COMMAND,
-    drop_index::COMMAND,
-    insert::COMMAND,
-    find::COMMAND,
-    explain::COMMAND,
-    aggregate::COMMAND,
-    sql::COMMAND,
-    get::COMMAND,
-    count::COMMAND,
-    update::COMMAND,
-    patch::COMMAND,
-    delete::COMMAND,
-    batch::COMMAND,
-    check_rules::COMMAND,
-    begin::COMMAND,
-    commit::COMMAND,
-    rollback::COMMAND,
-    import::COMMAND,
-    export::COMMAND,
-    backup::COMMAND,
-    show_backups::COMMAND,
-    schedule_backups::COMMAND,
-    show_backup_schedule::COMMAND,
-    fetch_backup::COMMAND,
-    verify_backup::COMMAND,
-    restore::COMMAND,
-    drop_backup::COMMAND,
-    history::COMMAND,
-    show_version::COMMAND,
-    revert::COMMAND,
-    watch::COMMAND,
-    clear::COMMAND,
+    session::connect::COMMAND,
+    session::login::COMMAND,
+    session::logout::COMMAND,
+    session::whoami::COMMAND,
+    users::change_password::COMMAND,
+    users::show_tokens::COMMAND,
+    users::end_token::COMMAND,
+    cluster::nodes::COMMAND,
+    cluster::leader::COMMAND,
+    cluster::status::COMMAND,
+    cluster::doctor::COMMAND,
+    cluster::events::COMMAND,
+    cluster::register::COMMAND,
+    cluster::deregister::COMMAND,
+    cluster::promote::COMMAND,
+    cluster::demote::COMMAND,
+    cluster::stop::COMMAND,
+    cluster::pause::COMMAND,
+    cluster::resume::COMMAND,
+    cluster::transfer::COMMAND,
+    cluster::settings::COMMAND,
+    cluster::upgrade::COMMAND,
+    users::show_users::COMMAND,
+    users::create_user::COMMAND,
+    users::change_user::COMMAND,
+    users::drop_user::COMMAND,
+    users::show_audit::COMMAND,
+    schema::show_dbs::COMMAND,
+    session::use_db::COMMAND,
+    schema::show_collections::COMMAND,
+    schema::create_db::COMMAND,
+    schema::create_col::COMMAND,
+    schema::rename_db::COMMAND,
+    schema::rename_col::COMMAND,
+    schema::drop_db::COMMAND,
+    schema::drop_col::COMMAND,
+    schema::show_indexes::COMMAND,
+    schema::create_index::COMMAND,
+    schema::drop_index::COMMAND,
+    documents::insert::COMMAND,
+    query::find::COMMAND,
+    query::explain::COMMAND,
+    query::aggregate::COMMAND,
+    query::sql::COMMAND,
+    documents::get::COMMAND,
+    query::count::COMMAND,
+    documents::update::COMMAND,
+    documents::patch::COMMAND,
+    documents::delete::COMMAND,
+    documents::batch::COMMAND,
+    schema::check_rules::COMMAND,
+    session::begin::COMMAND,
+    session::commit::COMMAND,
+    session::rollback::COMMAND,
+    documents::import::COMMAND,
+    documents::export::COMMAND,
+    backup::create_backup::COMMAND,
+    backup::show_backups::COMMAND,
+    backup::schedule_backups::COMMAND,
+    backup::show_backup_schedule::COMMAND,
+    backup::fetch_backup::COMMAND,
+    backup::verify_backup::COMMAND,
+    backup::restore::COMMAND,
+    backup::drop_backup::COMMAND,
+    documents::history::COMMAND,
+    documents::show_version::COMMAND,
+    documents::revert::COMMAND,
+    documents::watch::COMMAND,
+    session::clear::COMMAND,
     help::COMMAND,
-    exit::COMMAND,
+    session::exit::COMMAND,
 ];
 
 /// The command that words begin with, and the words after its name. The longest name counts: `connect node` is
@@ -196,6 +131,16 @@ pub fn unknown(words: &[&str]) -> String {
         Some(name) => format!("there is no command {said:?}; did you mean {name:?}? all are listed by: help"),
         None => format!("there is no command {said:?}; all are listed by: help"),
     }
+}
+
+/// What a line begins with that tells a password: our own command, and what people of other shells type.
+const LOGIN_WORDS: [&str; 4] = ["login", "auth", "password", "passwd"];
+
+/// Whether words begin like `login`, misspelt or not.
+pub fn begins_like_login(words: &[&str]) -> bool {
+    let Some(first) = words.first() else { return false };
+    let other_command = find(words).is_some_and(|(command, _)| command.name != "login");
+    !other_command && nearest(first, LOGIN_WORDS.into_iter()).is_some()
 }
 
 #[cfg(test)]

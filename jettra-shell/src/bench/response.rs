@@ -1,0 +1,170 @@
+//! An answer of a node as it comes in, in pieces of any length: where it ends, whether it is good.
+
+/// How much of an answer is kept: its head must fit in, and an example of what an error says.
+const KEPT: usize = 8 << 10;
+
+/// One answer after the other, in the same memory.
+pub struct Response {
+    /// What is kept, and as much again for pieces of which only the length matters.
+    buffer: Box<[u8]>,
+    /// Bytes of the buffer that are kept.
+    filled: usize,
+    head: Option<Head>,
+    /// Bytes that are still to come, once the head is there.
+    missing: usize,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Head {
+    /// In bytes, with the empty line at its end.
+    length: usize,
+    status: u16,
+    body: usize,
+    /// Whether the node closes the connection after it.
+    last: bool,
+}
+
+impl Default for Response {
+    fn default() -> Self {
+        Response { buffer: vec![0; 2 * KEPT].into(), filled: 0, head: None, missing: 0 }
+    }
+}
+
+impl Response {
+    /// Forgets the answer before.
+    pub fn clear(&mut self) {
+        (self.filled, self.head, self.missing) = (0, None, 0);
+    }
+
+    /// Where the next piece is to go.
+    pub fn room(&mut self) -> &mut [u8] {
+        &mut self.buffer[self.filled..]
+    }
+
+    /// Takes the piece that has come into the room; says whether the answer is whole.
+    ///
+    /// # Errors
+    /// If it is no answer, or one whose end cannot be told.
+    pub fn came(&mut self, length: usize) -> Result<bool, String> {
+        if length == 0 {
+            return Err("the node closed the connection".into());
+        }
+        let pieces = self.filled + length;
+        let beyond = "more came than the answer's length";
+        if self.head.is_some() {
+            self.missing = self.missing.checked_sub(length).ok_or(beyond)?;
+        } else if let Some(head) = Head::parse(&self.buffer[..pieces])? {
+            self.missing = (head.length + head.body).checked_sub(pieces).ok_or(beyond)?;
+            self.head = Some(head);
+        } else if pieces >= KEPT {
+            return Err(format!("the answer's head is longer than {KEPT} bytes"));
+        }
+        self.filled = pieces.min(KEPT);
+        Ok(self.head.is_some() && self.missing == 0)
+    }
+
+    /// Whether the connection can be used again.
+    pub fn keeps_connection(&self) -> bool {
+        self.head.is_some_and(|head| !head.last)
+    }
+
+    /// What a whole answer says.
+    ///
+    /// # Errors
+    /// A status that is no success, and the beginning of the body.
+    pub fn outcome(&self) -> Result<(), String> {
+        match self.head {
+            Some(head) if (200..300).contains(&head.status) => Ok(()),
+            Some(head) => {
+                let body = &self.buffer[head.length.min(self.filled)..self.filled];
+                let said: String = String::from_utf8_lossy(body).chars().take(200).collect();
+                Err(format!("status {}: {said}", head.status))
+            }
+            None => Err("no answer".into()),
+        }
+    }
+}
+
+impl Head {
+    /// Nothing, if it is not all there yet.
+    fn parse(bytes: &[u8]) -> Result<Option<Head>, String> {
+        let mut headers = [httparse::EMPTY_HEADER; 32];
+        let mut answer = httparse::Response::new(&mut headers);
+        let length = match answer.parse(bytes) {
+            Ok(httparse::Status::Complete(length)) => length,
+            Ok(httparse::Status::Partial) => return Ok(None),
+            Err(error) => return Err(format!("the answer is no HTTP/1.1: {error}")),
+        };
+        let value = |name: &str| {
+            let header = answer.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
+            header.and_then(|header| std::str::from_utf8(header.value).ok())
+        };
+        let Some(body) = value("content-length").and_then(|length| length.parse().ok()) else {
+            return Err(match value("transfer-encoding") {
+                Some(encoding) => format!("the answer is {encoding}; the load reads only those with a Content-Length"),
+                None => "the answer has no Content-Length".into(),
+            });
+        };
+        let last = value("connection").is_some_and(|connection| connection.eq_ignore_ascii_case("close"));
+        Ok(Some(Head { length, status: answer.code.unwrap_or_default(), body, last }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Takes an answer in pieces of up to this many bytes.
+    fn take(answer: &mut Response, text: &str, piece: usize) -> Result<bool, String> {
+        let mut bytes = text.as_bytes();
+        let mut whole = false;
+        answer.clear();
+        while !bytes.is_empty() {
+            assert!(!whole, "the end came too early");
+            let room = answer.room();
+            let length = piece.min(room.len()).min(bytes.len());
+            room[..length].copy_from_slice(&bytes[..length]);
+            bytes = &bytes[length..];
+            whole = answer.came(length)?;
+        }
+        Ok(whole)
+    }
+
+    #[test]
+    fn an_answer_ends_where_its_length_says_however_it_is_cut() {
+        let long = "x".repeat(5 * KEPT);
+        let mut answer = Response::default();
+        for body in ["", r#"{"id":"a","rev":17}"#, &long] {
+            let text = format!("HTTP/1.1 200 OK\r\netag: \"1\"\r\nContent-length: {}\r\n\r\n{body}", body.len());
+            for piece in [1, 7, 100, KEPT, usize::MAX] {
+                assert_eq!(take(&mut answer, &text, piece), Ok(true), "{piece}");
+                assert_eq!((answer.outcome(), answer.keeps_connection()), (Ok(()), true));
+                assert_eq!(take(&mut answer, &text[..text.len() - 1], piece), Ok(false), "{piece}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_error_is_told_by_its_status_and_the_beginning_of_what_it_says() {
+        let body = format!("{{\"error\":\"busy\"}}{}", " ".repeat(3 * KEPT));
+        let length = body.len();
+        let text = format!("HTTP/1.1 503 Busy\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}");
+        let mut answer = Response::default();
+        assert_eq!(take(&mut answer, &text, 900), Ok(true));
+        assert!(answer.outcome().unwrap_err().starts_with("status 503: {\"error\":\"busy\"}"));
+        assert!(!answer.keeps_connection());
+    }
+
+    #[test]
+    fn what_has_no_clear_end_is_refused() {
+        let mut answer = Response::default();
+        let mut refused = |text: &str| take(&mut answer, text, 50).unwrap_err();
+        let chunked = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n";
+        assert!(refused(chunked).contains("is chunked"));
+        assert!(refused("HTTP/1.1 200 OK\r\n\r\n").contains("no Content-Length"));
+        assert!(refused("SSH-2.0-OpenSSH_9.2\r\n\r\n").contains("no HTTP/1.1"));
+        assert!(refused("HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nabc").contains("more came"));
+        assert!(refused(&format!("HTTP/1.1 200 OK\r\nx: {}", "x".repeat(KEPT))).contains("longer than"));
+        assert!(answer.came(0).unwrap_err().contains("closed"));
+    }
+}

@@ -1,0 +1,176 @@
+//! The command line.
+
+pub mod hide_password;
+
+use std::path::PathBuf;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use clap::{Parser, Subcommand, ValueEnum};
+use jettra_client::wire::FEATURE_LEVEL;
+
+use crate::bench::BenchOptions;
+use crate::config::{Connections, DEFAULT_URL, Password, TlsFiles};
+use crate::failure::Failure;
+use crate::output::Format;
+use crate::shell::{Settings, credentials};
+
+/// What the program's end tells.
+const EXIT_CODES: &str = "Exit codes: 0 all done, 1 a command failed, 2 wrong arguments, 3 no node can be reached, 4 not allowed \
+    (the first one counts), 141 nobody reads the output";
+
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| format!("{} (feature level {FEATURE_LEVEL})", env!("CARGO_PKG_VERSION")));
+
+/// The shell of JettraDB.
+///
+/// Without -c and -f it reads commands from the terminal, or from its input if that is no terminal.
+/// Commands are separated by ';' or by lines; `help` lists them.
+#[derive(Debug, Parser)]
+#[command(name = "jettra-shell", version = VERSION.as_str(), args_conflicts_with_subcommands = true, after_help = EXIT_CODES)]
+pub struct Cli {
+    /// A node to connect to, several separated by ',', or a name in config.toml [default: http://localhost:8080]
+    #[arg(value_name = "URL")]
+    node: Option<String>,
+
+    /// The same
+    #[arg(long, value_name = "URL", env = "JETTRA_URL")]
+    url: Option<String>,
+
+    /// Run these commands, separated by ';', and exit; may be given several times
+    #[arg(short, long, value_name = "COMMANDS")]
+    pub command: Vec<String>,
+
+    /// Run the commands in this file, behind those of -c, and exit; '-' is the input
+    #[arg(long, value_name = "FILE")]
+    pub file: Option<PathBuf>,
+
+    /// The same as --file; with the name of a format that is not also a file, the same as --format
+    #[arg(short = 'f', value_name = "FILE", conflicts_with = "file")]
+    file_or_format: Option<PathBuf>,
+
+    /// The user to connect as
+    #[arg(short, long, env = "JETTRA_USER")]
+    user: Option<String>,
+
+    #[command(flatten)]
+    password: Password,
+
+    #[command(flatten)]
+    tls: TlsFiles,
+
+    /// How to print results [default: table; where the output is no terminal, documents as ndjson]
+    #[arg(long, value_enum, overrides_with = "format")]
+    format: Option<Format>,
+
+    /// Leave colours and hints away at the terminal, as NO_COLOR does
+    #[arg(long)]
+    no_color: bool,
+
+    /// Tell how long each command took
+    #[arg(long)]
+    timing: bool,
+
+    /// How long one command may wait for the cluster, in seconds [default: 5, and 30 for a query]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    timeout: Option<f64>,
+
+    /// With -c, -f or piped input: go on after a command that failed (the exit code tells it all the same)
+    #[arg(short, long)]
+    pub keep_going: bool,
+
+    /// Something else than commands
+    #[command(subcommand)]
+    pub task: Option<Task>,
+}
+
+/// What the program does beside running commands.
+#[derive(Debug, Subcommand)]
+pub enum Task {
+    /// Print the completions of a shell, to be read by it
+    Completions {
+        /// Which one
+        shell: clap_complete::Shell,
+    },
+    /// Print the manual page
+    Man,
+    /// Print a config.toml to begin with, for ~/.config/jettra
+    Config,
+    /// Copy the databases of another server, such as one of JettraDBVM
+    Import {
+        /// Where it is
+        #[arg(long, value_name = "URL")]
+        from_url: String,
+        /// The cluster that takes them
+        #[arg(long, value_name = "URL", env = "JETTRA_URL", default_value = DEFAULT_URL)]
+        url: String,
+        /// One database of it
+        database: Option<String>,
+    },
+    /// Measure writes and reads of a cluster under load
+    Bench(Box<BenchOptions>),
+}
+
+impl Cli {
+    /// Resolves `-f`, which meant `--format` in the first release and `--file` in the second.
+    #[must_use]
+    pub fn with_short_f_resolved(mut self) -> Self {
+        let Some(path) = self.file_or_format.take() else { return self };
+        let is_file = path.metadata().is_ok_and(|found| !found.is_dir());
+        match path.to_str().and_then(|name| Format::from_str(name, false).ok()) {
+            Some(format) if !is_file => self.format = self.format.or(Some(format)),
+            _ => self.file = Some(path),
+        }
+        self
+    }
+
+    /// Runs one command on a cluster.
+    pub fn run(&mut self, url: String, command: String) {
+        (self.url, self.command) = (Some(url), vec![command]);
+    }
+
+    /// How results and errors are printed.
+    pub fn format(&self) -> Format {
+        match &self.task {
+            Some(Task::Bench(options)) => options.format,
+            _ => self.format.unwrap_or_default(),
+        }
+    }
+
+    /// The node that was named, if one was.
+    pub fn url(&self) -> Option<&str> {
+        self.node.as_deref().or(self.url.as_deref())
+    }
+
+    /// What the shell begins with.
+    ///
+    /// # Errors
+    /// If there is a user but no password, and no terminal to ask for it.
+    pub fn settings(&self) -> Result<Settings, Failure> {
+        let timeout = |default: f64| Duration::from_secs_f64(self.timeout.unwrap_or(default));
+        let known = Connections::read()?;
+        let named = known.find(self.url())?.cloned();
+        let url = named.as_ref().map(|named| named.url.as_str()).or(self.url()).unwrap_or(DEFAULT_URL).to_owned();
+        let named = named.unwrap_or_default();
+        // The password there is that of the user there.
+        let is_same = self.user.is_none() || self.user == named.user;
+        let password = self.password.given()?.or(named.password.filter(|_| is_same));
+        Ok(Settings {
+            url,
+            credentials: credentials(self.user.as_deref().or(named.user.as_deref()), password)?,
+            tls: self.tls.clone().or(TlsFiles::new(named.cacert, named.cert, named.key)).read()?,
+            timing: self.timing,
+            format: self.format,
+            has_colors: !self.no_color && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty()),
+            timeout: timeout(5.0),
+            query_timeout: timeout(30.0),
+        })
+    }
+}
+
+fn seconds(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        Ok(seconds) if seconds > 0.0 && seconds <= 3600.0 => Ok(seconds),
+        _ => Err("give a number of seconds above 0 and up to 3600".into()),
+    }
+}

@@ -1,0 +1,24 @@
+//! `drop backup <file>`
+
+use crate::commands::command::{Command, exactly};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+use crate::text;
+
+/// Removes a backup.
+pub const COMMAND: Command = Command {
+    name: "drop backup",
+    aliases: &[],
+    usage: "drop backup <file>",
+    help: "remove a backup from the node that has it",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [file] = exactly(arguments, &COMMAND)?;
+    shell.confirm(&format!("Delete the backup {}?", text::plain(file)))?;
+    shell.client.delete_backup(file).await?;
+    Ok(Report::status(format!("Removed {}", text::plain(file)), "deleted"))
+}

@@ -1,0 +1,10 @@
+//! Backups, their schedule, and restores.
+
+pub mod create_backup;
+pub mod drop_backup;
+pub mod fetch_backup;
+pub mod restore;
+pub mod schedule_backups;
+pub mod show_backup_schedule;
+pub mod show_backups;
+pub mod verify_backup;

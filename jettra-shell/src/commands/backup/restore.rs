@@ -1,0 +1,64 @@
+//! `restore <file> <db> [from=…] [col=…] [as=…] [at=…]`
+
+use std::path::Path;
+
+use jettra_client::Restore;
+use serde_json::json;
+
+use crate::commands::command::Command;
+use crate::commands::files::{expand_home, file_error, named};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::output::progress::{Progress, transferred, with_progress};
+use crate::shell::Shell;
+use crate::text::{self, counted};
+
+/// Restores a database.
+pub const COMMAND: Command = Command {
+    name: "restore",
+    aliases: &[],
+    usage: "restore <file> <db> [from=<its name then>] [col=<one collection> [as=<new name>]] [at=<revision or time>] \
+            [ttl=false]",
+    help: "put a database out of a backup in the place of the one that is there, or one collection beside the others; at= shows it \
+           as it was before, by a backup of all; ttl=false leaves out TTL indexes, so that expired documents \
+           stay; a path with a slash is a file on this machine",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [file, database, more @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
+    let mut wanted = Restore::new(*database);
+    let mut is_whole = true;
+    for (name, value) in named(more, COMMAND.usage)? {
+        is_whole &= name != "col";
+        wanted = match name {
+            "from" => wanted.from(value),
+            "col" => wanted.collection(value),
+            "as" => wanted.named(value),
+            "at" => wanted.at(value),
+            "ttl" if value == "false" => wanted.without_ttl(),
+            "ttl" if value == "true" => wanted,
+            _ => return Err(Failure::Usage(COMMAND.usage)),
+        };
+    }
+    if is_whole {
+        let question = format!("Put {} of the backup in the place of the one that is there?", text::plain(database));
+        shell.confirm(&question)?;
+    }
+    let done = if file.contains(['/', '\\']) {
+        let file = &*expand_home(file);
+        let length = std::fs::metadata(Path::new(file)).map_err(|e| file_error(file, &e))?.len();
+        shell.client.restore_file(file, &wanted, transferred("sent", length)).await?
+    } else {
+        let client = &shell.client;
+        let documents = async || client.restoring().await.ok()?.first().copied().map(Progress::Count);
+        with_progress("documents", client.restore(file, &wanted), documents).await?
+    };
+    let mut said = format!("Restored {} with {}", text::plain(database), counted(done.documents, "document"));
+    if let Some(failed) = done.failed {
+        said += &format!("\n{} did not come over:", counted(failed, "file"));
+        done.errors.iter().for_each(|error| said += &format!("\n  {}", text::plain(error)));
+    }
+    Ok(Report::Message(said, json!(done)))
+}

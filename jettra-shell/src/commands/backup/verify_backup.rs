@@ -1,0 +1,27 @@
+//! `verify backup <file>`
+
+use serde_json::json;
+
+use crate::commands::command::{Command, exactly};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::output::progress::with_progress;
+use crate::shell::Shell;
+use crate::text::{self, counted};
+
+/// Checks a backup.
+pub const COMMAND: Command = Command {
+    name: "verify backup",
+    aliases: &[],
+    usage: "verify backup <file>",
+    help: "read a backup to its end, on the node that has it, and check all of it",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [file] = exactly(arguments, &COMMAND)?;
+    let checked = with_progress("reading", shell.client.verify_backup(file), async || None).await?;
+    let said = format!("{} is whole: {}", text::plain(file), counted(checked.documents, "document"));
+    Ok(Report::Message(said, json!(checked)))
+}

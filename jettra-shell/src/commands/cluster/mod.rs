@@ -1,0 +1,18 @@
+//! Cluster status, membership and settings.
+
+pub mod demote;
+pub mod deregister;
+pub mod doctor;
+pub mod events;
+pub mod leader;
+pub mod nodes;
+pub mod pause;
+mod plan;
+pub mod promote;
+pub mod register;
+pub mod resume;
+pub mod settings;
+pub mod status;
+pub mod stop;
+pub mod transfer;
+pub mod upgrade;

@@ -1,0 +1,30 @@
+//! `cluster pause <node id or url> [--dry-run]`
+
+use serde_json::json;
+
+use super::plan::review;
+use crate::commands::command::{Argument, Command, exactly, flags};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+use crate::text;
+
+/// Pauses a node.
+pub const COMMAND: Command = Command {
+    name: "cluster pause",
+    aliases: &[],
+    usage: "cluster pause <node id or url> [--dry-run]",
+    help: "let a node lead no more; it stays a member and votes",
+    arguments: &[Argument::Node, Argument::OneOf(&["--dry-run"])],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (nodes, [dry_run]) = flags(arguments, ["--dry-run"]);
+    let [node] = exactly(&nodes, &COMMAND)?;
+    if let Some(plan) = review(shell, dry_run, shell.client.plan_pause(node)).await? {
+        return Ok(plan);
+    }
+    let answer = shell.client.pause(node).await?;
+    Ok(Report::Message(format!("Paused {}", text::plain(node)), json!(answer)))
+}

@@ -1,0 +1,53 @@
+//! Changes of membership: what they would do comes first.
+
+use jettra_client::wire::{ChangePlan, Quorum};
+use serde_json::json;
+
+use crate::failure::Failure;
+use crate::output::{self, Report};
+use crate::shell::Shell;
+use crate::text;
+
+/// With `--dry-run`, what a change would do, which is all then. A person is shown it and asked; scripts go on.
+///
+/// # Errors
+/// What the cluster says, or that a person does not want it.
+pub async fn review(
+    shell: &Shell,
+    dry_run: bool,
+    plan: impl Future<Output = jettra_client::Result<ChangePlan>>,
+) -> Result<Option<Report>, Failure> {
+    if dry_run {
+        return Ok(Some(planned(&plan.await?)));
+    }
+    if shell.is_interactive && !shell.is_confirmed {
+        let plan = plan.await?;
+        output::print_line(&describe(&plan))?;
+        shell.confirm(if plan.allowed { "Go on?" } else { "It is refused unless it is forced. Go on?" })?;
+    }
+    Ok(None)
+}
+
+/// What a membership change would do, where it is not made.
+fn planned(plan: &ChangePlan) -> Report {
+    let verdict = if plan.allowed { "Allowed" } else { "Refused" };
+    Report::Message(format!("{verdict}: nothing was changed\n{}", describe(plan)), json!(plan))
+}
+
+/// The votes before and after a membership change, and why it is allowed or not.
+fn describe(plan: &ChangePlan) -> String {
+    let votes = |votes: Option<Quorum>| match votes {
+        Some(Quorum { voters, active, majority, failure_tolerance }) => {
+            format!("{voters} voters, {active} active, majority {majority}, may lose {failure_tolerance}")
+        }
+        None => "not told".into(),
+    };
+    let mut said = format!("before: {}\nafter:  {}", votes(plan.before), votes(plan.after));
+    if let Some(reason) = &plan.reason {
+        said = format!("{said}\nreason: {}", text::plain(reason));
+    }
+    if let Some(next) = &plan.next {
+        said = format!("{said}\nnext:   {}", text::plain(next));
+    }
+    said
+}

@@ -1,0 +1,34 @@
+//! `cluster promote <node id or url> [--dry-run]`
+
+use serde_json::json;
+
+use super::plan::review;
+use crate::commands::command::{Argument, Command, exactly, flags};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+use crate::text;
+
+/// Makes a read replica a voter.
+pub const COMMAND: Command = Command {
+    name: "cluster promote",
+    aliases: &["federated promote"],
+    usage: "cluster promote <node id or url> [--dry-run]",
+    help: "make a read replica a voter",
+    arguments: &[Argument::Node, Argument::OneOf(&["--dry-run"])],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (nodes, [dry_run]) = flags(arguments, ["--dry-run"]);
+    let [node] = exactly(&nodes, &COMMAND)?;
+    if let Some(plan) = review(shell, dry_run, shell.client.plan_promote(node)).await? {
+        return Ok(plan);
+    }
+    let answer = shell.client.promote(node).await?;
+    let said = match answer.status.as_str() {
+        "joining" => format!("{} will vote when it has caught up; look at: cluster status", text::plain(node)),
+        _ => format!("Promoted {}", text::plain(node)),
+    };
+    Ok(Report::Message(said, json!(answer)))
+}

@@ -1,0 +1,75 @@
+//! `cluster register <url> [description] [--replica] [--dry-run]`
+
+use std::time::Duration;
+
+use jettra_client::JettraClient;
+use jettra_client::wire::JoinProgress;
+use serde_json::json;
+
+use super::plan::review;
+use crate::commands::command::{Argument, Command, flags};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::output::progress::{Progress, with_progress};
+use crate::shell::{Shell, full_url};
+use crate::text;
+
+/// Adds a node.
+pub const COMMAND: Command = Command {
+    name: "cluster register",
+    aliases: &["cluster add", "federated register", "federated add"],
+    usage: "cluster register <url> [description] [--replica] [--dry-run]",
+    help: "add a node to the cluster; --replica: as a read replica, which never votes",
+    arguments: &[Argument::Any, Argument::OneOf(&["--replica", "--dry-run"])],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+/// Between two looks at a node that joins.
+const LOOK: Duration = Duration::from_millis(500);
+
+/// How far a node has come; nothing once it has joined.
+async fn progress_of(client: &JettraClient, node: &str) -> jettra_client::Result<Option<JoinProgress>> {
+    let cluster = client.get_cluster().await?;
+    Ok(cluster.nodes.into_iter().find(|member| member.id == node).and_then(|member| member.joining))
+}
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (words, [replica, dry_run]) = flags(arguments, ["--replica", "--dry-run"]);
+    let (url, description) = match words[..] {
+        [url] => (url, None),
+        [url, description] => (url, Some(description)),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+    let at = full_url(url);
+    let client = &shell.client;
+    let plan =
+        async { if replica { client.plan_register_replica(&at).await } else { client.plan_register(&at).await } };
+    if let Some(plan) = review(shell, dry_run, plan).await? {
+        return Ok(plan);
+    }
+    let answer = if replica {
+        shell.client.register_replica(&at, description).await?
+    } else {
+        shell.client.register_as(&at, description).await?
+    };
+    let node = answer.node.as_ref().map_or(url, |node| node.id.as_str());
+    // A person sees it catch up; Ctrl-C ends the looking, and not the joining.
+    if answer.status == "joining" && shell.is_interactive {
+        let caught_up = async {
+            while progress_of(client, node).await?.is_some() {
+                tokio::time::sleep(LOOK).await;
+            }
+            Ok(())
+        };
+        let what = format!("{} is joining", text::plain(node));
+        let look = async || progress_of(client, node).await.ok()?.map(|seen| Progress::Fraction(seen.entries, seen.of));
+        with_progress(what, caught_up, look).await?;
+        return Ok(Report::Message(format!("Registered {}", text::plain(node)), json!(answer)));
+    }
+    let said = match answer.status.as_str() {
+        "registered" => format!("Registered {}", text::plain(node)),
+        "joining" => format!("{} is joining; look at: cluster status", text::plain(node)),
+        other => format!("{}: {}", text::plain(node), text::plain(other)),
+    };
+    Ok(Report::Message(said, json!(answer)))
+}

@@ -1,0 +1,99 @@
+//! `cluster status [--watch]`
+
+use std::time::Duration;
+
+use jettra_client::wire::{NodeView, Role};
+use serde_json::json;
+
+use crate::commands::command::{Argument, Command};
+use crate::failure::Failure;
+use crate::output::{self, Report, table};
+use crate::shell::Shell;
+use crate::text;
+
+/// Shows the cluster.
+pub const COMMAND: Command = Command {
+    name: "cluster status",
+    aliases: &[],
+    usage: "cluster status [--watch]",
+    help: "show term, indexes and every member of the cluster, as the asked node sees them; with --watch each second anew, until Ctrl-C",
+    arguments: &[Argument::OneOf(&["--watch"])],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+/// How often it is looked again.
+const EVERY: Duration = Duration::from_secs(1);
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    match arguments {
+        [] => return status(shell).await,
+        ["--watch"] => {}
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    }
+    let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
+    let mut tick = tokio::time::interval(EVERY);
+    loop {
+        tokio::select! {
+            interrupted = &mut interrupted => {
+                interrupted?;
+                return Ok(Report::Nothing);
+            }
+            _ = tick.tick() => {}
+        }
+        // What cannot be reached now may be in a moment: that is what one watches for.
+        let seen =
+            status(shell).await.unwrap_or_else(|failure| Report::status(format!("error: {failure}"), "unreachable"));
+        output::print_in_place(&seen, shell.settings.format.unwrap_or_default())?;
+    }
+}
+
+async fn status(shell: &Shell) -> Result<Report, Failure> {
+    let view = shell.client.get_cluster().await?;
+    let version = format!(
+        "Version {}, feature level {}",
+        text::plain(view.version.as_deref().unwrap_or("?")),
+        known(view.feature_level)
+    );
+    if !view.enabled {
+        return Ok(Report::Message(
+            format!("This node is not distributed: it is a cluster of one\n{version}"),
+            json!(view),
+        ));
+    }
+    let row = |node: &NodeView| {
+        let mark = if node.role == Role::Leader { " *" } else { "" };
+        vec![
+            node.id.clone(),
+            node.url.clone(),
+            node.status.to_string(),
+            format!("{}{mark}", node.role),
+            match node.joining {
+                Some(progress) => format!("has {} of {} entries", progress.entries, progress.of),
+                None => if node.voter { "yes" } else { "no" }.to_owned(),
+            },
+            known(node.matched_index),
+            known(node.lag_entries),
+            known(node.last_contact_ms),
+        ]
+    };
+    // What Raft calls a learner may be a read replica.
+    let own = view.nodes.iter().find(|node| Some(&node.id) == view.node_id.as_ref());
+    let state = own.map(|node| node.role).filter(|role| *role == Role::Replica).or(view.state);
+    let summary = format!(
+        "Asked {} ({}), leader {}, term {}\nApplied {}, committed {}, may lose {} more\n{version}",
+        text::plain(view.node_id.as_deref().unwrap_or("?")),
+        state.map_or("waiting to be registered", Role::as_str),
+        text::plain(view.leader_id.as_deref().unwrap_or("none")),
+        known(view.term),
+        known(view.applied_index),
+        known(view.commit_index),
+        known(view.failure_tolerance),
+    );
+    let header = ["Node ID", "URL", "Status", "Role", "Votes", "Matched", "Lag", "Heard ms"];
+    let rows: Vec<Vec<String>> = view.nodes.iter().map(row).collect();
+    Ok(Report::Message(format!("{}\n{summary}", table(&header, &rows)), json!(view)))
+}
+
+fn known(number: Option<u64>) -> String {
+    number.map_or_else(|| "-".to_owned(), |number| number.to_string())
+}

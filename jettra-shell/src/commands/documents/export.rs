@@ -1,0 +1,86 @@
+//! `export <col> <file> [format=…] [filter=…] [sort=…] [fields=…]`
+
+use std::borrow::Cow;
+use std::io::{IsTerminal as _, Write as _};
+
+use jettra_client::{Download, Error, ErrorCode};
+use serde_json::json;
+
+use crate::commands::command::{Argument, Command};
+use crate::commands::files::{expand_home, named, save_download, with_endings};
+use crate::commands::relaxed;
+use crate::failure::Failure;
+use crate::output::{Report, note, print_line};
+use crate::shell::Shell;
+use crate::text;
+
+/// Writes a collection into a file.
+pub const COMMAND: Command = Command {
+    name: "export",
+    aliases: &[],
+    usage: "export <col> <file> [format=json|ndjson|csv] [filter={…}] [sort=…] [fields=…] [typed=true] [raw=true]",
+    help: "write a collection to a local file, or to standard output if the file is -; the extension gives the format, and \
+           typed=true writes CSV that imports as the same documents",
+    arguments: &[Argument::Collection],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [collection, path, more @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
+    let path = &*expand_home(path);
+    // Standard output has no extension; it gets NDJSON by default.
+    let parameters = with_endings(named(more, COMMAND.usage)?, if path == "-" { ".ndjson" } else { path })?;
+    // As people type it.
+    let written: Vec<(&str, Cow<'_, str>)> =
+        parameters.into_iter().map(|(name, value)| (name, relaxed::json(value))).collect();
+    let parameters: Vec<(&str, &str)> = written.iter().map(|(name, value)| (*name, &**value)).collect();
+    require_collection(shell, collection).await?;
+    let download = shell.client.export(shell.database()?, collection, &parameters).await?;
+    download.warning().into_iter().for_each(note);
+    if path == "-" {
+        return print(download).await.map(|()| Report::Nothing);
+    }
+    let bytes = save_download(download, path).await?;
+    Ok(Report::Message(
+        format!("Wrote {} bytes to {}", bytes, text::plain(path)),
+        json!({"file": path, "bytes": bytes}),
+    ))
+}
+
+/// Fails if the collection does not exist. The node exports such a collection as an empty file, which would replace a good one.
+async fn require_collection(shell: &Shell, collection: &str) -> Result<(), Failure> {
+    let database = shell.database()?;
+    if shell.client.count(database, collection).await? > 0 {
+        return Ok(());
+    }
+    let names = match shell.client.list_collections(database).await {
+        Err(Error::Server { code: ErrorCode::NotFound, .. }) => Vec::new(),
+        names => names?,
+    };
+    if names.iter().any(|name| name == collection) {
+        return Ok(());
+    }
+    let nearest = jettra_client::nearest(collection, names.iter().map(String::as_str));
+    let suggestion = nearest.map(|name| format!("; did you mean {name}?")).unwrap_or_default();
+    Err(Failure::NotFound(format!("{database} has no collection {collection}, so nothing was exported{suggestion}")))
+}
+
+/// Copies the download to standard output. A terminal gets control characters as escapes.
+async fn print(mut download: Download) -> Result<(), Failure> {
+    let (is_terminal, mut pending) = (std::io::stdout().is_terminal(), Vec::new());
+    while let Some(chunk) = download.next().await? {
+        if !is_terminal {
+            let mut out = std::io::stdout().lock();
+            out.write_all(&chunk).and_then(|()| out.flush()).map_err(Failure::Output)?;
+            continue;
+        }
+        // Only complete lines are printed, because a chunk can end within a character.
+        for part in chunk.split_inclusive(|byte| *byte == b'\n') {
+            pending.extend_from_slice(part);
+            if pending.pop_if(|byte| *byte == b'\n').is_some() {
+                print_line(&text::plain(&String::from_utf8_lossy(&std::mem::take(&mut pending))))?;
+            }
+        }
+    }
+    Ok(())
+}

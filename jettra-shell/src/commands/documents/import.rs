@@ -1,0 +1,113 @@
+//! `import <file> <col> [option=…]…`, `import --from-url <url> [db]`
+
+use jettra_client::import::{Detected, ImportReport};
+use serde_json::json;
+
+use super::import_from_url;
+use crate::commands::command::{Argument, Command};
+use crate::commands::files::{expand_home, file_error, named, with_endings};
+use crate::failure::Failure;
+use crate::output::progress::transferred;
+use crate::output::{Report, note, note_with_excerpt};
+use crate::shell::Shell;
+use crate::text::{self, counted};
+
+/// Other extensions of files that are imported as CSV. The node explains how to convert a workbook.
+const TABLE_EXTENSIONS: [&str; 7] = [".tsv", ".tsv.gz", ".tsv.zst", ".tab", ".xlsx", ".xls", ".ods"];
+
+/// Writes the documents of a file.
+pub const COMMAND: Command = Command {
+    name: "import",
+    aliases: &[],
+    usage: "import <file> <col> [format=json|ndjson|csv] [mode=upsert|insert|merge] [on_error=stop|skip] [dry_run=true] \
+            [encoding=…] [delimiter=…] [decimal=point|comma] [header=<line>|none] [types=a:number,…] [key=<column>|none], \
+            or import --from-url <url> [db]",
+    help: "write the documents of a local file into a collection (the extension gives the format, and the rest is detected; \
+           dry_run=true shows a preview), or copy the databases of another server, such as one of JettraDBVM",
+    arguments: &[Argument::Any, Argument::Collection],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (path, collection, more) = match arguments {
+        ["--from-url", url] => return import_from_url::run(shell, url, None).await,
+        ["--from-url", url, database] => return import_from_url::run(shell, url, Some(database)).await,
+        [path, collection, more @ ..] => (path, collection, more),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+    let path = &*expand_home(path);
+    if path == "-" {
+        return Err(Failure::Message(
+            "import reads a file, not standard input; write ./- for a file of that name".into(),
+        ));
+    }
+    let mut parameters = named(more, COMMAND.usage)?;
+    let is_table = TABLE_EXTENSIONS.iter().any(|extension| path.to_ascii_lowercase().ends_with(extension));
+    if is_table && !parameters.iter().any(|(name, _)| *name == "format") {
+        parameters.push(("format", "csv"));
+    }
+    let parameters = with_endings(parameters, path)?;
+    let length = std::fs::metadata(path).map_err(|error| file_error(path, &error))?.len();
+    let progress = transferred("sent", length);
+    let done = shell.client.import_file_with_report(shell.database()?, collection, path, &parameters, progress).await?;
+    for error in &done.errors {
+        let text = if error.text.is_empty() { String::new() } else { format!("\n  {}", text::plain(&error.text)) };
+        note_with_excerpt(&format!("line {}: {}", error.line, text::plain(&error.message)), &text);
+    }
+    done.warnings.iter().for_each(|warning| note(warning));
+    let said = if done.status == "checked" { preview(&done) } else { summary(&done) };
+    Ok(Report::Message(said, json!(done)))
+}
+
+fn summary(done: &ImportReport) -> String {
+    let mut said = format!("Imported {}", counted(done.count, "document"));
+    if done.replaced > 0 {
+        said += &format!(" ({} inserted, {} replaced)", done.inserted, done.replaced);
+    }
+    if done.failed > 0 {
+        said += &format!("; {} failed and skipped", counted(done.failed, "row"));
+    }
+    if let Some(detected) = done.detected.as_ref().filter(|detected| is_unusual(detected)) {
+        said += &format!("\n{}", layout(detected));
+    }
+    said
+}
+
+fn preview(done: &ImportReport) -> String {
+    let mut lines = vec![format!(
+        "Nothing was written. {} would be, {} of them there already",
+        counted(done.count, "document"),
+        done.existing
+    )];
+    if let Some(detected) = &done.detected {
+        lines.push(format!("{} to insert, {} to replace, {} failed", done.inserted, done.replaced, done.failed));
+        lines.push(layout(detected));
+        let types: Vec<String> =
+            detected.columns.iter().map(|column| format!("{}:{}", column.name, column.kind)).collect();
+        lines.extend((!types.is_empty()).then(|| format!("Types: {}", text::plain(&types.join(", ")))));
+    } else if done.failed > 0 {
+        lines.push(format!("{} failed", counted(done.failed, "row")));
+    }
+    lines.extend(done.sample.iter().map(|document| text::compact(document.get())));
+    lines.join("\n")
+}
+
+fn is_unusual(detected: &Detected) -> bool {
+    detected.encoding != "utf-8"
+        || detected.delimiter.is_some_and(|delimiter| delimiter != ',')
+        || detected.decimal.as_deref() == Some("comma")
+}
+
+/// Describes how the file was read, in the words of the command's options.
+fn layout(detected: &Detected) -> String {
+    let mut said = format!("Read as format={} encoding={}", detected.format, detected.encoding);
+    if let (Some(delimiter), Some(decimal)) = (detected.delimiter, &detected.decimal) {
+        let names = [(',', "comma"), (';', "semicolon"), ('\t', "tab"), ('|', "pipe"), (' ', "space")];
+        let name = names.iter().find(|(named, _)| *named == delimiter);
+        let delimiter = name.map_or_else(|| delimiter.to_string(), |(_, name)| (*name).to_owned());
+        let header = detected.header.map_or_else(|| "none".to_owned(), |line| line.to_string());
+        let key = detected.key.as_deref().unwrap_or("none");
+        said += &format!(" delimiter={delimiter} decimal={decimal} header={header} key={key}");
+    }
+    text::plain(&said)
+}

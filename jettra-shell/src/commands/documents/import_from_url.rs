@@ -1,0 +1,146 @@
+//! `import --from-url <url> [db]`: what another server has, taken over by HTTP.
+
+use std::time::Duration;
+
+use jettra_client::wire::IndexView;
+use jettra_client::{Error, ErrorCode, IndexOptions, JettraClient};
+use serde_json::json;
+
+use crate::commands::files::save_download;
+use crate::config::{Connections, TlsFiles};
+use crate::failure::Failure;
+use crate::output::progress::transferred;
+use crate::output::{self, Report};
+use crate::shell::{self, Settings, Shell, credentials, full_urls};
+use crate::text::{self, counted};
+
+/// Collections of a database that the old product keeps for itself.
+const OWN: [&str; 2] = ["_engine", "_info"];
+/// The rules of a database come last: what they refer to is there then.
+const RULES: &str = "_rules";
+
+/// What is told of a server that wants to know who asks.
+const LOGIN: &str = "asks who you are; give it a name, with url, user and password, in the file that jettra-shell \
+    config begins, and import --from-url <name>";
+
+/// What has come over.
+#[derive(Default)]
+struct Copied {
+    databases: u64,
+    collections: u64,
+    documents: u64,
+    failed: u64,
+}
+
+/// Copies the databases of the server at `url`, or one of them, with their indexes and rules. It may be a server of
+/// JettraDBVM: only what that knows is asked for.
+pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report, Failure> {
+    let named = Connections::read()?.find(Some(url))?.cloned().unwrap_or_default();
+    let from = if named.url.is_empty() { url } else { &named.url };
+    let tls = match named.url.is_empty() {
+        true => shell.settings.tls.clone(),
+        false => TlsFiles::new(named.cacert, named.cert, named.key).read()?,
+    };
+    let settings = Settings {
+        url: full_urls(from),
+        tls,
+        credentials: credentials(named.user.as_deref(), named.password)?,
+        ..shell.settings.clone()
+    };
+    let there = shell::client(&settings, settings.timeout)?;
+    let mut copied = Copied::default();
+    let databases = match there.list_databases().await {
+        Err(Error::Server { code: ErrorCode::Unauthorized, .. }) if named.user.is_none() => {
+            return Err(Failure::Message(format!("{from} {LOGIN}")));
+        }
+        databases => databases?.into_iter().map(|database| database.name),
+    };
+    for database in databases.filter(|name| only.map_or(!name.starts_with('_'), |only| only == name)) {
+        shell.client.create_database(&database).await?;
+        copied.databases += 1;
+        let mut collections = there.list_collections(&database).await?;
+        collections.retain(|name| !OWN.contains(&name.as_str()));
+        collections.sort_by_key(|name| name == RULES);
+        for collection in &collections {
+            copy(shell, &there, (&database, collection), &mut copied).await?;
+        }
+    }
+    if let (Some(only), 0) = (only, copied.databases) {
+        return Err(Failure::Message(format!("{from} has no database {only:?}")));
+    }
+    let Copied { databases, collections, documents, failed } = copied;
+    let mut said = format!(
+        "Copied {} in {} of {}",
+        counted(documents, "document"),
+        counted(collections, "collection"),
+        counted(databases, "database")
+    );
+    if failed > 0 {
+        said += &format!("; {} did not come over", counted(failed, "document"));
+    }
+    let json = json!({"databases": databases, "collections": collections, "documents": documents, "failed": failed});
+    Ok(if failed > 0 { Report::Problem(said, json) } else { Report::Message(said, json) })
+}
+
+async fn copy(
+    shell: &Shell,
+    there: &JettraClient,
+    (database, collection): (&str, &str),
+    copied: &mut Copied,
+) -> Result<(), Failure> {
+    let place = text::plain(&format!("{database}/{collection}"));
+    for index in there.get_indexes(database, collection).await? {
+        let made = shell.client.create_index(database, collection, &paths(&index), &options(&index)).await;
+        if let Err(error) = made {
+            output::note(&format!("{place}: the index on {}: {error}", text::plain(&index.field)));
+        }
+    }
+    let directory = tempfile::tempdir()?;
+    let path = directory.path().join("documents.json");
+    let path = path.to_string_lossy();
+    save_download(there.export(database, collection, &[("format", "json")]).await?, &path).await?;
+    let length = std::fs::metadata(&*path)?.len();
+    let how = [("format", "json"), ("on_error", "skip")];
+    let done = shell.client.import_file(database, collection, &*path, &how, transferred("sent", length)).await?;
+    for error in &done.errors {
+        output::note(&format!("{place}: {}", text::plain(&error.message)));
+    }
+    // Each database has collections of its own, most of them empty.
+    if !collection.starts_with('_') || done.count + done.failed > 0 {
+        output::print_progress(&format!("{place}: {}", counted(done.count, "document")));
+        copied.collections += 1;
+    }
+    copied.documents += done.count;
+    copied.failed += done.failed;
+    Ok(())
+}
+
+/// The paths of an index with their directions; those of the old product have none.
+fn paths(index: &IndexView) -> String {
+    if index.keys.is_empty() {
+        return index.field.clone();
+    }
+    let paths = index.keys.iter().map(|(path, direction)| format!("{path}:{direction}"));
+    paths.collect::<Vec<_>>().join(",")
+}
+
+/// What else an index is like.
+fn options(index: &IndexView) -> IndexOptions {
+    let mut options = IndexOptions::new();
+    if index.unique {
+        options = options.unique();
+    }
+    if index.sparse {
+        options = options.sparse();
+    }
+    if !index.name.is_empty() {
+        options = options.name(&index.name);
+    }
+    if let Some(filter) = &index.filter {
+        options = options.filter(filter.get());
+    }
+    match index.expire_after_seconds {
+        Some(seconds) => options.expire_after(Duration::from_secs(seconds)),
+        None => options,
+    }
+}

@@ -1,0 +1,26 @@
+//! `insert <col> <json>`
+
+use serde_json::json;
+
+use crate::commands::command::{Argument, Command, exactly};
+use crate::commands::relaxed;
+use crate::failure::Failure;
+use crate::output::{Report, written_at};
+use crate::shell::Shell;
+use crate::text;
+
+/// Saves a document.
+pub const COMMAND: Command = Command {
+    name: "insert",
+    aliases: &[],
+    usage: "insert <col> <json>",
+    help: "save a document (its _id names it; a fresh one is made if there is none)",
+    arguments: &[Argument::Collection],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [collection, document] = exactly(arguments, &COMMAND)?;
+    let saved = shell.client.save_document(shell.database()?, collection, &*relaxed::json(document)).await?;
+    Ok(Report::Message(format!("Saved {} {}", text::plain(&saved.id), written_at(saved.rev)), json!(saved)))
+}

@@ -1,0 +1,15 @@
+//! Single documents and their versions, change streams, import and export.
+
+pub mod batch;
+pub mod delete;
+pub mod export;
+pub mod get;
+pub mod history;
+pub mod import;
+mod import_from_url;
+pub mod insert;
+pub mod patch;
+pub mod revert;
+pub mod show_version;
+pub mod update;
+pub mod watch;

@@ -1,0 +1,27 @@
+//! `update <col> <id> <json>`
+
+use serde_json::json;
+
+use crate::commands::command::{Argument, Command, exactly};
+use crate::commands::relaxed;
+use crate::failure::Failure;
+use crate::output::{Report, written_at};
+use crate::shell::Shell;
+use crate::text;
+
+/// Replaces a document.
+pub const COMMAND: Command = Command {
+    name: "update",
+    aliases: &[],
+    usage: "update <col> <id> <json>",
+    help: "replace a document, or create it under this id",
+    arguments: &[Argument::Collection],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [collection, id, document] = exactly(arguments, &COMMAND)?;
+    let rev = shell.client.update(shell.database()?, collection, id, &*relaxed::json(document)).await?;
+    let json = json!({"status": "ok", "rev": rev});
+    Ok(Report::Message(format!("Saved {} {}", text::plain(id), written_at(rev)), json))
+}

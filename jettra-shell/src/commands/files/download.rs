@@ -1,0 +1,29 @@
+//! Saves a download to a local file.
+
+use std::path::Path;
+
+use jettra_client::Download;
+
+use super::destination::Destination;
+use crate::failure::Failure;
+use crate::output::progress::transferred;
+use crate::text;
+
+/// Writes the download to a file, which is replaced only once the download is complete. Returns the number of bytes.
+pub async fn save_download(mut download: Download, path: &str) -> Result<u64, Failure> {
+    let failed = |error| file_error(path, &error);
+    let mut destination = Destination::create(Path::new(path)).map_err(failed)?;
+    let (mut bytes, progress) = (0, transferred("received", 0));
+    while let Some(chunk) = download.next().await? {
+        destination.write_all(&chunk).map_err(failed)?;
+        bytes += chunk.len() as u64;
+        progress(bytes);
+    }
+    destination.commit().map_err(failed)?;
+    Ok(bytes)
+}
+
+/// The failure for an I/O error on a local file.
+pub fn file_error(path: &str, error: &std::io::Error) -> Failure {
+    Failure::Message(format!("{}: {error}", text::plain(path)))
+}

@@ -1,0 +1,9 @@
+//! Local files, as used by the import, export and backup commands.
+
+mod destination;
+mod download;
+mod parameters;
+
+pub use destination::{copy_access, expand_home};
+pub use download::{file_error, save_download};
+pub use parameters::{named, with_endings};

@@ -1,0 +1,33 @@
+//! The `name=value` arguments of file commands, and the parameters that a file name implies.
+
+use crate::failure::Failure;
+
+/// Arguments such as `mode=merge`.
+pub fn named<'a>(arguments: &[&'a str], usage: &'static str) -> Result<Vec<(&'a str, &'a str)>, Failure> {
+    arguments.iter().map(|argument| argument.split_once('=').ok_or(Failure::Usage(usage))).collect()
+}
+
+/// Adds what the endings of a file's name say, as in `a.csv.gz`: how it is packed, and its format unless that is named.
+pub fn with_endings<'a>(
+    mut parameters: Vec<(&'a str, &'a str)>,
+    path: &str,
+) -> Result<Vec<(&'a str, &'a str)>, Failure> {
+    let name = path.to_ascii_lowercase();
+    let packed = [(".gz", "gzip"), (".zst", "zstd")]
+        .into_iter()
+        .find_map(|(ending, encoding)| Some((name.strip_suffix(ending)?, encoding)));
+    parameters.extend(packed.map(|(_, encoding)| ("encoding", encoding)));
+    if !parameters.iter().any(|(name, _)| *name == "format") {
+        parameters.push(("format", format_of(packed.map_or(&name, |(inner, _)| inner))?));
+    }
+    Ok(parameters)
+}
+
+fn format_of(name: &str) -> Result<&'static str, Failure> {
+    match name.rsplit_once('.').map(|(_, ending)| ending) {
+        Some("json") => Ok("json"),
+        Some("ndjson" | "jsonl") => Ok("ndjson"),
+        Some("csv") => Ok("csv"),
+        _ => Err(Failure::Message("the file's name does not say its format; add format=json, ndjson or csv".into())),
+    }
+}

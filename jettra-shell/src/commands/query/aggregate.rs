@@ -1,0 +1,33 @@
+//! `aggregate <col> [pipeline]`
+
+use super::inspect;
+use crate::commands::command::{Argument, Command};
+use crate::commands::relaxed;
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+
+/// Runs a pipeline.
+pub const COMMAND: Command = Command {
+    name: "aggregate",
+    aliases: &[],
+    usage: "aggregate <col> [pipeline]",
+    help: "show what a pipeline makes of a collection, such as [{$sortByCount: '$city'}] (stages as in MongoDB)",
+    arguments: &[Argument::Collection],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (collection, pipeline) = match arguments {
+        [collection] => (collection, "[]"),
+        [collection, pipeline] => (collection, *pipeline),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+    let pipeline = relaxed::checked("the pipeline", pipeline)?;
+    let rows = shell.client.aggregate_with(shell.database()?, collection, &pipeline, &shell.reading()).await;
+    let rows = rows.map_err(|error| Failure::in_text(error, &pipeline))?;
+    let mut collections = inspect::collections(&pipeline);
+    collections.push((*collection).to_owned());
+    shell.note_missing(&collections, rows.is_empty()).await;
+    Ok(Report::Rows(rows))
+}

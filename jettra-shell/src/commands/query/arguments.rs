@@ -1,0 +1,69 @@
+//! The arguments that `find` and `explain` share.
+
+use jettra_client::QueryOptions;
+
+use crate::commands::relaxed;
+use crate::failure::Failure;
+
+/// What may follow the filter. The dashes may be left out.
+pub const OPTIONS: &[&str] =
+    &["--explain", "--fields", "--hint", "--limit", "--offset", "--sort", "fields", "hint", "limit", "offset", "sort"];
+
+/// A query as it is typed after `find` and `explain`.
+pub struct Query<'a> {
+    /// The collection.
+    pub collection: &'a str,
+    /// The filter as it is sent.
+    pub filter: String,
+    /// All that is asked for, with the filter.
+    pub options: QueryOptions,
+    /// Whether it says how many documents it wants.
+    pub has_limit: bool,
+    /// How many it passes over.
+    pub offset: u64,
+}
+
+impl<'a> Query<'a> {
+    /// Reads the words after a command's name.
+    ///
+    /// # Errors
+    /// If they are none.
+    pub fn read(words: &[&'a str], usage: &'static str) -> Result<Query<'a>, Failure> {
+        let (collection, mut words) = words.split_first().ok_or(Failure::Usage(usage))?;
+        let mut options = QueryOptions::new();
+        let (mut filter, mut has_limit, mut offset) = (String::new(), false, 0);
+        if let [first, rest @ ..] = words
+            && first.starts_with('{')
+        {
+            filter = relaxed::checked("the filter", first)?.into_owned();
+            options = options.filter(&filter);
+            words = rest;
+        }
+        while let [name, value, rest @ ..] = words {
+            options = match name.to_ascii_lowercase().trim_start_matches("--") {
+                "limit" => {
+                    has_limit = true;
+                    options.limit(number(value)?)
+                }
+                "offset" => {
+                    offset = number(value)?;
+                    options.offset(offset)
+                }
+                "sort" => options.sort(relaxed::json(value)),
+                "fields" => options.fields(relaxed::json(value)),
+                "hint" => options.hint(*value),
+                _ => return Err(Failure::Usage(usage)),
+            };
+            words = rest;
+        }
+        if words.is_empty() {
+            Ok(Query { collection, filter, options, has_limit, offset })
+        } else {
+            Err(Failure::Usage(usage))
+        }
+    }
+}
+
+fn number(text: &str) -> Result<u64, Failure> {
+    text.parse().map_err(|_| Failure::Message(format!("{text:?} is no number of documents; give 0 or more")))
+}

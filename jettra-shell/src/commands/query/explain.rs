@@ -1,0 +1,156 @@
+//! `explain <col> [filter] […]`, `explain SELECT …`
+
+use jettra_client::wire::{Candidate, Explanation};
+use serde_json::{Value, json};
+
+use super::arguments::{OPTIONS, Query};
+use super::inspect;
+use crate::commands::command::{Argument, Command};
+use crate::failure::Failure;
+use crate::output::{Report, table};
+use crate::shell::Shell;
+use crate::text::{self, counted};
+
+/// Shows how a query is answered.
+pub const COMMAND: Command = Command {
+    name: "explain",
+    aliases: &[],
+    usage: "explain <what find takes, or a query such as SELECT ...>",
+    help: "show how a query is answered: the plan, the indexes that were weighed and why, and what it took",
+    arguments: &[Argument::Collection, Argument::OneOf(OPTIONS)],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+/// Explains what `find` would do with the same words, or a text of a query language.
+pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let database = shell.database()?;
+    let (explanation, collections) = match arguments {
+        // No collection has such a name.
+        [query] if query.contains(char::is_whitespace) || query.contains('(') => {
+            (of_text(shell, database, query).await?, inspect::collections(query))
+        }
+        _ => {
+            let query = Query::read(arguments, COMMAND.usage)?;
+            let options = query.options.read(shell.reading());
+            let explained = shell.client.explain(database, query.collection, &options).await;
+            (explained.map_err(|error| Failure::in_text(error, &query.filter))?, vec![query.collection.to_owned()])
+        }
+    };
+    shell.note_missing(&collections, false).await;
+    Ok(report(&explanation))
+}
+
+async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<Explanation, Failure> {
+    let text = match inspect::first_word(query).as_str() {
+        // Appended to a comment, `.explain()` would be ignored and the query would run.
+        "db" => format!("{}.explain()", inspect::without_trailing_comments(query)),
+        _ => format!("EXPLAIN {query}"),
+    };
+    let output = shell.client.command_with(database, &text, &[], &shell.reading()).await;
+    Ok(output.map_err(|error| Failure::in_text(error, &text))?.parse()?)
+}
+
+/// An explanation for people: the plan as a tree, figures, the indexes, what would help.
+pub fn report(explanation: &Explanation) -> Report {
+    let mut said = String::new();
+    stage(&explanation.plan, "", "", &mut said);
+    let Explanation { keys_examined, documents_examined, returned, sort_in_memory, ms, revision, .. } = explanation;
+    let sorted = if *sort_in_memory { ", put in order in memory" } else { "" };
+    let figures = format!(
+        "Read {} and {} for {}{sorted}, in {ms:.1} ms at revision {revision}",
+        counted(*keys_examined, "index key"),
+        counted(*documents_examined, "document"),
+        counted(*returned, "result"),
+    );
+    said.push_str(&text::wrapped(&figures, 80, 0));
+    let row = |candidate: &Candidate| {
+        let taken = if candidate.taken { "yes" } else { "no" };
+        vec![candidate.index.clone(), taken.to_owned(), reason(&candidate.why).to_owned()]
+    };
+    if !explanation.candidates.is_empty() {
+        let rows: Vec<Vec<String>> = explanation.candidates.iter().map(row).collect();
+        said = format!("{said}\n{}", table(&["Index", "Taken", "Why"], &rows));
+    }
+    if let Some(advice) = &explanation.advice {
+        said = format!("{said}\nAdvice: {}", text::wrapped(&text::plain(advice), 80, "Advice: ".len()));
+    }
+    Report::Message(said, json!(explanation))
+}
+
+/// Draws a step of a plan, and below it what it works on.
+fn stage(step: &Value, first: &str, others: &str, out: &mut String) {
+    let mut line = step["stage"].as_str().unwrap_or("?").to_owned();
+    for (name, value) in step.as_object().into_iter().flatten() {
+        let shown = match name.as_str() {
+            "stage" | "input" | "inputs" => continue,
+            "filter" => format!(" where {}", text::compact(&value.to_string())),
+            "index" | "direction" => format!(" {}", value.as_str().unwrap_or_default()),
+            "range" => format!(": {}", range(value)),
+            "ranges" => format!(": {}", ranges(value)),
+            _ => format!(", {name} {value}"),
+        };
+        line.push_str(&shown);
+    }
+    out.extend([first, &text::plain(&line), "\n"]);
+    let inputs =
+        step["inputs"].as_array().map_or_else(|| step.get("input").into_iter().collect(), |all| all.iter().collect());
+    let inputs: Vec<&Value> = inputs;
+    for (place, input) in inputs.iter().enumerate() {
+        let (branch, below) = if place + 1 == inputs.len() { ("└─ ", "   ") } else { ("├─ ", "│  ") };
+        stage(input, &format!("{others}{branch}"), &format!("{others}{below}"), out);
+    }
+}
+
+/// `["[10","∞)"]` as `in [10, ∞)`, and `["[10","10]"]` as `= 10`.
+fn range(range: &Value) -> String {
+    let [low, high] = [0, 1].map(|end| range[end].as_str().unwrap_or_default());
+    match (low.strip_prefix('['), high.strip_suffix(']')) {
+        (Some(low), Some(high)) if low == high => format!("= {low}"),
+        _ => format!("in {low}, {high}"),
+    }
+}
+
+/// The ranges of each path of an index; of many, the first.
+fn ranges(paths: &Value) -> String {
+    const SHOWN: usize = 3;
+    let one = |(path, all): (&String, &Value)| {
+        let all = all.as_array().map(Vec::as_slice).unwrap_or_default();
+        let more = if all.len() > SHOWN { " or …" } else { "" };
+        format!("{path} {}{more}", all.iter().take(SHOWN).map(range).collect::<Vec<_>>().join(" or "))
+    };
+    paths.as_object().into_iter().flatten().map(one).collect::<Vec<_>>().join(", ")
+}
+
+/// The node's codes in words; it says some reasons in words itself.
+fn reason(why: &str) -> &str {
+    match why {
+        "no_condition" => "the query has no condition on its paths",
+        "not_first_path" => "the query has no condition on its first path",
+        "not_ready" => "it is not ready",
+        "sparse_would_miss" => "it leaves out documents that the query wants (sparse)",
+        "filter_not_implied" => "it leaves out documents that the query wants (filter)",
+        "fewer_equalities" => "another one serves more of the conditions",
+        "does_not_sort" => "it does not give the order",
+        "hint_names_other" => "the hint names another one",
+        "array_bounds" => "its arrays do not serve both bounds of a range",
+        words => words,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_is_a_tree() {
+        let plan = json!({"stage": "fetch", "filter": {"a": 1}, "input": {"stage": "union", "inputs": [
+            {"stage": "index", "index": "total", "direction": "backward", "range": ["[10", "∞)"]},
+            {"stage": "index", "index": "city,born", "direction": "forward", "ranges": {"city": [["[\"a\"", "\"a\"]"]], "born": [["(1800", "∞)"]]}},
+        ]}});
+        let mut drawn = String::new();
+        stage(&plan, "", "", &mut drawn);
+        let wanted = "fetch where {\"a\":1}\n└─ union\n   ├─ index total backward: in [10, ∞)\n   \
+            └─ index city,born forward: city = \"a\", born in (1800, ∞)\n";
+        assert_eq!(drawn, wanted);
+    }
+}

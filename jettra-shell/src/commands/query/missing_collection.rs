@@ -1,0 +1,55 @@
+//! The notice that a query names a collection that does not exist. Such a query succeeds, as if the collection were empty.
+
+use std::time::Duration;
+
+use jettra_client::{JettraClient, nearest};
+
+use crate::output;
+use crate::shell::Shell;
+
+/// A notice is not worth a longer wait.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Shell {
+    /// Prints a notice for each of these collections that does not exist. Unless the query found nothing (`is_empty`), collections
+    /// that existed at the last check are not checked again.
+    pub async fn note_missing(&mut self, names: &[impl AsRef<str>], is_empty: bool) {
+        let Some(database) = self.database.clone() else { return };
+        // System collections appear only with their first document.
+        let names: Vec<&str> = names.iter().map(AsRef::as_ref).filter(|name| !name.starts_with('_')).collect();
+        let (listed_database, listed) = &self.listed_collections;
+        let is_known =
+            |name: &&str| !is_empty && *listed_database == database && listed.iter().any(|known| known == name);
+        if names.iter().all(is_known) {
+            return;
+        }
+        let client = self.transaction.as_ref().map_or(&self.client, |(_, outside)| outside);
+        let Ok(Ok(existing)) = tokio::time::timeout(TIMEOUT, client.list_collections(&database)).await else { return };
+        let other_database = if existing.is_empty() { intended_database(client, &database).await } else { None };
+        for name in names.into_iter().filter(|name| !existing.iter().any(|known| known == name)) {
+            let suggestion = match (nearest_name(name, &existing), &other_database) {
+                (Some(collection), _) => format!("; did you mean {collection:?}?"),
+                (None, Some(other)) => format!("; did you mean the database {other:?}?"),
+                // A collection that a transaction creates is not listed before the commit.
+                (None, None) if self.transaction.is_some() => continue,
+                (None, None) => String::new(),
+            };
+            output::note(&format!("collection {name:?} does not exist in {database}{suggestion}"));
+        }
+        self.listed_collections = (database, existing);
+    }
+}
+
+/// The nearest database, if this one does not exist.
+async fn intended_database(client: &JettraClient, database: &str) -> Option<String> {
+    let databases = tokio::time::timeout(TIMEOUT, client.list_databases()).await.ok()?.ok()?;
+    let names: Vec<String> = databases.into_iter().map(|database| database.name).collect();
+    nearest_name(database, &names).filter(|near| *near != database).cloned()
+}
+
+/// The nearest name, ignoring case.
+fn nearest_name<'a>(name: &str, existing: &'a [String]) -> Option<&'a String> {
+    let lower: Vec<String> = existing.iter().map(|name| name.to_lowercase()).collect();
+    let near = nearest(name, lower.iter().map(String::as_str))?;
+    existing.iter().find(|name| name.to_lowercase() == near)
+}

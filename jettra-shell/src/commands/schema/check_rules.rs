@@ -1,0 +1,38 @@
+//! `check rules [{<col>: [{<field>: {type: …}}]}]`
+
+use jettra_client::wire::Violation;
+use serde_json::json;
+
+use crate::commands::command::Command;
+use crate::commands::relaxed;
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+
+/// Looks which documents break rules.
+pub const COMMAND: Command = Command {
+    name: "check rules",
+    aliases: &[],
+    usage: "check rules [{<col>: [{<field>: {type: …}}]}]",
+    help: "list the documents of the database in use that break its rules, or that would break these",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let rules = match arguments {
+        [] => None,
+        [rules] => Some(relaxed::checked("the rules", rules)?),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+    let checked = shell.client.check_rules(shell.database()?, rules.as_deref()).await?;
+    if checked.violations.is_empty() {
+        return Ok(Report::Message("All documents keep the rules".into(), json!(checked)));
+    }
+    if checked.more {
+        crate::output::note("there are more of them");
+    }
+    let row = |one: &Violation| vec![one.col.clone(), one.id.clone(), one.message.clone()];
+    let rows = checked.violations.iter().map(row).collect();
+    Ok(Report::Table { header: &["Collection", "Id", "What is wrong"], rows, json: json!(checked) })
+}

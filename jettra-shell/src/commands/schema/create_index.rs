@@ -1,0 +1,99 @@
+//! `create index <col> <paths> [--unique] [--sparse] [--name N] [--expire SECONDS] [--filter F]`
+
+use std::time::Duration;
+
+use jettra_client::wire::{IndexReport, IndexState, IndexView};
+use jettra_client::{Error, IndexOptions};
+use serde_json::json;
+
+use crate::commands::command::{Argument, Command, flags};
+use crate::commands::relaxed;
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::output::progress::{Progress, with_progress};
+use crate::shell::Shell;
+use crate::text;
+
+/// Makes an index.
+pub const COMMAND: Command = Command {
+    name: "create index",
+    aliases: &[],
+    usage: "create index <col> <paths> [--unique] [--sparse] [--name N] [--expire SECONDS] [--filter F]",
+    help: "make an index on paths such as email or city,born:desc; --expire deletes documents so long after the time at \
+           the path",
+    arguments: &[
+        Argument::Collection,
+        Argument::Any,
+        Argument::OneOf(&["--expire", "--filter", "--name", "--sparse", "--unique"]),
+    ],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+/// Between two looks at an index that is built.
+const LOOK: Duration = Duration::from_millis(500);
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (words, [unique, sparse]) = flags(arguments, ["--unique", "--sparse"]);
+    let [collection, paths, rest @ ..] = &words[..] else { return Err(Failure::Usage(COMMAND.usage)) };
+    let mut rest = rest;
+    let mut options = IndexOptions::new();
+    if unique {
+        options = options.unique();
+    }
+    if sparse {
+        options = options.sparse();
+    }
+    while let [name, value, others @ ..] = rest {
+        options = match *name {
+            "--name" => options.name(*value),
+            "--filter" => options.filter(relaxed::checked("the filter", value)?),
+            "--expire" => options.expire_after(seconds(value)?),
+            _ => return Err(Failure::Usage(COMMAND.usage)),
+        };
+        rest = others;
+    }
+    if !rest.is_empty() {
+        return Err(Failure::Usage(COMMAND.usage));
+    }
+    let (client, database) = (&shell.client, shell.database()?);
+    if shell.is_interactive && !shell.is_confirmed && words.contains(&"--expire") {
+        // An older node has no preview; any other error recurs when the index is created.
+        let preview = client.preview_index(database, collection, paths, &options).await.ok();
+        let deletes = |report: &IndexReport| report.ttl.as_ref().is_some_and(|ttl| ttl.expire_now > 0 || !ttl.complete);
+        if let Some(message) = preview.filter(deletes).and_then(|report| report.message) {
+            shell.confirm(&format!("{}. Create the index?", text::plain(&message)))?;
+        }
+    }
+    let building = async || {
+        let indexes = client.get_indexes(database, collection).await?;
+        Ok::<_, Error>(indexes.into_iter().find(|index| index.state == IndexState::Building))
+    };
+    let made = async {
+        let mut answer = client.create_index_with_report(database, collection, paths, &options).await?;
+        // A person waits for the end of it; Ctrl-C ends the waiting, and not the building.
+        while shell.is_interactive && answer.status == "building" {
+            tokio::time::sleep(LOOK).await;
+            if building().await?.is_none() {
+                // The same once more says how it ended.
+                answer.status = client.create_index(database, collection, paths, &options).await?.status;
+            }
+        }
+        Ok(answer)
+    };
+    let percent = |index: IndexView| Progress::Fraction((index.progress.unwrap_or_default() * 100.0) as u64, 100);
+    let answer = with_progress("building", made, async || building().await.ok()?.map(percent)).await?;
+    let (collection, paths) = (text::plain(collection), text::plain(paths));
+    let said = match answer.status.as_str() {
+        "building" => {
+            format!("The index on {paths} is being built; see how far it is with: show indexes {collection}")
+        }
+        _ => format!("Created the index on {paths}"),
+    };
+    let effect = answer.message.as_ref().map(|message| format!("; {}", text::plain(message))).unwrap_or_default();
+    Ok(Report::Message(said + &effect, json!(answer)))
+}
+
+fn seconds(text: &str) -> Result<Duration, Failure> {
+    let wrong = |_| Failure::Message(format!("{text:?} is no number of seconds; give 0 or more"));
+    text.parse().map(Duration::from_secs).map_err(wrong)
+}

@@ -1,0 +1,23 @@
+//! `drop index <col> <name>`
+
+use crate::commands::command::{Argument, Command, exactly};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+use crate::text;
+
+/// Deletes an index.
+pub const COMMAND: Command = Command {
+    name: "drop index",
+    aliases: &[],
+    usage: "drop index <col> <name>",
+    help: "delete an index; the documents stay",
+    arguments: &[Argument::Collection],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [collection, name] = exactly(arguments, &COMMAND)?;
+    shell.client.delete_index(shell.database()?, collection, name).await?;
+    Ok(Report::status(format!("Deleted the index {}", text::plain(name)), "deleted"))
+}

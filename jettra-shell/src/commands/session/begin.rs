@@ -1,0 +1,29 @@
+//! `begin`
+
+use serde_json::json;
+
+use crate::commands::command::{Command, exactly};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+
+/// Begins a transaction.
+pub const COMMAND: Command = Command {
+    name: "begin",
+    aliases: &["begin transaction", "begin work", "start transaction"],
+    usage: "begin",
+    help: "begin a transaction: what follows is seen by nobody else until commit",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [] = exactly(arguments, &COMMAND)?;
+    if shell.transaction.is_some() {
+        return Err(Failure::Message("a transaction is under way; commit or rollback first".into()));
+    }
+    let transaction = shell.client.begin().await?;
+    let rev = transaction.rev();
+    shell.enter(transaction);
+    Ok(Report::Message(format!("Transaction begun at revision {rev}"), json!({"status": "begun", "rev": rev})))
+}

@@ -1,0 +1,54 @@
+//! `commit`
+
+use jettra_client::{Error, ErrorCode};
+use serde_json::json;
+
+use crate::commands::command::{Command, exactly};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+
+/// Commits a transaction.
+pub const COMMAND: Command = Command {
+    name: "commit",
+    aliases: &["commit transaction", "commit work"],
+    usage: "commit",
+    help: "carry the transaction out, if nothing that it read has changed",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [] = exactly(arguments, &COMMAND)?;
+    if shell.discard_failed_transaction().await {
+        return Err(Failure::Message(
+            "the transaction has failed and was rolled back; nothing of it is written".into(),
+        ));
+    }
+    let transaction = shell.transaction()?;
+    match transaction.commit().await {
+        Ok(rev) => {
+            shell.leave();
+            Ok(Report::Message(format!("Committed at revision {rev}"), json!({"status": "committed", "rev": rev})))
+        }
+        Err(error) => {
+            // Where a node has decided, it is over; else it can be asked again.
+            let is_over = |code| {
+                matches!(
+                    code,
+                    ErrorCode::Conflict
+                        | ErrorCode::NotFound
+                        | ErrorCode::ValidationFailed
+                        | ErrorCode::Compacted
+                        | ErrorCode::TooLarge
+                        | ErrorCode::BadRequest
+                        | ErrorCode::Forbidden
+                )
+            };
+            if matches!(&error, Error::Server { code, outcome_unknown: false, .. } if is_over(*code)) {
+                shell.leave();
+            }
+            Err(error.into())
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! `connect [url]`
+
+use std::time::Duration;
+
+use jettra_client::{Error, ErrorCode};
+use serde_json::json;
+
+use crate::commands::command::Command;
+use crate::config::{Connections, DEFAULT_URL, TlsFiles};
+use crate::failure::Failure;
+use crate::output::{self, Report};
+use crate::shell::{self, Settings, Shell, credentials, full_urls};
+
+/// How long to try: a wrong URL is to be told soon.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Connects to a node.
+pub const COMMAND: Command = Command {
+    name: "connect",
+    aliases: &["connect node", "connect federated"],
+    usage: "connect [url]",
+    help: "connect to a node (http://localhost:8080 if no URL is given)",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let url = match arguments {
+        [] => DEFAULT_URL,
+        [url] => url,
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+    let mut settings = Settings { url: full_urls(url), ..shell.settings.clone() };
+    let named = Connections::read()?.find(Some(url))?.cloned();
+    let has_own = named.is_some();
+    if let Some(named) = named {
+        settings.url = full_urls(&named.url);
+        settings.credentials = credentials(named.user.as_deref(), named.password)?;
+        settings.tls = TlsFiles::new(named.cacert, named.cert, named.key).read()?;
+    }
+    // A password belongs to one cluster and is not shown to another.
+    let stranger = !has_own && settings.credentials.is_some() && !is_member(shell, &settings).await?;
+    settings.credentials = settings.credentials.filter(|_| !stranger);
+    let found = shell::client(&settings, TIMEOUT)?.get_cluster().await;
+    let said = format!("Connected to {}", settings.url);
+    let report = Report::Message(said, json!({"status": "connected", "url": settings.url}));
+    match found {
+        Ok(_) => {}
+        // A node that says who may not, or not yet, is a node.
+        Err(Error::Server {
+            code: ErrorCode::Unauthorized | ErrorCode::Forbidden | ErrorCode::Unavailable,
+            message,
+            ..
+        }) => {
+            output::note(&message);
+        }
+        Err(error) => return Err(error.into()),
+    }
+    if stranger {
+        output::note(
+            "this is no known member of the cluster you were logged in to, so user and password were left out; log in with: login <user>",
+        );
+    }
+    shell.transaction = None;
+    shell.client = shell::client(&settings, settings.timeout)?;
+    shell.settings = settings;
+    if shell.is_interactive {
+        // The prompt names who answers.
+        shell.client.get_cluster().await.map(drop).unwrap_or_default();
+    }
+    Ok(report)
+}
+
+/// Whether all of these settings' URLs are nodes of the cluster that the shell is connected to: given, or named by
+/// the cluster itself.
+async fn is_member(shell: &Shell, settings: &Settings) -> Result<bool, Failure> {
+    let wanted = shell::client(settings, TIMEOUT)?.urls();
+    let mut known = shell.client.urls();
+    if wanted.iter().all(|url| known.contains(url)) {
+        return Ok(true);
+    }
+    // What was encrypted so far does not go out in the clear; a cluster that is away names nobody.
+    let in_the_clear =
+        known.iter().any(|url| url.starts_with("https:")) && wanted.iter().any(|url| url.starts_with("http:"));
+    let nodes = shell::client(&shell.settings, TIMEOUT)?.get_federated_nodes().await.unwrap_or_default();
+    known.extend(nodes.into_iter().map(|node| node.url.trim_end_matches('/').to_owned()));
+    Ok(!in_the_clear && wanted.iter().all(|url| known.contains(url)))
+}

@@ -1,0 +1,26 @@
+//! `rollback`
+
+use crate::commands::command::{Command, exactly};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+
+/// Ends a transaction without a trace.
+pub const COMMAND: Command = Command {
+    name: "rollback",
+    aliases: &["rollback transaction", "rollback work"],
+    usage: "rollback",
+    help: "end the transaction without a trace",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [] = exactly(arguments, &COMMAND)?;
+    if !shell.discard_failed_transaction().await {
+        let transaction = shell.transaction()?;
+        shell.leave();
+        transaction.rollback().await?;
+    }
+    Ok(Report::status("Rolled back", "rolledback"))
+}

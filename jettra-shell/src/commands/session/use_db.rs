@@ -1,0 +1,32 @@
+//! `use <db>`
+
+use std::io::IsTerminal as _;
+
+use serde_json::json;
+
+use crate::commands::command::{Argument, Command, checked_name, exactly};
+use crate::failure::Failure;
+use crate::output::{Format, Report};
+use crate::shell::Shell;
+
+/// Chooses the database.
+pub const COMMAND: Command = Command {
+    name: "use",
+    aliases: &[],
+    usage: "use <db>",
+    help: "choose the database that the other commands work on",
+    arguments: &[Argument::Database],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [database] = exactly(arguments, &COMMAND)?;
+    shell.database = Some(checked_name(database)?.to_owned());
+    // A program that reads documents or rows would take it for the first one.
+    if matches!(shell.settings.format, None | Some(Format::Ndjson | Format::Csv | Format::CsvRaw))
+        && !std::io::stdout().is_terminal()
+    {
+        return Ok(Report::Nothing);
+    }
+    Ok(Report::Message(format!("Using {database}"), json!({"status": "ok", "database": database})))
+}

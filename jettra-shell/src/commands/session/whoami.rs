@@ -1,0 +1,27 @@
+//! `whoami`
+
+use serde_json::json;
+
+use crate::commands::command::{Command, exactly};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+use crate::text;
+
+/// Tells who asks.
+pub const COMMAND: Command = Command {
+    name: "whoami",
+    aliases: &[],
+    usage: "whoami",
+    help: "tell as whom the cluster knows you, and what you may do",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [] = exactly(arguments, &COMMAND)?;
+    let known = shell.client.whoami().await?;
+    let databases = known.allowed_dbs.join(", ");
+    let said = format!("{} ({}; databases: {databases})", known.username, known.role);
+    Ok(Report::Message(text::plain(&said), json!(known)))
+}

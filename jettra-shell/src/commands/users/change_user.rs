@@ -1,0 +1,41 @@
+//! `change user <name> [role=<reader|writereader|owner|admin>] [dbs=<db,…>] [password]`
+
+use serde_json::{Map, Value};
+
+use super::create_user::new_password;
+use crate::commands::command::Command;
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::Shell;
+use crate::text;
+
+/// Changes a user.
+pub const COMMAND: Command = Command {
+    name: "change user",
+    aliases: &[],
+    usage: "change user <name> [role=<reader|writereader|owner|admin>] [dbs=<db,…>] [password]",
+    help: "change what a user may do (dbs=* is all databases), or the password, which is asked for or taken from JETTRA_NEW_PASSWORD",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [name, more @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
+    let mut change = Map::new();
+    for word in more {
+        match word.split_once('=') {
+            Some(("role", role)) => change.insert("role".into(), role.into()),
+            Some(("dbs", databases)) => {
+                let databases = databases.split(',').map(str::trim).filter(|name| !name.is_empty());
+                change.insert("allowed_dbs".into(), databases.collect())
+            }
+            None if *word == "password" => change.insert("password".into(), new_password(name)?.into()),
+            _ => return Err(Failure::Usage(COMMAND.usage)),
+        };
+    }
+    if change.is_empty() {
+        return Err(Failure::Usage(COMMAND.usage));
+    }
+    shell.client.change_user(name, Value::Object(change)).await?;
+    Ok(Report::status(format!("Changed user {}", text::plain(name)), "changed"))
+}

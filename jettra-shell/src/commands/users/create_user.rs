@@ -1,0 +1,30 @@
+//! `create user <name> <role> [db…]`
+
+use crate::commands::command::{Argument, Command};
+use crate::failure::Failure;
+use crate::output::Report;
+use crate::shell::{Shell, password_for};
+use crate::text;
+
+/// Makes a user.
+pub const COMMAND: Command = Command {
+    name: "create user",
+    aliases: &[],
+    usage: "create user <name> <reader|writereader|owner|admin> [db…]",
+    help: "make a user for these databases, or for all; the password is asked for, or taken from JETTRA_NEW_PASSWORD",
+    arguments: &[Argument::Any, Argument::OneOf(&["reader", "writereader", "owner", "admin"])],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let [name, role, databases @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
+    let password = new_password(name)?;
+    let databases = if databases.is_empty() { &["*"][..] } else { databases };
+    shell.client.create_user(name, &password, role, databases).await?;
+    Ok(Report::status(format!("Created user {}", text::plain(name)), "created"))
+}
+
+/// The password that a user is to have: from `JETTRA_NEW_PASSWORD`, or asked for.
+pub(super) fn new_password(name: &str) -> Result<String, Failure> {
+    std::env::var("JETTRA_NEW_PASSWORD").map_or_else(|_| password_for(name), Ok)
+}

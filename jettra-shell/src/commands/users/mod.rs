@@ -1,0 +1,10 @@
+//! Users, tokens and the audit log.
+
+pub mod change_password;
+pub mod change_user;
+pub mod create_user;
+pub mod drop_user;
+pub mod end_token;
+pub mod show_audit;
+pub mod show_tokens;
+pub mod show_users;

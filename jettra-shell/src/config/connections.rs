@@ -1,0 +1,131 @@
+//! `~/.config/jettra/config.toml`: clusters by name, so that `jettra-shell shop` is enough.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::Deserialize;
+
+use crate::failure::Failure;
+
+/// A file to begin with: what `jettra-shell config` prints.
+pub const EXAMPLE: &str = r#"# Where jettra-shell looks for clusters by name: ~/.config/jettra/config.toml ($XDG_CONFIG_HOME, or JETTRA_SHELL_CONFIG).
+# Whoever reads it can use what is in it: chmod 600 it if there is a password.
+
+# The one to use where no URL and no name is given:
+# connection = "shop"
+
+# jettra-shell shop, or in the shell: connect shop
+# [connections.shop]
+# url = "https://db1:8080,https://db2:8080"   # where the first does not answer, the next is asked
+# user = "eva"
+# password = "…"                              # asked for at the terminal unless set
+# cacert = "/etc/jettra/ca.pem"               # the authority of the nodes' certificates, if it is none of the system's
+# cert = "/home/eva/eva.pem"                  # what to show where nodes ask for a certificate
+# key = "/home/eva/eva-key.pem"
+"#;
+
+/// The file.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Connections {
+    connection: Option<String>,
+    #[serde(default)]
+    connections: BTreeMap<String, Connection>,
+}
+
+/// One cluster.
+#[derive(Clone, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Connection {
+    /// Its nodes, separated by commas.
+    pub url: String,
+    /// Who asks.
+    pub user: Option<String>,
+    /// His password.
+    pub password: Option<String>,
+    /// The authority of its certificates.
+    pub cacert: Option<PathBuf>,
+    /// The certificate to show.
+    pub cert: Option<PathBuf>,
+    /// Its key.
+    pub key: Option<PathBuf>,
+}
+
+impl std::fmt::Debug for Connection {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Connection").field("url", &self.url).finish_non_exhaustive()
+    }
+}
+
+impl Connections {
+    /// What the user's file says; nothing where there is none.
+    ///
+    /// # Errors
+    /// It cannot be read, says something unknown, or shows a password to others.
+    pub fn read() -> Result<Connections, Failure> {
+        let Some(path) = file() else { return Ok(Connections::default()) };
+        let wrong = |why: String| Failure::Message(format!("{}: {why}", path.display()));
+        let text = match crate::text::encoding::read_to_string(&path) {
+            Ok(text) => text,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Connections::default()),
+            Err(error) => return Err(wrong(error.to_string())),
+        };
+        let read: Connections = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
+        if read.connections.values().any(|connection| connection.password.is_some()) && is_open(&path) {
+            return Err(wrong("there is a password in it, and others can read it: chmod 600 it".into()));
+        }
+        Ok(read)
+    }
+
+    /// The cluster that `given` names; the usual one where nothing is given. None where it is no name: a URL.
+    ///
+    /// # Errors
+    /// The usual one is not there.
+    pub fn find(&self, given: Option<&str>) -> Result<Option<&Connection>, Failure> {
+        match (given, &self.connection) {
+            (Some(name), _) => Ok(self.connections.get(name)),
+            (None, None) => Ok(None),
+            (None, Some(name)) => self.connections.get(name).map(Some).ok_or_else(|| {
+                Failure::Message(format!("connection = {name:?} in config.toml names none of [connections]"))
+            }),
+        }
+    }
+}
+
+fn file() -> Option<PathBuf> {
+    let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    set("JETTRA_SHELL_CONFIG").or_else(|| {
+        let config = set("XDG_CONFIG_HOME").or_else(|| Some(set("HOME")?.join(".config")))?;
+        Some(config.join("jettra/config.toml"))
+    })
+}
+
+#[cfg(unix)]
+fn is_open(path: &std::path::Path) -> bool {
+    use std::os::unix::fs::PermissionsExt;
+    std::fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o077 != 0)
+}
+
+#[cfg(not(unix))]
+fn is_open(_: &std::path::Path) -> bool {
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_example_is_a_file_once_its_lines_count() {
+        let lines = EXAMPLE.lines().filter_map(|line| {
+            let line = line.strip_prefix("# ")?;
+            (line.contains(" = ") || line.starts_with('[')).then_some(line)
+        });
+        let text = lines.collect::<Vec<_>>().join("\n");
+        let read: Connections = toml::from_str(&text).unwrap();
+        let shop = read.find(None).unwrap().unwrap();
+        assert_eq!((shop.user.as_deref(), shop.url.split(',').count()), (Some("eva"), 2));
+        assert!(read.find(Some("http://localhost:8080")).unwrap().is_none());
+        assert!(toml::from_str::<Connections>(EXAMPLE).unwrap().find(None).unwrap().is_none());
+    }
+}

@@ -1,0 +1,7 @@
+//! Connection settings, from the command line and from `config.toml`.
+
+mod connections;
+mod options;
+
+pub use connections::{Connections, EXAMPLE};
+pub use options::{DEFAULT_URL, Password, TlsFiles};

@@ -1,0 +1,101 @@
+//! The connection options that the shell and `bench` share.
+
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+
+use clap::Args;
+use jettra_client::Tls;
+
+use crate::failure::Failure;
+
+/// Where a node is when nothing else is said.
+pub const DEFAULT_URL: &str = "http://localhost:8080";
+
+/// Whom to believe by https, and what to show.
+#[derive(Debug, Clone, Default, Args)]
+pub struct TlsFiles {
+    /// A PEM file: the authority of the cluster's certificates, where that is none of the system's
+    #[arg(long, value_name = "FILE", env = "JETTRA_CACERT")]
+    cacert: Option<PathBuf>,
+
+    /// A PEM file: the certificate to show where nodes ask for one
+    #[arg(long, value_name = "FILE", env = "JETTRA_CERT", requires = "key")]
+    cert: Option<PathBuf>,
+
+    /// A PEM file: its key
+    #[arg(long, value_name = "FILE", env = "JETTRA_KEY", requires = "cert")]
+    key: Option<PathBuf>,
+}
+
+impl TlsFiles {
+    /// These files.
+    pub fn new(cacert: Option<PathBuf>, cert: Option<PathBuf>, key: Option<PathBuf>) -> TlsFiles {
+        TlsFiles { cacert, cert, key }
+    }
+
+    /// These, and `others` where there are none.
+    pub fn or(self, others: TlsFiles) -> TlsFiles {
+        let (cert, key) = if self.cert.is_some() { (self.cert, self.key) } else { (others.cert, others.key) };
+        TlsFiles { cacert: self.cacert.or(others.cacert), cert, key }
+    }
+
+    /// What the files hold.
+    ///
+    /// # Errors
+    /// If one cannot be read, or holds something else.
+    pub fn read(&self) -> Result<Tls, Failure> {
+        let wrong = |file: &PathBuf, why: String| Failure::Message(format!("{} cannot be used: {why}", file.display()));
+        let content = |file: &PathBuf| std::fs::read(file).map_err(|error| wrong(file, error.to_string()));
+        let mut tls = Tls::default();
+        if let Some(file) = &self.cacert {
+            tls = tls.authority(&content(file)?).map_err(|error| wrong(file, error.to_string()))?;
+        }
+        if let (Some(cert), Some(key)) = (&self.cert, &self.key) {
+            tls = tls.identity(&content(cert)?, &content(key)?).map_err(|error| wrong(cert, error.to_string()))?;
+        }
+        Ok(tls)
+    }
+}
+
+/// Where the user's password comes from.
+#[derive(Debug, Clone, Args)]
+pub struct Password {
+    /// The user's password; better by --password-file or JETTRA_PASSWORD, or asked for at a terminal if none is given
+    #[arg(short, long, env = "JETTRA_PASSWORD", hide_env_values = true)]
+    password: Option<String>,
+
+    /// A file whose first line is the user's password; '-' is the first line of the input
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+}
+
+impl Password {
+    /// The password, if one was given. A file counts before the environment.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or has no line.
+    pub fn given(&self) -> Result<Option<String>, Failure> {
+        let Some(file) = &self.password_file else { return Ok(self.password.clone()) };
+        let wrong =
+            |why: String| Failure::Message(format!("the password cannot be read from {}: {why}", file.display()));
+        let line = if file.as_os_str() == "-" {
+            first_line(std::io::stdin().lock())
+        } else {
+            std::fs::File::open(file).and_then(|file| first_line(BufReader::new(file)))
+        };
+        let line = line.map_err(|error| wrong(error.to_string()))?;
+        let password = line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+        if password.is_empty() {
+            return Err(wrong("its first line is empty".into()));
+        }
+        Ok(Some(password.to_owned()))
+    }
+}
+
+/// The first line of an input, no longer than a password may be.
+fn first_line(input: impl BufRead) -> std::io::Result<String> {
+    const LONGEST: u64 = 4096;
+    let mut line = String::new();
+    input.take(LONGEST).read_line(&mut line)?;
+    Ok(line)
+}

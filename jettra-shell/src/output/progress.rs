@@ -1,0 +1,124 @@
+//! How far long work is: a bar for a person who watches, a line now and then where nobody does.
+
+use std::borrow::Cow;
+use std::io::IsTerminal;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use indicatif::{ProgressBar, ProgressStyle};
+
+use super::messages::print_progress;
+use crate::failure::Failure;
+
+/// Between two lines, where nobody watches.
+const LINE: Duration = Duration::from_secs(10);
+/// Between two looks at what a node does.
+const LOOK: Duration = Duration::from_millis(250);
+/// What takes no longer needs no bar.
+const SOON: Duration = Duration::from_millis(500);
+
+/// How much of something is done.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Progress {
+    /// So much of so much.
+    Fraction(u64, u64),
+    /// So much, of nobody knows how much.
+    Count(u64),
+}
+
+/// A bar, on the standard error. It goes when it is dropped.
+fn bar(template: &str) -> ProgressBar {
+    let bar = ProgressBar::new(0);
+    // All templates are below, and are tried by a test.
+    bar.set_style(style(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
+    bar
+}
+
+fn style(template: &str) -> Result<ProgressStyle, indicatif::style::TemplateError> {
+    ProgressStyle::with_template(template).map(|style| style.progress_chars("█▉▊▋▌▍▎▏░"))
+}
+
+const FILE: &str = "{msg} {bar:24} {bytes} of {total_bytes}, {binary_bytes_per_sec}, {eta} left";
+const STREAM: &str = "{msg} {bytes}, {binary_bytes_per_sec}";
+const WORK: &str = "{msg} {bar:24} {percent} %, {elapsed}";
+const COUNT: &str = "{spinner} {msg} {human_pos}, {elapsed}";
+
+/// Shows how many bytes of a file are done, of `length` where that is known.
+pub fn transferred(verb: &'static str, length: u64) -> impl Fn(u64) + Clone + Send + Sync + 'static {
+    let bar = bar(if length > 0 { FILE } else { STREAM }).with_message(verb);
+    bar.set_length(length);
+    let (begun, is_watched) = (Instant::now(), std::io::stderr().is_terminal());
+    let told = Arc::new(AtomicU64::new(0));
+    move |bytes| {
+        bar.set_position(bytes);
+        let now = begun.elapsed().as_secs() / LINE.as_secs();
+        if !is_watched && told.swap(now, Ordering::Relaxed) < now {
+            let mib = bytes as f64 / f64::from(1 << 20);
+            print_progress(&format!("{verb} {mib:.1} MiB in {} s", begun.elapsed().as_secs()));
+        }
+    }
+}
+
+/// Waits for a call, and shows a person meanwhile how far a node is with it, as `look` says: nothing while it cannot.
+///
+/// # Errors
+/// What the call says.
+pub async fn with_progress<T>(
+    what: impl Into<Cow<'static, str>>,
+    call: impl Future<Output = jettra_client::Result<T>>,
+    mut look: impl AsyncFnMut() -> Option<Progress>,
+) -> Result<T, Failure> {
+    let (mut call, what, begun) = (std::pin::pin!(call), what.into(), Instant::now());
+    if !std::io::stderr().is_terminal() {
+        loop {
+            if let Ok(done) = tokio::time::timeout(LINE, &mut call).await {
+                return Ok(done?);
+            }
+            let far = match look().await {
+                Some(Progress::Fraction(done, all)) => format!("{done} of {all}, "),
+                Some(Progress::Count(done)) => format!("{done}, "),
+                None => String::new(),
+            };
+            print_progress(&format!("{what}: {far}{} s", begun.elapsed().as_secs()));
+        }
+    }
+    if let Ok(soon) = tokio::time::timeout(SOON, &mut call).await {
+        return Ok(soon?);
+    }
+    let bar = bar(COUNT).with_message(what);
+    loop {
+        tokio::select! {
+            done = &mut call => return Ok(done?),
+            seen = async { let seen = look().await; tokio::time::sleep(LOOK).await; seen } => match seen {
+                Some(Progress::Fraction(done, all)) => {
+                    bar.set_style(style(WORK).unwrap_or_else(|_| ProgressStyle::default_bar()));
+                    bar.set_length(all);
+                    bar.set_position(done);
+                }
+                Some(Progress::Count(done)) => bar.set_position(done),
+                None => bar.tick(),
+            },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_templates_are_some() {
+        for template in [FILE, STREAM, WORK, COUNT] {
+            style(template).unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_call_is_waited_for_whether_it_is_watched_or_not() {
+        let done = with_progress("doing", async { Ok(1) }, async || None).await.unwrap();
+        assert_eq!(done, 1);
+        let tell = transferred("sent", 10);
+        tell(10);
+    }
+}

@@ -1,0 +1,156 @@
+//! Rows of a query: a table where they suit one.
+
+use std::collections::{HashMap, HashSet};
+
+use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
+use jettra_client::Document;
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
+
+use super::csv::{text_cell, values};
+use super::format::Format;
+use super::table::{fits, upright};
+use crate::text::{self, counted};
+
+/// Columns of a terminal that does not say how wide it is.
+const WIDTH: u16 = 80;
+
+/// Rows as they are shown to people: a table if they are objects; a line a field where that is wider than the terminal;
+/// a line each where they are no objects.
+pub fn drawn(rows: &[Document]) -> String {
+    let width = Table::new().width().unwrap_or(WIDTH);
+    let width = usize::from(width);
+    let count = format!("({})", counted(rows.len() as u64, "row"));
+    let Some((names, cells)) = fields(rows).filter(|(names, _)| !names.is_empty()) else {
+        return rows.iter().map(|row| text::compact(row.as_str()) + "\n").collect::<String>() + &count;
+    };
+    // A table is as wide as its longest values, in each of its rows: that is known before it is drawn.
+    let is_wide = cells.iter().flat_map(HashMap::values).any(|value| value.get().len() > 4 * width);
+    let drawn = (!is_wide).then(|| table(&names, &cells)).filter(|table| fits(table, width)).unwrap_or_else(|| {
+        upright(&names, cells.iter().map(|row| names.iter().map(|name| row.get(name).map(|value| cell(value)))))
+    });
+    format!("{drawn}\n{count}")
+}
+
+/// The fields of an object in their order, with their values as they are written: numbers may be of any size.
+struct Fields(Vec<(String, Box<RawValue>)>);
+
+impl<'de> Deserialize<'de> for Fields {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Members;
+        impl<'de> Visitor<'de> for Members {
+            type Value = Fields;
+
+            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str("an object")
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields, A::Error> {
+                let mut fields = Vec::new();
+                while let Some(field) = map.next_entry()? {
+                    fields.push(field);
+                }
+                Ok(Fields(fields))
+            }
+        }
+        deserializer.deserialize_map(Members)
+    }
+}
+
+/// What a row holds, by field.
+type Cells = HashMap<String, Box<RawValue>>;
+
+/// The names of all fields, in their order, and of each row what they hold; none where a row is no object.
+fn fields(rows: &[Document]) -> Option<(Vec<String>, Vec<Cells>)> {
+    let mut names: Vec<String> = Vec::new();
+    let mut known: HashSet<String> = HashSet::new();
+    let mut cells: Vec<Cells> = Vec::new();
+    for row in rows {
+        let Fields(fields) = serde_json::from_str(row.as_str()).ok()?;
+        for (name, _) in &fields {
+            if !known.contains(name) {
+                known.insert(name.clone());
+                names.push(name.clone());
+            }
+        }
+        cells.push(fields.into_iter().collect());
+    }
+    Some((names, cells))
+}
+
+/// Rows as comma-separated values.
+pub fn separated(rows: &[Document], format: Format) -> String {
+    let Some((names, cells)) = fields(rows) else {
+        return values(vec!["value".to_owned()], rows.iter().map(|row| vec![text::compact(row.as_str())]).collect());
+    };
+    let value = |value: &RawValue| match value.get() {
+        "null" => String::new(),
+        text => {
+            serde_json::from_str::<String>(text).map_or_else(|_| text::compact(text), |text| text_cell(&text, format))
+        }
+    };
+    let row =
+        |row: &Cells| names.iter().map(|name| row.get(name).map_or_else(String::new, |cell| value(cell))).collect();
+    let rows = cells.iter().map(row).collect();
+    values(names.iter().map(|name| text_cell(name, format)).collect(), rows)
+}
+
+fn table(names: &[String], cells: &[Cells]) -> String {
+    let mut table = Table::new();
+    table.load_style(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
+    table.set_header(names.iter().map(|name| text::plain(name)));
+    for row in cells {
+        table.add_row(names.iter().map(|name| row.get(name).map_or_else(String::new, |value| cell(value))));
+    }
+    for (place, name) in names.iter().enumerate() {
+        let is_number = |row: &Cells| {
+            row.get(name)
+                .is_none_or(|value| value.get().starts_with(|c: char| c == '-' || c == 'n' || c.is_ascii_digit()))
+        };
+        if cells.iter().all(is_number)
+            && let Some(column) = table.column_mut(place)
+        {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
+    }
+    table.to_string()
+}
+
+/// A string without its quotes; everything else as it is written.
+fn cell(value: &RawValue) -> String {
+    let string = serde_json::from_str::<String>(value.get());
+    string.map_or_else(|_| text::compact(value.get()), |string| text::plain(&string))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows(json: &[&str]) -> Vec<Document> {
+        json.iter().map(|row| row.parse().unwrap()).collect()
+    }
+
+    #[test]
+    fn plain_rows_are_a_table_and_keep_their_numbers() {
+        let drawn =
+            drawn(&rows(&[r#"{"name":"Ada","sum":30.50}"#, r#"{"name":null,"sum":9007199254740993,"x":"\u001b"}"#]));
+        let lines: Vec<&str> = drawn.lines().collect();
+        assert_eq!(lines[1], "│ name ┆              sum ┆ x      │");
+        assert_eq!(lines[3], "│ Ada  ┆            30.50 ┆        │");
+        assert_eq!(lines[4], "│ null ┆ 9007199254740993 ┆ \\u{1b} │");
+        assert_eq!(lines[6], "(2 rows)");
+    }
+
+    #[test]
+    fn other_rows_are_a_line_each() {
+        assert_eq!(drawn(&rows(&["1.50", "\"a\""])), "1.50\n\"a\"\n(2 rows)");
+        assert_eq!(drawn(&[]), "(0 rows)");
+    }
+
+    #[test]
+    fn rows_wider_than_the_terminal_stand_upright() {
+        let wide = "x".repeat(500);
+        let drawn = drawn(&rows(&[&format!("{{\"name\":\"{wide}\",\"n\":1.50}}"), r#"{"n":2}"#]));
+        assert_eq!(drawn, format!("── 1 ──\nname  {wide}\nn     1.50\n── 2 ──\nn     2\n(2 rows)"));
+    }
+}

@@ -1,0 +1,71 @@
+//! Tables that adapt to the width of the terminal.
+
+use comfy_table::{ContentArrangement, Table, presets};
+
+use crate::text;
+
+/// Draws a table. What is in it comes from data, and is made plain.
+pub fn table(header: &[&str], rows: &[Vec<String>]) -> String {
+    let width = Table::new().width().filter(|width| *width > 0);
+    table_within(width.map_or(usize::MAX, usize::from), header, rows)
+}
+
+/// With a frame where that fits into so many columns, else without one, else a line a cell. No cell is broken, so that what it
+/// holds can be copied and searched.
+fn table_within(width: usize, header: &[&str], rows: &[Vec<String>]) -> String {
+    let mut table = Table::new();
+    table.load_style(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
+    table.set_header(header);
+    for row in rows {
+        table.add_row(row.iter().map(|cell| text::plain(cell)));
+    }
+    let framed = table.to_string();
+    if fits(&framed, width) {
+        return framed;
+    }
+    table.load_style(presets::NOTHING);
+    for column in table.column_iter_mut() {
+        column.set_padding((0, 2));
+    }
+    let bare = table.trim_fmt();
+    if fits(&bare, width) || rows.is_empty() {
+        return bare;
+    }
+    upright(header, rows.iter().map(|row| row.iter().map(|cell| Some(text::plain(cell)))))
+}
+
+/// Whether no line is longer than so many columns.
+pub fn fits(drawn: &str, width: usize) -> bool {
+    drawn.lines().all(|line| line.chars().count() <= width)
+}
+
+/// Rows one below the other, with a line for each of the cells that they have.
+pub fn upright(names: &[impl AsRef<str>], rows: impl Iterator<Item = impl Iterator<Item = Option<String>>>) -> String {
+    let names: Vec<String> = names.iter().map(|name| text::plain(name.as_ref())).collect();
+    let widest = names.iter().map(|name| name.chars().count()).max().unwrap_or_default();
+    let mut lines = Vec::new();
+    for (place, row) in rows.enumerate() {
+        lines.push(format!("── {} ──", place + 1));
+        lines.extend(names.iter().zip(row).filter_map(|(name, cell)| Some(format!("{name:widest$}  {}", cell?))));
+    }
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_that_is_too_wide_loses_its_frame_and_then_stands_upright() {
+        let drawn = |width| table_within(width, &["Node", "URL"], &[vec!["node1".into(), "http://db1:8080".into()]]);
+        assert!(drawn(27).starts_with('┌'), "{}", drawn(27));
+        assert_eq!(drawn(26), "Node   URL\nnode1  http://db1:8080");
+        assert_eq!(drawn(21), "── 1 ──\nNode  node1\nURL   http://db1:8080");
+    }
+
+    #[test]
+    fn cells_are_plain() {
+        let drawn = table(&["Name"], &[vec!["a\u{1b}[2J".into()]]);
+        assert!(drawn.contains("a\\u{1b}[2J") && !drawn.contains('\u{1b}'), "{drawn}");
+    }
+}

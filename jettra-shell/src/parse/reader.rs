@@ -1,0 +1,214 @@
+//! Splits an input into statements, as it arrives.
+
+use jettra_client::syntax;
+
+use super::command::CommandScan;
+use super::query_end::QueryScan;
+use super::query_start::{NeedsMoreInput, query_start};
+use super::statement::{Kind, Statement, Stop, Word};
+
+/// An input taken apart.
+#[derive(Debug, Default)]
+pub struct Input {
+    /// The statements that have words, in order. If something is open, the last one may be cut off.
+    pub statements: Vec<Statement>,
+    /// What is still open at the end: a quote, a bracket or a comment.
+    pub open: Option<&'static str>,
+    /// Whether the input ends in a query that cannot end there, such as after `WHERE` or a comma.
+    pub is_incomplete: bool,
+    /// Whether the end of the input belongs to the last statement.
+    unfinished: bool,
+    /// The JSON or the text in which the input ends.
+    inside: Option<Inside>,
+}
+
+impl Input {
+    /// The statements without one that is cut off.
+    pub fn runnable(&self) -> &[Statement] {
+        &self.statements[..self.statements.len() - usize::from(self.open.is_some() && self.unfinished)]
+    }
+}
+
+/// The JSON, or the text of a query language, in which an input ends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Inside {
+    /// The words of its statement before it.
+    pub before: Vec<String>,
+    /// What there is of it.
+    pub text: String,
+}
+
+/// The end of an input, where completion happens.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Tail {
+    /// The words before the one under the cursor.
+    pub before: Vec<String>,
+    /// The beginning of the word under the cursor.
+    pub word: String,
+    /// Where that word begins, bytes.
+    pub start: usize,
+}
+
+/// Takes an input apart.
+pub fn read(input: &str) -> Input {
+    let mut reader = Reader::default();
+    reader.push(input);
+    reader.end()
+}
+
+/// The JSON, or the text of a query language, in which an input ends, if it does.
+pub fn inside(input: &str) -> Option<Inside> {
+    read(input).inside
+}
+
+/// The end of an input, or nothing where completion makes no sense: inside of quotes or JSON.
+pub fn tail(input: &str) -> Option<Tail> {
+    let mut read = read(input);
+    if read.open.is_some() || read.inside.is_some() {
+        return None;
+    }
+    let mut words = if read.unfinished { read.statements.pop().unwrap_or_default() } else { Vec::new() };
+    let under_cursor = words.pop_if(|word| word.end == input.len());
+    let before = words.into_iter().map(|word| word.text).collect();
+    match under_cursor {
+        Some(word) if word.kind != Kind::Plain => None,
+        Some(word) => Some(Tail { before, word: word.text, start: word.start }),
+        None => Some(Tail { before, word: String::new(), start: input.len() }),
+    }
+}
+
+/// Splits an input into statements as it arrives. A scan resumes where it stopped, so long statements take linear time.
+#[derive(Debug, Default)]
+pub struct Reader {
+    buffer: String,
+    /// The number of bytes of the input that were dropped from the front of `buffer`.
+    dropped: usize,
+    /// Where the current statement starts in `buffer`.
+    start: usize,
+    scan: Option<Scan>,
+    /// The statements that have ended and were not taken yet.
+    whole: Vec<Statement>,
+}
+
+#[derive(Debug)]
+enum Scan {
+    Command(CommandScan),
+    Query(QueryScan),
+}
+
+impl Reader {
+    /// Reads the next piece of the input.
+    pub fn push(&mut self, piece: &str) {
+        self.buffer.drain(..self.start);
+        self.dropped += std::mem::take(&mut self.start);
+        let before = self.buffer.len();
+        self.buffer.push_str(piece);
+        // Only whole lines are scanned, so that no word or comment marker is cut in two.
+        if let Some(line_end) = piece.rfind(syntax::is_line_end) {
+            self.advance(before + line_end + 1, false);
+        }
+    }
+
+    /// The statements that have ended since the last call.
+    pub fn whole(&mut self) -> Vec<Statement> {
+        std::mem::take(&mut self.whole)
+    }
+
+    /// The length of the statement that has not ended yet, in bytes.
+    pub fn pending(&self) -> usize {
+        self.buffer.len() - self.start
+    }
+
+    /// Ends the input.
+    pub fn end(mut self) -> Input {
+        let open = self.advance(self.buffer.len(), true);
+        let mut input = Input { open, unfinished: self.scan.is_some(), ..Input::default() };
+        if let Some(mut scan) = self.scan.take() {
+            let rest = &self.buffer[self.start..];
+            input.inside = match &mut scan {
+                Scan::Query(query) => {
+                    input.is_incomplete = query.is_unfinished();
+                    query.end = if open.is_some() { rest.len() } else { query.end };
+                    let before = rest[..query.start].split_whitespace().take(1).map(str::to_owned).collect();
+                    Some(Inside { before, text: rest[query.start..].to_owned() })
+                }
+                Scan::Command(_) => None,
+            };
+            let is_in_json = matches!(&scan, Scan::Command(command) if command.is_in_json());
+            self.finish(scan, self.buffer.len());
+            if is_in_json && let Some((json, before)) = self.whole.last().and_then(|words| words.split_last()) {
+                let before = before.iter().map(|word| word.text.clone()).collect();
+                input.inside = Some(Inside { before, text: json.text.clone() });
+            }
+        }
+        Input { statements: self.whole, ..input }
+    }
+
+    /// Scans the buffer up to `limit`. Returns what is open there.
+    fn advance(&mut self, limit: usize, is_final: bool) -> Option<&'static str> {
+        loop {
+            if self.scan.is_none() && !self.skip_separators(limit) {
+                return (self.start < limit).then_some("/*");
+            }
+            let text = &self.buffer[self.start..limit];
+            let mut scan = match self.scan.take() {
+                Some(scan) => scan,
+                None => match query_start(text, is_final) {
+                    Ok(Some(start)) => Scan::Query(QueryScan::new(text, start)),
+                    Ok(None) => Scan::Command(CommandScan::default()),
+                    Err(NeedsMoreInput) => return None,
+                },
+            };
+            let stop = match &mut scan {
+                Scan::Command(command) => command.advance(text),
+                Scan::Query(query) => query.advance(text, is_final),
+            };
+            match stop {
+                Stop::Ended(length) => self.finish(scan, self.start + length),
+                Stop::Exhausted(open) => {
+                    self.scan = Some(scan);
+                    return open;
+                }
+            }
+        }
+    }
+
+    /// Skips whitespace, comments and semicolons. Returns whether a statement starts before `limit`.
+    fn skip_separators(&mut self, limit: usize) -> bool {
+        loop {
+            let rest = self.buffer[self.start..limit].trim_start_matches(|c| syntax::is_space(c) || c == ';');
+            self.start = limit - rest.len();
+            if !syntax::starts_comment(rest) {
+                return !rest.is_empty();
+            }
+            let Some(length) = syntax::comment_len(rest) else { return false };
+            self.start += length;
+        }
+    }
+
+    /// Ends the current statement at the offset `end` in the buffer.
+    fn finish(&mut self, scan: Scan, end: usize) {
+        let text = &self.buffer[self.start..end];
+        let mut words = match scan {
+            Scan::Command(command) => command.finish(text),
+            Scan::Query(query) => query_words(query, text),
+        };
+        for word in &mut words {
+            word.start += self.dropped + self.start;
+            word.end += self.dropped + self.start;
+        }
+        self.whole.push(words);
+        self.start = end;
+    }
+}
+
+/// `sql` or `explain`, the query, and possibly `--yes`.
+fn query_words(query: QueryScan, statement: &str) -> Statement {
+    let word = |(start, end): (usize, usize), kind| Word::new(statement[start..end].to_owned(), (start, end), kind);
+    let command = match query.start {
+        0 => Word::new("sql".to_owned(), (0, 0), Kind::Plain),
+        _ => word((0, syntax::word_len(statement)), Kind::Plain),
+    };
+    let text = Word { ambiguous_line: query.ambiguous_line, ..word((query.start, query.end), Kind::Text) };
+    [command, text].into_iter().chain(query.yes.map(|place| word(place, Kind::Plain))).collect()
+}

@@ -1,0 +1,131 @@
+//! Colours of what is typed: commands, strings, numbers, operators, words of query languages.
+
+use jettra_client::syntax::{self, Language};
+
+use super::vocabulary::KEYWORDS;
+use crate::commands;
+use crate::parse::{self, Kind};
+
+/// What is longer is shown as it is: it is painted anew at each key.
+const LONGEST: usize = 16 * 1024;
+
+const COMMAND: &str = "1";
+const COMMENT: &str = "2";
+const STRING: &str = "32";
+const NUMBER: &str = "33";
+const OPERATOR: &str = "35";
+const FIELD: &str = "36";
+
+/// An input with its colours. Nothing else of it changes.
+pub fn highlighted(input: &str) -> String {
+    if input.len() > LONGEST {
+        return input.to_owned();
+    }
+    let mut out = String::with_capacity(input.len() * 2);
+    let mut at = 0;
+    for statement in parse::read(input).statements {
+        let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
+        let named = commands::find(&words).map_or(0, |(_, arguments)| words.len() - arguments.len());
+        for (place, word) in statement.iter().enumerate() {
+            let (start, end) = word.place();
+            // The word `sql` may not have been typed.
+            let (Some(before), Some(text)) = (input.get(at..start), input.get(start..end)) else { continue };
+            out.push_str(before);
+            match word.kind() {
+                Kind::Json => tokens(&mut out, text, false),
+                Kind::Text => tokens(&mut out, text, true),
+                Kind::Quoted => colour(&mut out, text, Some(STRING)),
+                Kind::Plain => colour(&mut out, text, (place < named).then_some(COMMAND)),
+            }
+            at = end;
+        }
+    }
+    out.push_str(&input[at..]);
+    out
+}
+
+fn colour(out: &mut String, text: &str, colour: Option<&str>) {
+    match colour.filter(|_| !text.is_empty()) {
+        // A new line of the terminal begins without a colour.
+        Some(colour) => out.extend(["\x1b[", colour, "m", text, "\x1b[0m"]),
+        None => out.push_str(text),
+    }
+}
+
+/// Paints JSON, or a text of a query language.
+fn tokens(out: &mut String, text: &str, is_query: bool) {
+    let language = if is_query { Language::of(text) } else { Language::JavaScript };
+    for token in syntax::tokens(text, language) {
+        // A field may be a path: `address.city: …`.
+        let path = text[token.end()..].trim_start_matches(|c: char| c.is_alphanumeric() || matches!(c, '_' | '.'));
+        let is_field = path.trim_start().starts_with(':');
+        let is_keyword =
+            || is_query && language == Language::Sql && KEYWORDS.split(' ').any(|keyword| token.is(keyword));
+        let painted = match token.kind {
+            syntax::Kind::Space | syntax::Kind::Symbol => None,
+            syntax::Kind::Comment | syntax::Kind::MisplacedComment => Some(COMMENT),
+            syntax::Kind::Word if token.text.starts_with('$') => Some(OPERATOR),
+            _ if is_field => Some(FIELD),
+            syntax::Kind::Quoted | syntax::Kind::Regex => Some(STRING),
+            _ if token.text.starts_with(|c: char| c.is_ascii_digit()) => Some(NUMBER),
+            _ if matches!(token.text, "true" | "false" | "null") => Some(NUMBER),
+            _ => is_keyword().then_some(COMMAND),
+        };
+        colour(out, token.text, painted);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The painted parts of an input, with their colours.
+    fn parts(input: &str) -> Vec<String> {
+        let painted = highlighted(input);
+        let mut plain = String::new();
+        let mut parts = Vec::new();
+        for (number, part) in painted.split("\x1b[").enumerate() {
+            let (colour, text) = if number == 0 { ("0", part) } else { part.split_once('m').unwrap() };
+            plain.push_str(text);
+            if colour != "0" {
+                parts.push(format!("{colour} {text}"));
+            }
+        }
+        assert_eq!(plain, input, "only colours are added");
+        parts
+    }
+
+    #[test]
+    fn commands_json_and_queries_have_their_colours() {
+        assert_eq!(
+            parts("show dbs; find users {born: {$lt: 1900}, \"a\": 'x\\'y', b: true} --limit 2"),
+            ["1 show", "1 dbs", "1 find", "36 born", "35 $lt", "33 1900", "36 \"a\"", "32 'x\\'y'", "36 b", "33 true"]
+        );
+        assert_eq!(
+            parts("select name from users -- all\nwhere a = 'b"),
+            ["1 select", "1 from", "2 -- all", "1 where", "32 'b"]
+        );
+        assert_eq!(parts("db.users.find({$or: [{é: 1"), ["35 $or", "36 é", "33 1"]);
+        assert_eq!(parts("explain select 1"), ["1 explain", "1 select", "33 1"]);
+    }
+
+    #[test]
+    fn nothing_that_is_typed_is_changed_or_lost() {
+        for input in [
+            "",
+            ";",
+            "fnid users",
+            "get users 'a b",
+            "insert é {\"a",
+            " sql  select",
+            "# c\nshow",
+            "a \"\\",
+            "update users\n",
+        ] {
+            for (end, _) in input.char_indices() {
+                parts(&input[..end]);
+            }
+            parts(input);
+        }
+    }
+}

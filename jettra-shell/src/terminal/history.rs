@@ -1,0 +1,83 @@
+//! Which lines the history keeps: none that holds a password.
+
+use std::path::PathBuf;
+
+use crate::commands::begins_like_login;
+use crate::parse::{self, Statement, Word};
+use crate::text;
+
+/// What stands in a text of a query language that does, in small letters.
+const TELLING_TEXT: [&str; 6] = [".auth(", "createuser", "updateuser", "passw", "pwd", "identified by"];
+
+/// Whether to keep a line: not if it says a password, or means to.
+pub fn is_worth_keeping(typed: &str) -> bool {
+    let statements = parse::read(typed).statements;
+    !typed.trim().is_empty() && !text::has_credentials(typed) && !statements.iter().any(tells_password)
+}
+
+fn tells_password(statement: &Statement) -> bool {
+    let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
+    let is_password = |word: &&str| word.to_lowercase().starts_with("password=");
+    // It asks for them.
+    let says_passwords = matches!(words[..], [first, second, _, ..] if first.eq_ignore_ascii_case("change") && second.eq_ignore_ascii_case("password"));
+    begins_like_login(&words)
+        || says_passwords
+        || words.iter().any(is_password)
+        || statement.iter().any(|word| is_user_and_host(word) || is_telling_text(word))
+}
+
+fn is_telling_text(word: &Word) -> bool {
+    let text = word.text.to_lowercase();
+    word.is_text() && TELLING_TEXT.iter().any(|telling| text.contains(telling))
+}
+
+/// `user:password@host`, a URL whose scheme was left out.
+fn is_user_and_host(word: &Word) -> bool {
+    !word.is_data() && word.text.split_once(':').is_some_and(|(_, rest)| rest.contains('@'))
+}
+
+/// `JETTRA_HISTORY`, or a file in the user's state directory (XDG), or none.
+pub fn file() -> Option<PathBuf> {
+    let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    set("JETTRA_HISTORY").or_else(|| {
+        let state = set("XDG_STATE_HOME").or_else(|| Some(set("HOME")?.join(".local/state")))?;
+        Some(state.join("jettra/history"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn passwords_stay_out_of_the_history() {
+        for kept in [
+            "insert logins {\"a\":1}",
+            "connect http://host:8080",
+            "find users {\"mail\":\"ada@host.example\"}",
+            "insert t {\"site\":\"http://a.example/\",\"mail\":\"b@c\"}",
+            "get users ada@host.example",
+            "count login",
+            "db.users.find({mail:'ada@host.example'})",
+            "select * from users where mail = 'a:b@c'",
+        ] {
+            assert!(is_worth_keeping(kept), "{kept}");
+        }
+        for dropped in [
+            "show dbs; LOGIN admin secret",
+            "logn admin hunter3",
+            "lgoin hunter3",
+            "auth admin hunter3",
+            "connect http://admin:hunter2@host",
+            "conect admin:hunter2@host",
+            "use shop; connect 'https://admin:hun/ter2@host'",
+            "insert t {\"url\":\"http://a:hunter2@host\"}",
+            "db.auth(\"admin\", \"hunter3\")",
+            "db.createUser({user: 'eva', pwd: 'hunter3'})",
+            "ALTER USER eva PASSWORD 'hunter3'",
+            "  ",
+        ] {
+            assert!(!is_worth_keeping(dropped), "{dropped}");
+        }
+    }
+}

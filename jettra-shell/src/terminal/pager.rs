@@ -1,0 +1,77 @@
+//! Results that are longer than the terminal, shown by a pager.
+
+use std::ffi::OsString;
+use std::io::{ErrorKind, Write};
+use std::process::{Child, Command, Stdio};
+
+use console::Term;
+
+use crate::failure::Failure;
+use crate::output::{self, Format, Report};
+
+/// What `less` is told unless `LESS` is set: to leave at once what fits, to keep colours, and what was shown on the screen.
+const LESS: &str = "FRX";
+
+/// Prints a result to a person at a terminal: what does not fit goes through `$PAGER`, or `less`; an empty `PAGER` means none.
+///
+/// # Errors
+/// [`Failure::Output`] if the output is closed, or full.
+pub fn show(report: &Report, format: Format) -> Result<(), Failure> {
+    let Some(text) = output::render(report, format) else { return Ok(()) };
+    let (rows, columns) = Term::stdout().size();
+    let fits = lines(&text, usize::from(columns)) < usize::from(rows);
+    match if fits || matches!(report, Report::ClearScreen) { None } else { pager() } {
+        Some(mut pager) => {
+            if let Some(mut input) = pager.stdin.take() {
+                // Who has seen enough reads no further.
+                writeln!(input, "{text}").unwrap_or_default();
+            }
+            let ended = pager.wait()?;
+            // So a shell says that there is no such program.
+            if ended.code() == Some(127) { output::print_line(&text) } else { Ok(()) }
+        }
+        None => output::print_line(&text),
+    }
+}
+
+/// How many lines of the terminal a text takes.
+fn lines(text: &str, columns: usize) -> usize {
+    text.lines().map(|line| console::measure_text_width(line).div_ceil(columns.max(1)).max(1)).sum()
+}
+
+/// The pager, if there is one.
+fn pager() -> Option<Child> {
+    let mut command = match std::env::var_os("PAGER") {
+        Some(chosen) if chosen.is_empty() => return None,
+        Some(chosen) => {
+            let mut command = Command::new("sh");
+            command.args([OsString::from("-c"), chosen]);
+            command
+        }
+        None => Command::new("less"),
+    };
+    if std::env::var_os("LESS").is_none() {
+        command.env("LESS", LESS);
+    }
+    match command.stdin(Stdio::piped()).spawn() {
+        Ok(pager) => Some(pager),
+        Err(error) => {
+            if error.kind() != ErrorKind::NotFound {
+                output::note(&format!("the pager cannot be used: {error}"));
+            }
+            None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_are_counted_as_the_terminal_breaks_them() {
+        assert_eq!(lines("a\n\nabcdef", 5), 4);
+        assert_eq!(lines("─────", 5), 1);
+        assert_eq!(lines("", 0), 0);
+    }
+}

@@ -1,0 +1,245 @@
+//! Commands from a terminal: prompt, history, completion.
+
+use std::io::{self, IsTerminal, Write};
+use std::path::Path;
+use std::task::Poll;
+use std::time::Instant;
+
+use rustyline::error::ReadlineError;
+use rustyline::history::DefaultHistory;
+use rustyline::{CompletionType, Config, Editor};
+use tokio::runtime::Runtime;
+
+use super::completion::LineHelper;
+use super::history;
+use super::pager;
+use crate::failure::Failure;
+use crate::output;
+use crate::parse::{self, Statement};
+use crate::shell::Shell;
+use crate::text;
+
+/// What opens an editor with the line before.
+const EDIT: &str = r"\e";
+
+/// How many lines the history keeps.
+const HISTORY: usize = 1000;
+
+/// What is told of a line that cannot be read.
+const NOT_TEXT: &str = "a byte came that is not UTF-8; the line, and what came with it, was not run \
+    (set the terminal to UTF-8)";
+
+/// Whether a person types.
+pub fn at_terminal() -> bool {
+    io::stdin().is_terminal() && io::stdout().is_terminal()
+}
+
+/// Reads and runs lines until `exit` or Ctrl-D. With `connect`, begins by connecting.
+///
+/// # Errors
+/// If the terminal cannot be read or written.
+pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Failure> {
+    let config = Config::builder().completion_type(CompletionType::List).max_history_size(HISTORY).map_err(broken)?;
+    let mut editor: Editor<LineHelper, DefaultHistory> = Editor::with_config(config.build()).map_err(broken)?;
+    editor.set_helper(Some(LineHelper::new(runtime.handle().clone(), shell.client.clone(), shell.settings.has_colors)));
+    let history = history::file();
+    if let Some(file) = &history {
+        // The first time there is none.
+        editor.load_history(file).unwrap_or_default();
+    }
+    greet();
+    shell.is_interactive = true;
+    if connect {
+        for statement in &parse::read(&format!("connect '{}'", shell.settings.url)).statements {
+            step(runtime, &mut shell, statement)?;
+        }
+    }
+    let mut before = String::new();
+    let mut asked = NodeStatus::default();
+    while !shell.finished {
+        asked.follow(&shell);
+        match editor.readline(&prompt(&shell, &asked)) {
+            Ok(typed) => {
+                let typed = match typed.trim() {
+                    EDIT => match edited(&before) {
+                        Ok(text) => text,
+                        Err(failure) => {
+                            output::print_error(&failure, shell.settings.format.unwrap_or_default());
+                            continue;
+                        }
+                    },
+                    _ => typed,
+                };
+                before.clone_from(&typed);
+                if history::is_worth_keeping(&typed) {
+                    editor.add_history_entry(typed.trim()).map_err(broken)?;
+                    keep(&mut editor, history.as_deref());
+                }
+                line(runtime, &mut shell, &typed)?;
+                if let Some(helper) = editor.helper_mut() {
+                    helper.follow(&shell.client, shell.database.as_deref());
+                }
+            }
+            // Ctrl-C leaves the line, Ctrl-D the shell.
+            Err(ReadlineError::Interrupted) => {}
+            Err(ReadlineError::Eof) => break,
+            Err(error) if is_not_text(&error) => {
+                forget_typed_ahead();
+                output::print_error(&Failure::Message(NOT_TEXT.into()), shell.settings.format.unwrap_or_default());
+            }
+            Err(error) => return Err(broken(error)),
+        }
+    }
+    Ok(())
+}
+
+/// Lets a person write in an editor, beginning with `text`: in a file that nobody else reads, and that goes.
+fn edited(text: &str) -> Result<String, Failure> {
+    let set = |name: &str| std::env::var(name).ok().filter(|value| !value.trim().is_empty());
+    let editor = set("VISUAL").or_else(|| set("EDITOR")).unwrap_or_else(|| "vi".into());
+    let mut file = tempfile::Builder::new().prefix("jettra-").suffix(".txt").tempfile()?;
+    file.write_all(text.as_bytes())?;
+    // It may be several words.
+    let mut command = std::process::Command::new("sh");
+    let ended = command.args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(file.path()).status()?;
+    if !ended.success() {
+        return Err(Failure::Message(format!(
+            "{editor:?} ended with {ended}, so nothing was run; EDITOR names another one"
+        )));
+    }
+    let written = crate::text::encoding::read_to_string(file.path())?;
+    output::print_progress(written.trim_end());
+    Ok(written)
+}
+
+/// Whether what was typed or pasted is no UTF-8.
+fn is_not_text(error: &ReadlineError) -> bool {
+    matches!(error, ReadlineError::Io(error) if error.kind() == io::ErrorKind::InvalidData)
+}
+
+/// Drops what was pasted after a line that could not be read: half of it must not run as a whole.
+#[cfg(unix)]
+fn forget_typed_ahead() {
+    use nix::sys::termios::{FlushArg, tcflush};
+    // What cannot be dropped is read as it came.
+    tcflush(io::stdin(), FlushArg::TCIFLUSH).unwrap_or_default();
+}
+
+#[cfg(not(unix))]
+fn forget_typed_ahead() {}
+
+/// Runs the statements of a line, up to one that fails.
+fn line(runtime: &Runtime, shell: &mut Shell, typed: &str) -> Result<(), Failure> {
+    let read = parse::read(typed);
+    // Only text from the editor can end like this.
+    if let Some(open) = read.open {
+        output::print_error(&Failure::not_closed(open), shell.settings.format.unwrap_or_default());
+        return Ok(());
+    }
+    for statement in &read.statements {
+        if shell.finished || !step(runtime, shell, statement)? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Runs one statement until it is done or Ctrl-C is pressed. Returns whether it succeeded.
+fn step(runtime: &Runtime, shell: &mut Shell, statement: &Statement) -> Result<bool, Failure> {
+    let format = shell.settings.format.unwrap_or_default();
+    let began = Instant::now();
+    let result = runtime.block_on(async {
+        let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
+        // NodeStatus once before the command begins: from then on Ctrl-C ends the command and not the program.
+        if std::future::poll_fn(|context| Poll::Ready(interrupted.as_mut().poll(context).is_ready())).await {
+            return Err(Failure::Message("cancelled".into()));
+        }
+        tokio::select! {
+            // First, since a command may take Ctrl-C for its own end.
+            biased;
+            result = shell.run(statement) => result,
+            interrupted = &mut interrupted => {
+                interrupted?;
+                Err(Failure::Message("cancelled; a write that was under way may have happened".into()))
+            }
+        }
+    });
+    if shell.settings.timing {
+        output::print_timing(began.elapsed());
+    }
+    match result {
+        Ok(report) => {
+            pager::show(&report, format)?;
+            Ok(true)
+        }
+        Err(Failure::Output(error)) => Err(Failure::Output(error)),
+        Err(failure) => {
+            output::print_error(&failure, format);
+            Ok(false)
+        }
+    }
+}
+
+/// The node that the shell asks.
+#[derive(Default)]
+struct NodeStatus {
+    /// Where the shell was told to connect to.
+    url: String,
+    /// Who answered there last.
+    node: Option<String>,
+    /// Whether it still does.
+    is_there: bool,
+}
+
+impl NodeStatus {
+    /// Looks who is asked now; where that is another node than before, a person is told.
+    fn follow(&mut self, shell: &Shell) {
+        if self.url != shell.settings.url {
+            *self = NodeStatus { url: shell.settings.url.clone(), ..NodeStatus::default() };
+        }
+        let now = shell.client.node();
+        self.is_there = now.is_some();
+        if let (Some(before), Some(now)) = (&self.node, &now)
+            && before != now
+        {
+            output::note(&format!("{before} does not answer; {now} is asked now"));
+        }
+        self.node = now.or(self.node.take());
+    }
+}
+
+/// `jettra node2:shop> `, and `jettra> ` until a database is in use.
+fn prompt(shell: &Shell, asked: &NodeStatus) -> String {
+    let node = match &asked.node {
+        Some(node) if !asked.is_there => format!(" {} (no answer)", text::plain(node)),
+        Some(node) if shell.database.is_some() => format!(" {}", text::plain(node)),
+        _ => String::new(),
+    };
+    let database = shell.database.as_ref().map(|database| format!(":{database}")).unwrap_or_default();
+    let within = match shell.transaction {
+        _ if shell.is_transaction_failed => " (failed transaction)",
+        Some(_) => " (transaction)",
+        None => "",
+    };
+    format!("jettra{node}{database}{within}> ")
+}
+
+/// Adds what is new to the history file, as far as that can be written.
+fn keep(editor: &mut Editor<LineHelper, DefaultHistory>, file: Option<&Path>) {
+    if let Some(file) = file {
+        // A history that cannot be kept is no reason to fail.
+        file.parent().map_or(Ok(()), std::fs::create_dir_all).unwrap_or_default();
+        editor.append_history(file).unwrap_or_default();
+    }
+}
+
+fn broken(error: ReadlineError) -> Failure {
+    Failure::Message(format!("the terminal cannot be used: {error}"))
+}
+
+/// Welcomes a person.
+fn greet() {
+    let version = env!("CARGO_PKG_VERSION");
+    // If the terminal is closed, the first prompt will say so.
+    writeln!(io::stdout(), "JettraDB shell {version}; help lists the commands").unwrap_or_default();
+}
