@@ -145,12 +145,12 @@ async function send(method, path, { query, body, headers, signal, anonymous } = 
 
 function lost(error, signal) {
   if (signal?.aborted && signal.reason?.name !== "TimeoutError") return error;
-  return new ApiError("unreachable", "this node gives no answer: is it running, and is the network well?");
+  return new ApiError("unreachable", "This node is not responding. Check that it is running and reachable.");
 }
 
 async function errorOf(answer) {
   const body = await answer.json().catch(() => ({}));
-  const { code = "internal", message = `the node answered with status ${answer.status}`, ...details } = body.error ?? {};
+  const { code = "internal", message = `the node responded with status ${answer.status}`, ...details } = body.error ?? {};
   return new ApiError(code, message, answer.status, details);
 }
 
@@ -227,7 +227,7 @@ async function stream(path, { query, headers, signal, silence = 15_000, onEvent,
         onEvent(event);
       });
       // The node ended it in good order: it stops, or our rights changed. Asking again tells which.
-      if (Date.now() - opened < 1000) throw new ApiError("unreachable", "this node ends each connection");
+      if (Date.now() - opened < 1000) throw new ApiError("unreachable", "this node keeps closing the connection");
       clearTimeout(watchdog);
       await pause(50, signal);
       continue;

@@ -59,7 +59,7 @@ function show() {
   if (!isFirst && !main.contains(document.activeElement)) main.focus({ preventScroll: true });
 }
 
-const theme = h("select", { "aria-label": "Colours", class: "small" },
+const theme = h("select", { "aria-label": "Colour theme", class: "small" },
   ["system", "light", "dark"].map((name) => h("option", { value: name }, name[0].toUpperCase() + name.slice(1))));
 theme.value = document.documentElement.dataset.theme ?? "system";
 theme.addEventListener("change", () => {
@@ -101,13 +101,13 @@ fill(document.getElementById("notices"), protectedNotice(), connectionNotice());
 live.addEventListener("connection", () => main.classList.toggle("stale", live.isDown));
 
 async function start() {
-  const waiting = h("p", { class: "empty" }, h("span", { class: "spinner" }), " Asking the node …");
+  const waiting = h("p", { class: "empty" }, h("span", { class: "spinner" }), " Loading …");
   fill(main, waiting);
   for (;;) {
     try {
       return await session.probe();
     } catch (error) {
-      setText(waiting, `${error.message} Trying again …`);
+      setText(waiting, `${error.message} Retrying …`);
       await new Promise((resolve) => setTimeout(resolve, 1000));
     }
   }

@@ -38,7 +38,7 @@ export function openDialog({ title, content, wide = false }) {
   return { element, body, actions, close, closed };
 }
 
-export async function confirm({ title, text, confirm: label = "Go on", danger = false, content = null }) {
+export async function confirm({ title, text, confirm: label = "Continue", danger = false, content = null }) {
   const dialog = openDialog({ title, content: [text ? h("p", null, text) : null, content] });
   const cancel = button("Cancel", () => dialog.close(false), "ghost");
   fill(dialog.actions, cancel, button(label, () => dialog.close(true), danger ? "danger" : "primary"));
@@ -73,5 +73,5 @@ export async function prompt({ title, text, label, value = "", also, confirm: na
 
 export function failure(error) {
   return h("div", { class: "callout bad", role: "alert" },
-    h("p", null, error.message), error.details?.next ? h("p", null, h("strong", null, "Next: "), withCommand(error.details.next)) : null);
+    h("p", null, error.message), error.details?.next ? h("p", null, h("strong", null, "Next step: "), withCommand(error.details.next)) : null);
 }

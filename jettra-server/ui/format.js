@@ -14,6 +14,11 @@ export function count(n) {
   return known(n) ? whole.format(n).replaceAll(",", "\u202f") : UNKNOWN;
 }
 
+// "1 document", "2 documents"
+export function counted(n, singular, plural = `${singular}s`) {
+  return `${count(n)} ${n === 1 ? singular : plural}`;
+}
+
 // 0.42, 7.1, 310, 12 400
 export function short(n) {
   if (!known(n)) return UNKNOWN;

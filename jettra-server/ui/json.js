@@ -20,25 +20,25 @@ function stringEnd(text, from) {
   for (let at = from + 1; at < text.length; at += 1) {
     const c = text.charCodeAt(at);
     if (c === 34) return at + 1;
-    if (c < 32) throw wrong("a line break or control character in a text: write \\n or \\u00…", at);
+    if (c < 32) throw wrong("unescaped line break or control character in a string: write \\n or \\u00…", at);
     if (c === 92) {
       at += 1;
-      if (!/^(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/.test(text.slice(at, at + 5))) throw wrong("no escape of JSON: write \\\\ for a backslash", at - 1);
+      if (!/^(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/.test(text.slice(at, at + 5))) throw wrong("invalid escape sequence: write \\\\ for a backslash", at - 1);
     }
   }
-  throw wrong("this text has no end: a \" is missing", from);
+  throw wrong("unterminated string: the closing \" is missing", from);
 }
 
 export function walk(text, on) {
   const stack = [];
   let [at, expected] = [0, "value"];
   const skip = () => { while (" \n\r\t".includes(text[at] ?? "x")) at += 1; };
-  const fail = (what) => { throw wrong(`${what} is expected ${at < text.length ? `and not ${text[at]}` : "and the text ends"}`, at); };
+  const fail = (what) => { throw wrong(`expected ${what}, found ${at < text.length ? text[at] : "the end of the input"}`, at); };
   for (;;) {
     skip();
     const [c, from, inside] = [text[at], at, stack.at(-1)];
     let kind = c;
-    if (expected === "end") return at >= text.length || fail("nothing more");
+    if (expected === "end") return at >= text.length || fail("the end of the input");
     if ((c === "}" && inside === "{" && expected !== "name" && expected !== "value") || (c === "]" && inside === "[" && expected !== "value")) {
       stack.pop();
       at += 1;
@@ -49,11 +49,11 @@ export function walk(text, on) {
       expected = inside === "{" ? "name" : "value";
       continue;
     } else if (expected.startsWith("name")) {
-      if (c !== "\"") fail("a name in quotes");
+      if (c !== "\"") fail("a field name in double quotes");
       at = stringEnd(text, at);
       const to = at;
       skip();
-      if (text[at] !== ":") fail("a colon after the name");
+      if (text[at] !== ":") fail("a colon after the field name");
       at += 1;
       expected = "value";
       if (on("name", from, to) === false) return false;
@@ -69,7 +69,7 @@ export function walk(text, on) {
         const pattern = /[-0-9]/.test(c) ? NUMBER : WORD;
         kind = pattern === NUMBER ? "number" : "word";
         pattern.lastIndex = at;
-        if (!pattern.test(text)) fail(kind === "number" ? "a number as JSON has them" : "a value");
+        if (!pattern.test(text)) fail(kind === "number" ? "a valid JSON number" : "a value");
         at = pattern.lastIndex;
       }
       expected = stack.length ? "next" : "end";
@@ -81,7 +81,7 @@ export function walk(text, on) {
 export function fault(text, isAny = false) {
   try {
     const start = text.search(/\S/);
-    if (text[start] !== "{" && !isAny) throw wrong("a document is an object: it begins with {", Math.max(start, 0));
+    if (text[start] !== "{" && !isAny) throw wrong("a document must be a JSON object, starting with {", Math.max(start, 0));
     walk(text, () => {});
     return null;
   } catch (error) {

@@ -11,7 +11,7 @@ import { live } from "./live.js";
 export function protectedNotice() {
   const notice = h("section", { class: "notice warn", "aria-label": "Protected mode", id: "protected" },
     h("p", null, h("strong", null, "Protected mode. "),
-      "No administrator has a password yet: whoever runs this node may do everything from this machine, all others are refused."),
+      "No admin password is set. The user who runs this node has full access from this machine; all other clients are rejected."),
     button("Set a password", setPassword));
   const turn = () => { notice.hidden = session.mode !== "protected"; };
   session.addEventListener("change", turn);
@@ -21,18 +21,18 @@ export function protectedNotice() {
 
 function setPassword() {
   const field = (label, properties) => h("label", { class: "field" }, h("span", null, label), h("input", properties));
-  const first = field("New password of admin", { type: "password", autocomplete: "new-password", id: "new-password" });
-  const again = field("Once more", { type: "password", autocomplete: "new-password", id: "new-password-again" });
+  const first = field("New password for admin", { type: "password", autocomplete: "new-password", id: "new-password" });
+  const again = field("Confirm password", { type: "password", autocomplete: "new-password", id: "new-password-again" });
   const wrong = h("p", { class: "field-error", role: "alert" });
   const outcome = h("div");
   const curl = `curl -X POST ${location.origin}/api/change-password -d '{"newPassword":"…"}'`;
   const form = h("form", null, h("input", { type: "text", autocomplete: "username", value: "admin", hidden: true }),
     first, again, wrong, outcome,
-    h("div", { class: "command" }, h("span", null, "The same with curl, on this machine"), h("pre", null, curl), copyButton(curl)));
-  const dialog = openDialog({ title: "Set the administrator's password", content: form });
+    h("div", { class: "command" }, h("span", null, "Equivalent curl command, run on this machine"), h("pre", null, curl), copyButton(curl)));
+  const dialog = openDialog({ title: "Set the admin password", content: form });
   const done = async () => {
     const [password, repeated] = [first, again].map((f) => f.querySelector("input").value);
-    setText(wrong, new TextEncoder().encode(password).length < 8 ? "A password has 8 bytes or more." : password !== repeated ? "The two differ." : "");
+    setText(wrong, new TextEncoder().encode(password).length < 8 ? "The password must be at least 8 bytes long." : password !== repeated ? "The passwords do not match." : "");
     if (wrong.textContent) return;
     save.disabled = true;
     try {
@@ -49,7 +49,7 @@ function setPassword() {
     event.preventDefault();
     done();
   });
-  const save = button("Set the password", done, "primary");
+  const save = button("Set password", done, "primary");
   fill(dialog.actions, button("Cancel", () => dialog.close(), "ghost"), save);
   first.querySelector("input").focus();
 }
@@ -62,10 +62,10 @@ export function connectionNotice() {
     h("p", null, title, " ", text), others);
   const tell = () => {
     const silent = live.error?.isUnreachable !== false;
-    setText(title, silent ? "This node does not answer." : "This node tells nothing now.");
+    setText(title, silent ? "This node is not responding." : "This node is not sending status updates.");
     const down = Date.now() - (live.downSince ?? Date.now());
-    setText(text, `Since ${down < 1000 ? "a moment ago" : duration(down)}${silent ? "" : `: ${live.error.message}`}. ${
-      live.cluster ? "Below is the last picture. " : ""}This page goes on by itself.`);
+    setText(text, `Disconnected ${down < 1000 ? "just now" : `for ${duration(down)}`}${silent ? "" : `: ${live.error.message}`}. ${
+      live.cluster ? "Showing the last known state. " : ""}Reconnecting automatically.`);
   };
   let ticking = null;
   live.addEventListener("connection", () => {
@@ -73,10 +73,10 @@ export function connectionNotice() {
     notice.hidden = !live.isDown;
     if (live.isDown === was) return;
     clearInterval(ticking);
-    if (!live.isDown) return say("this node answers again");
+    if (!live.isDown) return say("reconnected to this node");
     tell();
     ticking = setInterval(tell, 1000);
-    say("this node does not answer");
+    say("this node is not responding");
     const known = (live.cluster?.nodes ?? []).filter((n) => n.id !== live.cluster.nodeId && isWeb(n.url));
     fill(others, known.length ? h("li", null, "Other nodes:") : null,
       known.map((n) => h("li", null, h("a", { href: n.url, rel: "noreferrer" }, n.id))));

@@ -132,7 +132,7 @@ export class Plot {
       const value = values[l]?.[s]?.[at];
       return value === null || value === undefined ? null : `${series.name} ${short(value)} ${lane.unit}`;
     })).filter(Boolean);
-    const text = at < 0 ? "Nothing measured yet: the first figures come within seconds." : `${timeOf(times[at])}: ${told.join(" · ") || "nothing to tell"}`;
+    const text = at < 0 ? "No data yet. The first metrics arrive within a few seconds." : `${timeOf(times[at])}: ${told.join(" · ") || "no data"}`;
     if (this.#reading.textContent !== text) this.#reading.textContent = text;
   }
 }

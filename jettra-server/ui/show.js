@@ -23,7 +23,7 @@ export function choices(names, first, choose) {
   return element;
 }
 
-export const waiting = () => h("p", { class: "empty" }, h("span", { class: "spinner" }), " Asking the node …");
+export const waiting = () => h("p", { class: "empty" }, h("span", { class: "spinner" }), " Loading …");
 export const sizeOf = (text) => bytes(new Blob([text]).size);
 
 export function saveFile(name, text, kind = "json") {
@@ -48,7 +48,7 @@ export function jsonView(text, limit = SHOWN) {
     } else rest += part;
   }, limit);
   box.append(rest, isWhole ? "" : "…");
-  return isWhole ? box : [box, h("p", { class: "muted small-text" }, `Cut: the first ${count(limit)} characters of ${sizeOf(text)}.`)];
+  return isWhole ? box : [box, h("p", { class: "muted small-text" }, `Truncated to the first ${count(limit)} characters of ${sizeOf(text)}.`)];
 }
 
 export function treeView(text, from = 0, list = h("ul", { class: "show-tree" })) {

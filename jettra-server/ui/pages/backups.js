@@ -5,7 +5,7 @@
 import { api, session } from "../api.js";
 import { button, confirm, failure, openDialog, prompt } from "../dialog.js";
 import { fill, h, keyed, say, setText } from "../dom.js";
-import { ago, bytes, count } from "../format.js";
+import { ago, bytes, count, counted } from "../format.js";
 import { saveBlob } from "../show.js";
 
 const REFRESH_MS = 3000;
@@ -16,13 +16,13 @@ export function backupsPage(main) {
   const list = h("tbody");
   const [outcome, trouble] = [h("div", { "aria-live": "polite" }), h("div", { "aria-live": "polite" })];
   const plan = h("span", { id: "backup-plan" });
-  const file = h("input", { type: "file", accept: ".zip", hidden: true, "aria-label": "A backup on this machine" });
+  const file = h("input", { type: "file", accept: ".zip", hidden: true, "aria-label": "Local backup file" });
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);
   const mayUse = session.may("admin");
   fill(main, h("section", { class: "panel stack", "aria-labelledby": "backups-title", id: "backups" },
     h("div", { class: "panel-head" }, h("h1", { id: "backups-title", tabindex: "-1" }, "Backups"),
-      mayUse ? h("div", { class: "row" }, button("Restore from a file", () => file.click()), button("New backup", make, "primary")) : h("span", { class: "muted" }, "These are for administrators.")),
-    h("p", { class: "muted" }, "Each holds a database, or all of them, as it was at one revision. Keep copies elsewhere: a backup on a lost disk is lost too."),
+      mayUse ? h("div", { class: "row" }, button("Restore from a file", () => file.click()), button("New backup", make, "primary")) : h("span", { class: "muted" }, "This page requires the admin role.")),
+    h("p", { class: "muted" }, "A backup is a snapshot of one or all databases at a single revision. Store copies on another machine to survive a disk failure."),
     h("div", { class: "row" }, plan, mayUse ? button("Schedule", schedule) : null),
     file, trouble, outcome,
     mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" },
@@ -53,8 +53,8 @@ export function backupsPage(main) {
     const isWritten = records === undefined;
     return h("tr", { data: { backup: name } }, h("th", { scope: "row" }, h("bdi", { class: "mono" }, name)),
       h("td", { "data-label": "Node" }, node),
-      h("td", { "data-label": "Size", class: "number" }, isWritten ? bytes(size) : [h("span", { class: "spinner" }), ` ${count(records)} records`]),
-      h("td", { "data-label": "" }, isWritten ? h("div", { class: "row" }, action("Check", verify), action("Download", download), action("Restore", restore), action("Remove", remove)) : null));
+      h("td", { "data-label": "Size", class: "number" }, isWritten ? bytes(size) : [h("span", { class: "spinner" }), ` ${counted(records, "record")}`]),
+      h("td", { "data-label": "" }, isWritten ? h("div", { class: "row" }, action("Verify", verify), action("Download", download), action("Restore", restore), action("Delete", remove)) : null));
   }
 
   // Says what is being done, then what came of it: a sentence, and behind it what went wrong. What takes a signal can be stopped.
@@ -68,7 +68,7 @@ export function backupsPage(main) {
     fill(box, h("p", { class: "callout row" }, h("span", { class: "spinner" }), ` ${text} … `, far, stop));
     const looking = setInterval(async () => {
       const [one, other] = await api.get("/api/restore").catch(() => []);
-      if (one && !other) setText(far, `${count(one.documents)} documents are in.`);
+      if (one && !other) setText(far, `${counted(one.documents, "document")} restored.`);
     }, REFRESH_MS);
     try {
       const done = await work(stopping.signal);
@@ -78,7 +78,7 @@ export function backupsPage(main) {
         : h("p", { class: "callout good" }, said));
       say(said);
     } catch (error) {
-      fill(box, stopping.signal.aborted ? h("p", { class: "callout" }, "Stopped: what was there is as it was.") : failure(error));
+      fill(box, stopping.signal.aborted ? h("p", { class: "callout" }, "Stopped. Existing data is unchanged.") : failure(error));
     } finally {
       clearInterval(looking);
       box.removeAttribute("aria-busy");
@@ -91,20 +91,20 @@ export function backupsPage(main) {
   async function make() {
     const names = (await api.get("/api/dbs").catch(() => [])).map(({ name }) => name).filter((name) => name !== "_system");
     const choice = h("select", { id: "backup-db" }, h("option", { value: "" }, "All databases, with settings and versions"), names.map((name) => h("option", { value: name }, name)));
-    const dialog = openDialog({ title: "New backup", content: h("label", { class: "field" }, h("span", null, "Of what"), choice) });
-    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Write it", () => dialog.close({ db: choice.value }), "primary"));
+    const dialog = openDialog({ title: "New backup", content: h("label", { class: "field" }, h("span", null, "Database"), choice) });
+    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Create backup", () => dialog.close({ db: choice.value }), "primary"));
     const wanted = await dialog.closed;
     if (!wanted) return;
     setTimeout(refresh, 300);
-    doing("The backup is being written", async (signal) => {
+    doing("Creating the backup", async (signal) => {
       const made = await ask("POST", "/api/backup", { query: { db: wanted.db || null }, signal });
-      return `${made.file} is written: ${count(made.documents)} documents as they were at revision ${made.rev}.`;
+      return `Created ${made.file}: ${counted(made.documents, "document")} at revision ${made.rev}.`;
     });
   }
 
   const planned = ({ every, keep, to, last }) => (every
-    ? `A backup of all is made every ${every}${to === "dir" ? "" : `, copied to ${to}`}, and the newest ${count(keep)} are kept. ${last ? `The last one was made ${ago(last.time)} on ${last.node}.` : "The first is due now."}`
-    : "No backups are made by themselves.");
+    ? `All databases are backed up every ${every}${to === "dir" ? "" : ` and copied to ${to}`}, retaining ${counted(keep, "backup")}. ${last ? `The latest was created ${ago(last.time)} on ${last.node}.` : "The first backup is due now."}`
+    : "No backups are scheduled.");
 
   async function schedule() {
     const known = await api.get("/api/backup/schedule").catch((error) => {
@@ -118,53 +118,53 @@ export function backupsPage(main) {
     const kept = h("input", { id: "backup-keep", type: "number", min: 1, max: 1000, value: keep || 28 });
     const bucket = h("input", { id: "backup-to", type: "text", class: "mono", placeholder: "s3://bucket/folder", value: to === "dir" ? "" : to });
     const dialog = openDialog({
-      title: "Backups by themselves",
+      title: "Backup schedule",
       content: h("div", { class: "stack" },
-        h("p", { class: "muted" }, "One node that does not lead writes them into its BackupDir. Where one fails, the doctor says so."),
-        h("label", { class: "field" }, h("span", null, "Of all databases"), choice),
-        h("label", { class: "field" }, h("span", null, "How many are kept"), kept),
-        h("label", { class: "field" }, h("span", null, "Copied to a bucket, if one is named"), bucket)),
+        h("p", { class: "muted" }, "One node, preferably a follower, writes scheduled backups to its BackupDir. The cluster doctor reports failed backups."),
+        h("label", { class: "field" }, h("span", null, "Back up all databases"), choice),
+        h("label", { class: "field" }, h("span", null, "Number of backups to retain"), kept),
+        h("label", { class: "field" }, h("span", null, "Copy to an S3 bucket (optional)"), bucket)),
     });
-    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Keep to it", () => dialog.close({ every: choice.value || null, keep: Number(kept.value), to: bucket.value.trim() || "dir" }), "primary"));
+    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Save", () => dialog.close({ every: choice.value || null, keep: Number(kept.value), to: bucket.value.trim() || "dir" }), "primary"));
     const wanted = await dialog.closed;
-    if (wanted) doing("The schedule is being changed", async () => planned(await ask("PUT", "/api/backup/schedule", { body: wanted })));
+    if (wanted) doing("Saving the schedule", async () => planned(await ask("PUT", "/api/backup/schedule", { body: wanted })));
   }
 
-  const verify = (name) => doing(`${name} is being read`, async (signal) => {
+  const verify = (name) => doing(`Verifying ${name}`, async (signal) => {
     const { documents } = await ask("POST", "/api/backup/verify", { query: { file: name }, signal });
-    return `${name} is whole: ${count(documents)} documents.`;
+    return `${name} is intact: ${counted(documents, "document")}.`;
   });
 
-  const download = (name) => doing(`${name} is being fetched`, async (signal) => {
+  const download = (name) => doing(`Downloading ${name}`, async (signal) => {
     await api.request("GET", "/api/backup/download", { query: { file: name }, timeout: LONG_MS, signal, read: async (answer) => saveBlob(name, await answer.blob()) });
-    return `${name} is with your downloads.`;
+    return `Downloaded ${name}.`;
   });
 
   // Asks for the database in the backup and the one that it is to be, and says what that means.
   const target = async (name) => {
     const named = await prompt({
-      title: "Restore a database", label: "Database in the backup", also: "Another name for it here", confirm: "Restore it", value: /^(.+)_\d{14}/.exec(name)?.[1].replace(/^(all|_scheduled_.*)$/, "") ?? "",
-      text: `What is in it now is replaced by what ${name} holds, in one step at the end; until then it serves. Under a name that is new, nothing is replaced. Earlier versions of documents are left out.`,
-      check: (text) => (text.trim() ? null : "Name the database."),
+      title: "Restore a database", label: "Database in the backup", also: "Restore under another name (optional)", confirm: "Restore", value: /^(.+)_\d{14}/.exec(name)?.[1].replace(/^(all|_scheduled_.*)$/, "") ?? "",
+      text: `The database stays available during the restore and is then replaced atomically by its copy in ${name}. Restoring under a new name replaces nothing. Previous versions of documents are not restored.`,
+      check: (text) => (text.trim() ? null : "Enter a database name."),
     });
     const [from, other] = (named ?? []).map((text) => text.trim());
     return from && { db: other || from, from };
   };
 
   const restored = (db, { documents, failed, errors = [] }) => [
-    `${db} is restored: ${count(documents)} documents.${failed ? ` ${count(failed)} of its files did not come over:` : ""}`,
+    `Restored ${db}: ${counted(documents, "document")}.${failed ? ` ${counted(failed, "file")} could not be restored:` : ""}`,
     ...errors, ...failed > errors.length ? [`and ${count(failed - errors.length)} more`] : []];
 
   async function restore(name) {
     const wanted = await target(name);
-    if (wanted) doing(`${wanted.db} is being restored`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore", { body: { file: name, ...wanted }, signal })));
+    if (wanted) doing(`Restoring ${wanted.db}`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore", { body: { file: name, ...wanted }, signal })));
   }
 
   async function remove(name) {
-    if (!await confirm({ title: `Remove ${name}?`, text: "Copies elsewhere stay.", confirm: "Remove it", danger: true })) return;
-    doing(`${name} is being removed`, async () => {
+    if (!await confirm({ title: `Delete ${name}?`, text: "Copies stored elsewhere are not affected.", confirm: "Delete", danger: true })) return;
+    doing(`Deleting ${name}`, async () => {
       await api.delete("/api/backup", { file: name });
-      return `${name} is gone.`;
+      return `Deleted ${name}.`;
     });
   }
 
@@ -172,7 +172,7 @@ export function backupsPage(main) {
     const [chosen] = file.files;
     file.value = "";
     const wanted = chosen && await target(chosen.name);
-    if (wanted) doing(`${chosen.name} is being sent and restored`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore/upload", { query: wanted, body: chosen, signal })));
+    if (wanted) doing(`Uploading and restoring ${chosen.name}`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore/upload", { query: wanted, body: chosen, signal })));
   });
 
   refresh();

@@ -19,7 +19,7 @@ const SAID_MS = 8000;
 
 export function dataPage(main, { route }) {
   const bar = outcomeBar();
-  const [trail, content] = [h("nav", { class: "data-trail", "aria-label": "Where this is" }), h("div")];
+  const [trail, content] = [h("nav", { class: "data-trail", "aria-label": "Breadcrumb" }), h("div")];
   const context = { bar, known: null, refresh: () => places.refresh({}), turned };
   const places = placesPart(context);
   const element = h("div", { class: "data" }, places.element, h("div", { class: "stack" }, trail, content));
@@ -82,7 +82,7 @@ export function dataPage(main, { route }) {
 // What there is of a collection.
 function tabs({ db, col }, hasIndexes) {
   const tab = (name, address, isCurrent) => h("li", null, h("a", { href: address, "aria-current": isCurrent ? "page" : null }, name));
-  return h("nav", { class: "data-tabs", "aria-label": "Of this collection" }, h("ul", null, tab("Documents", href(db, col), !hasIndexes),
+  return h("nav", { class: "data-tabs", "aria-label": "Collection views" }, h("ul", null, tab("Documents", href(db, col), !hasIndexes),
     tab("Indexes", href(db, col, "", "indexes"), hasIndexes), tab("Query", `#/query/${[db, col].map(encodeURIComponent).join("/")}`, false)));
 }
 

@@ -8,7 +8,7 @@
 import { api, session } from "../api.js";
 import { button, confirm, failure } from "../dialog.js";
 import { fill, h, say, setText } from "../dom.js";
-import { duration } from "../format.js";
+import { counted, duration } from "../format.js";
 import { newIndex } from "./data/index-form.js";
 import { namesOf } from "./data/names.js";
 import { databases, href, LOCAL } from "./data/store.js";
@@ -22,14 +22,15 @@ import { resultView } from "./query/result.js";
 import { explain, run } from "./query/run.js";
 
 const EXAMPLES = [
-  ["{\"total\": {\"$gte\": 10}, \"customer\": \"ann\"}", "documents of the chosen collection"],
-  ["SELECT customer, SUM(total) AS sum FROM orders GROUP BY customer ORDER BY sum DESC", "sums, joins, orders"],
-  ["db.orders.find({total: {$gt: 10}}).sort({total: -1}).limit(5)", "what you have from MongoDB"],
-  ["FIND IN orders WHERE total > 10", "what you have from JettraDBVM"],
-  ["[{\"$group\": {\"_id\": \"$customer\", \"n\": {\"$sum\": 1}}}]", "a pipeline over the chosen collection"],
+  ["{\"total\": {\"$gte\": 10}, \"customer\": \"ann\"}", "find documents in the selected collection"],
+  ["SELECT customer, SUM(total) AS sum FROM orders GROUP BY customer ORDER BY sum DESC", "aggregate, join and sort"],
+  ["db.orders.find({total: {$gt: 10}}).sort({total: -1}).limit(5)", "mongosh syntax"],
+  ["FIND IN orders WHERE total > 10", "JettraDBVM syntax"],
+  ["[{\"$group\": {\"_id\": \"$customer\", \"n\": {\"$sum\": 1}}}]", "aggregate the selected collection"],
 ];
 // Never one press of a key away.
 const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop|dropIndex|deleteMany|deleteOne|remove)\s*\(/i;
+const UPDATES = /^\s*UPDATE\b|\.\s*(?:updateMany|updateOne|replaceOne)\s*\(/i;
 const WRITES = /^\s*(?:INSERT|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save)\w*\s*\(/i;
 // While the tab is open.
 const NOTHING = { text: "", db: null, col: null, sort: "", fields: "", tx: null };
@@ -65,7 +66,7 @@ export function queryPage(main, { route }) {
     event.preventDefault();
     start(false);
   } }, editor.element, options, h("div", { class: "row query-actions" }, begin, explaining, stop, past, transaction,
-    h("span", { class: "muted small-text", id: "query-keys" }, "Ctrl + Enter runs it, Ctrl + Space suggests")));
+    h("span", { class: "muted small-text", id: "query-keys" }, "Ctrl + Enter to run, Ctrl + Space for suggestions")));
   const result = h("section", { class: "panel query-result", id: "result", "aria-label": "Result" });
   fill(main, h("div", { class: "stack query" }, h("section", { class: "panel", "aria-labelledby": "query-title" },
     h("div", { class: "panel-head" }, h("div", { class: "row" }, h("h1", { id: "query-title" }, "Query"), kind), h("div", { class: "row" }, db.element, col.element)), form), result));
@@ -120,7 +121,7 @@ export function queryPage(main, { route }) {
     try {
       const { txID = null, rev } = await api.post(`/api/tx/${path}`, undefined, kept.tx ? { txID: kept.tx } : undefined);
       kept.tx = txID;
-      const said = { begin: "What you run from now on is seen by nobody else until you commit it.", commit: `It is committed, at revision ${rev}.`, rollback: "It is rolled back: nothing of it was done." }[path];
+      const said = { begin: "Transaction started. Other clients cannot see its writes until you commit.", commit: `Transaction committed at revision ${rev}.`, rollback: "Transaction rolled back. Nothing was written." }[path];
       fill(result, h("div", { class: "callout good", role: "status" }, h("p", null, said)));
       names.forget();
       offer();
@@ -137,8 +138,10 @@ export function queryPage(main, { route }) {
     if (running) return;
     const asked = { ...kept, kind: kindOf(kept.text), here };
     const isCommand = asked.kind !== "filter" && asked.kind !== "pipeline";
-    if (!isExplained && isCommand && DESTROYS.test(codeOf(asked.text))
-      && !await confirm({ title: "Run this?", text: "It deletes what it names.", content: h("pre", { class: "query-asked" }, asked.text.trim()), confirm: "Run it", danger: true })) return;
+    const code = codeOf(asked.text);
+    const warning = DESTROYS.test(code) ? "This statement deletes data." : UPDATES.test(code) ? "This statement modifies the documents that it matches." : null;
+    if (!isExplained && isCommand && warning
+      && !await confirm({ title: "Run this statement?", text: warning, content: h("pre", { class: "query-asked" }, asked.text.trim()), confirm: "Run", danger: true })) return;
     const mine = new AbortController();
     running = mine;
     busy(true);
@@ -146,7 +149,7 @@ export function queryPage(main, { route }) {
     remember(asked);
     const began = performance.now();
     const waiting = h("span");
-    const tell = () => setText(waiting, ` The node is at it: ${duration(performance.now() - began)}`);
+    const tell = () => setText(waiting, ` Running: ${duration(performance.now() - began)}`);
     const ticking = setInterval(tell, 100);
     // What is quick does not flicker.
     const showing = setTimeout(() => fill(result, h("p", { class: "empty" }, h("span", { class: "spinner" }), waiting)), 150);
@@ -159,8 +162,8 @@ export function queryPage(main, { route }) {
       clearTimeout(showing);
       if (mine.signal.aborted) fill(result, h("p", { class: "callout" }, "Stopped."));
       else refused(asked, error, () => start(isExplained, LOCAL));
-      if ((mine.signal.aborted || error.isUnreachable) && isCommand && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The node may have done it all the same: look before you run it again."));
-      if (here.tx && error.code === "not_found" && error.message.includes("no transaction")) {
+      if ((mine.signal.aborted || error.isUnreachable) && isCommand && !isExplained && WRITES.test(code)) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
+      if (here.tx && error.code === "not_found" && error.details.txID !== undefined) {
         kept.tx = null;
         drawTransaction();
       }
@@ -191,7 +194,7 @@ export function queryPage(main, { route }) {
   function show(asked, answer, took) {
     if (answer.plan) {
       fill(result, planView(answer.plan, { advise: (paths) => advise(asked, paths) }));
-      return say("the query is explained");
+      return say("showing the query plan");
     }
     if (answer.rows === undefined || answer.rows === null) {
       names.forget();
@@ -209,9 +212,9 @@ export function queryPage(main, { route }) {
       name: called[0] ?? "result",
       link: (id) => (isDocuments ? href(database, called[0], id) : null),
       took: duration(took),
-      empty: asked.kind === "filter" && !/\w/.test(asked.text) ? "There is no document here yet." : "Nothing is found.",
+      empty: asked.kind === "filter" && !/\w/.test(asked.text) ? "This collection is empty." : "No results.",
     }));
-    say(`${answer.rows.length} rows`);
+    say(counted(answer.rows.length, "row"));
   }
 
   function refused(asked, error, again) {
@@ -221,16 +224,16 @@ export function queryPage(main, { route }) {
     const isThere = place && kept.text === asked.text;
     if (isThere) editor.mark(place);
     fill(result, failure(error), isThere ? h("p", { class: "row", id: "query-wrong" }, `Line ${place.line}, column ${place.column}`,
-      button("Go there", () => editor.focus(place.from), "small")) : null,
-    error.code === "no_leader" && asked.here !== LOCAL && !asked.here.tx ? h("p", { class: "row" }, button("Ask this node alone", again), h("span", { class: "muted" }, "What it has may be old.")) : null);
+      button("Go to error", () => editor.focus(place.from), "small")) : null,
+    error.code === "no_leader" && asked.here !== LOCAL && !asked.here.tx ? h("p", { class: "row" }, button("Read from this node", again), h("span", { class: "muted" }, "Its data may be stale.")) : null);
   }
 
   // --- what would help
   function advise(asked, paths) {
     const [name = asked.col] = asked.kind === "filter" ? [] : collectionsOf(asked.text).values();
     if (asked.db === "_system" || name.startsWith("_")) return null;
-    if (!session.may("owner")) return h("span", { class: "muted" }, "An owner can make it.");
-    return button("Make this index", async () => {
+    if (!session.may("owner")) return h("span", { class: "muted" }, "Creating an index requires the owner role.");
+    return button("Create this index", async () => {
       const made = await newIndex({ db: asked.db, col: name }, { paths, fields: names.fields(asked.db, name) });
       if (made) start(true);
     }, "primary");
@@ -245,7 +248,7 @@ export function queryPage(main, { route }) {
       go([]);
       editor.focus();
     };
-    fill(result, h("div", { class: "columns" }, historyList(choose), h("div", null, h("div", { class: "panel-head" }, h("h2", null, "For example")),
+    fill(result, h("div", { class: "columns" }, historyList(choose), h("div", null, h("div", { class: "panel-head" }, h("h2", null, "Examples")),
       h("ul", { class: "query-history" }, EXAMPLES.map(([text, about]) => h("li", null, h("button", { type: "button", class: "query-past", onclick: () => choose({ text }) },
         h("code", null, text), h("span", { class: "muted small-text" }, `${NAMES[kindOf(text)]}: ${about}`))))))));
   }

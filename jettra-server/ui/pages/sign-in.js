@@ -8,7 +8,7 @@ import { fill, h, setText } from "../dom.js";
 export function signInPage(main) {
   if (session.refusal) {
     fill(main, h("section", { class: "panel sign-in", "aria-labelledby": "refused" },
-      h("h1", { id: "refused" }, "This node lets nobody in from here"),
+      h("h1", { id: "refused" }, "Access from this address is denied"),
       h("p", null, session.refusal),
       h("p", null, h("button", { type: "button", class: "primary", onclick: () => session.probe().catch(() => {}) }, "Try again"))));
     return () => {};
@@ -29,7 +29,7 @@ export function signInPage(main) {
     try {
       await session.signIn(name.value, password.value);
     } catch (error) {
-      const said = error.status === 401 ? "The name or the password is wrong." : error.message;
+      const said = error.status === 401 ? "Incorrect user name or password." : error.message;
       setText(wrong, said);
       password.value = "";
       password.focus();

@@ -6,7 +6,7 @@ import { api, session } from "../api.js";
 import { button, confirm, failure, openDialog } from "../dialog.js";
 import { fill, h, say } from "../dom.js";
 
-const ROLES = { reader: "reads documents", writereader: "reads and writes documents", owner: "also makes and drops collections and indexes", admin: "everything, in all databases" };
+const ROLES = { reader: "reads documents", writereader: "reads and writes documents", owner: "also creates and drops collections and indexes", admin: "has full access to all databases" };
 
 export function usersPage(main) {
   const list = h("tbody");
@@ -15,7 +15,7 @@ export function usersPage(main) {
   const mayUse = session.may("admin");
   fill(main, h("section", { class: "panel", "aria-labelledby": "users-title", id: "users" },
     h("div", { class: "panel-head" }, h("h1", { id: "users-title", tabindex: "-1" }, "Users"),
-      mayUse ? button("New user", () => edit(null), "primary") : h("span", { class: "muted" }, "These are for administrators.")),
+      mayUse ? button("New user", () => edit(null), "primary") : h("span", { class: "muted" }, "This page requires the admin role.")),
     outcome,
     mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" }, h("thead", null, h("tr", null, head("Name"), head("Role"), head("Databases"), head(""))), list)) : null));
 
@@ -33,7 +33,7 @@ export function usersPage(main) {
     const databases = user.role === "admin" || user.allowed_dbs.includes("*") ? h("span", { class: "muted" }, "all") : user.allowed_dbs.join(", ") || h("span", { class: "muted" }, "none");
     return h("tr", { data: { user: user.username } }, h("th", { scope: "row" }, h("bdi", null, user.username)),
       h("td", { "data-label": "Role" }, h("span", { class: "chip", title: ROLES[user.role] }, user.role)), h("td", { "data-label": "Databases" }, databases),
-      h("td", { "data-label": "" }, h("div", { class: "row" }, action("Change", () => edit(user)), action("Remove", () => remove(user.username)))));
+      h("td", { "data-label": "" }, h("div", { class: "row" }, action("Edit", () => edit(user)), action("Delete", () => remove(user.username)))));
   }
 
   async function edit(user) {
@@ -48,10 +48,10 @@ export function usersPage(main) {
     const isOwn = user !== null && user.username === session.user;
     const before = input({ id: "user-old-password", type: "password", autocomplete: "current-password" });
     const wrong = h("div", { "aria-live": "polite" });
-    const form = h("form", { novalidate: true }, field("Name", name), field("Role", role), field("Databases; * is all", databases),
-      isOwn ? field("Your password now, for a new one", before) : null,
-      field(user ? "New password; empty: it stays" : "Password, of 8 characters at least", password), wrong);
-    const dialog = openDialog({ title: user ? `Change ${user.username}` : "New user", content: form });
+    const form = h("form", { novalidate: true }, field("Name", name), field("Role", role), field("Databases (comma-separated; * for all)", databases),
+      isOwn ? field("Current password (required to change it)", before) : null,
+      field(user ? "New password (leave empty to keep the current one)" : "Password (at least 8 characters)", password), wrong);
+    const dialog = openDialog({ title: user ? `Edit ${user.username}` : "New user", content: form });
     const done = async () => {
       const [body, dbs] = [{}, databases.value.split(",").map((text) => text.trim()).filter(Boolean)];
       // What was not changed here may have been elsewhere.
@@ -77,7 +77,7 @@ export function usersPage(main) {
       event.preventDefault();
       done();
     });
-    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button(user ? "Save" : "Make it", done, "primary"));
+    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button(user ? "Save" : "Create", done, "primary"));
     (user ? role : name).focus();
     if (await dialog.closed) {
       say("saved");
@@ -86,7 +86,7 @@ export function usersPage(main) {
   }
 
   async function remove(name) {
-    if (!await confirm({ title: `Remove ${name}?`, text: "Whoever is logged in by that name is let in no more.", confirm: "Remove", danger: true })) return;
+    if (!await confirm({ title: `Delete ${name}?`, text: "The user's active sessions are revoked.", confirm: "Delete", danger: true })) return;
     try {
       await api.delete("/api/users", { id: name });
       fill(outcome);

@@ -33,22 +33,22 @@ async fn work(with_pictures: bool) {
         (browser.run(set).await == "shop").then_some(()).ok_or("not yet".into())
     })
     .await;
-    browser.press("dialog", "Write it").await;
-    browser.shows("#backups .callout", "2 documents as they were").await;
+    browser.press("dialog", "Create backup").await;
+    browser.shows("#backups .callout", "2 documents at revision").await;
     browser.shows("#backups tbody th", "shop_").await;
-    browser.press("#backups tbody", "Check").await;
-    browser.shows("#backups .callout", "is whole: 2 documents").await;
+    browser.press("#backups tbody", "Verify").await;
+    browser.shows("#backups .callout", "is intact: 2 documents").await;
     if with_pictures {
         browser.pictures("backups", false).await;
     }
 
     node.delete("/api/doc?db=shop&col=orders&id=a").await.ok();
     browser.press("#backups tbody", "Restore").await;
-    browser.press("dialog", "Restore it").await;
-    browser.shows("#backups .callout", "shop is restored: 2 documents").await;
+    browser.press("dialog", "Restore").await;
+    browser.shows("#backups .callout", "Restored shop: 2 documents").await;
     assert_eq!(node.get("/api/doc?db=shop&col=orders&id=a").await.ok()["n"], 1);
-    browser.press("#backups tbody", "Remove").await;
-    browser.press("dialog", "Remove it").await;
+    browser.press("#backups tbody", "Delete").await;
+    browser.press("dialog", "Delete").await;
     browser.shows("#backups tbody", "no backups yet").await;
 
     // Of a backup of the old product one file is an empty document, and one is cut short.
@@ -60,7 +60,7 @@ async fn work(with_pictures: bool) {
     }
     zip.finish().unwrap();
     browser.fill_file("#backups input[type=file]", &old).await;
-    browser.press("dialog", "Restore it").await;
+    browser.press("dialog", "Restore").await;
     browser.shows("#backups .callout.warn li", "users/broken.jdb").await;
     if with_pictures {
         browser.pictures("backups-old", false).await;
@@ -71,17 +71,17 @@ async fn work(with_pictures: bool) {
     browser.fill("#user-name", "eva").await;
     browser.fill("#user-dbs", "shop").await;
     browser.fill("#user-password", "short").await;
-    browser.press("dialog", "Make it").await;
+    browser.press("dialog", "Create").await;
     browser.shows("dialog .callout", "8 to 1024").await;
     browser.fill("#user-password", "evas secret").await;
-    browser.press("dialog", "Make it").await;
+    browser.press("dialog", "Create").await;
     browser.shows("#users tbody", "eva").await;
     if with_pictures {
         browser.pictures("users", false).await;
     }
     assert_eq!(node.get("/api/users").await.ok()[0]["allowed_dbs"], json!(["shop"]));
-    browser.press("#users tbody", "Remove").await;
-    browser.press("dialog", "Remove").await;
+    browser.press("#users tbody", "Delete").await;
+    browser.press("dialog", "Delete").await;
     browser.shows("#users tbody", "no users yet").await;
     let complaints = browser.complaints().await;
     assert!(complaints.iter().all(|line| line.contains("400")), "{complaints:#?}");

@@ -188,25 +188,25 @@ async fn protected_mode_a_password_and_signing_in() {
     browser.devtools("Network.enable", json!({})).await;
     browser.devtools("Network.setExtraHTTPHeaders", header(json!({ "X-Forwarded-For": "192.0.2.1" }))).await;
     browser.goto(&node.url()).await;
-    let refusal = browser.shows("main", "lets nobody in from here").await;
+    let refusal = browser.shows("main", "Access from this address is denied").await;
     assert!(refusal.contains("api/change-password"), "{refusal}");
     browser.devtools("Network.setExtraHTTPHeaders", header(json!({}))).await;
     browser.press("main", "Try again").await;
 
     // Nobody has a password: the page says so, says how to set one, and is open.
     browser.shows("#protected", "Protected mode").await;
-    browser.shows("#verdict", "1 of 1 voters").await;
+    browser.shows("#verdict", "1 of 1 voter active").await;
     browser.press("#protected", "Set a password").await;
     browser.shows("dialog", "api/change-password").await;
     browser.fill("#new-password", "a \"secret\" é").await;
     browser.fill("#new-password-again", "another").await;
-    browser.press("dialog", "Set the password").await;
-    browser.shows("dialog .field-error", "differ").await;
+    browser.press("dialog", "Set password").await;
+    browser.shows("dialog .field-error", "do not match").await;
     browser.fill("#new-password-again", "a \"secret\" é").await;
-    browser.press("dialog", "Set the password").await;
+    browser.press("dialog", "Set password").await;
     browser.is_gone("dialog").await;
     browser.is_gone("#protected").await;
-    browser.shows("#verdict", "1 of 1 voters").await;
+    browser.shows("#verdict", "1 of 1 voter active").await;
     node.get("/api/cluster").await.error("unauthorized");
 
     // The session goes with the tab, so it outlives loading the page anew.
@@ -225,7 +225,7 @@ async fn protected_mode_a_password_and_signing_in() {
     browser.goto(&format!("{}/#/cluster", node.url())).await;
     browser.fill("input[name=password]", "wrong").await;
     browser.press("form", "Sign in").await;
-    browser.shows("#sign-in-error", "wrong").await;
+    browser.shows("#sign-in-error", "Incorrect").await;
     browser.fill("input[name=password]", "a \"secret\" é").await;
     browser.press("form", "Sign in").await;
     browser.shows("#self-id", "node-one").await;
@@ -274,7 +274,7 @@ async fn the_page_shows_the_apis_figures_and_turns_with_the_cluster() {
         if rows == view["nodes"].as_array().unwrap().len() { Ok(()) } else { Err(format!("{rows} rows")) }
     })
     .await;
-    browser.shows("#verdict", "Healthy: 3 of 3 voters, can lose 1").await;
+    browser.shows("#verdict", "Healthy: 3 of 3 voters active, can tolerate 1 failure").await;
 
     // What came as text is shown as text.
     browser.shows(".cluster-card[data-node=node4]", trap).await;
@@ -321,8 +321,10 @@ async fn the_page_shows_the_apis_figures_and_turns_with_the_cluster() {
         .await;
         turned.push(killed.elapsed());
         assert_eq!(cluster.nodes[cluster.leader_other_than(old).await].id, new);
-        browser.shows("#verdict", &format!("{name} is silent: 2 of 3 voters, can lose none")).await;
-        browser.shows(&format!(".cluster-card[data-node={name}]"), "silent").await;
+        browser
+            .shows("#verdict", &format!("{name} is unreachable: 2 of 3 voters active, cannot tolerate a failure"))
+            .await;
+        browser.shows(&format!(".cluster-card[data-node={name}]"), "unreachable").await;
         if turned.last().is_some_and(|took| *took < 5 * SECOND) {
             break;
         }
@@ -342,25 +344,25 @@ async fn without_a_majority_nobody_is_shown_to_lead() {
     let leader = cluster.leader().await;
     let name = cluster.nodes[leader].id.clone();
     let browser = Browser::open(&cluster.nodes[leader].url()).await;
-    browser.shows("#verdict", "Healthy: 3 of 3 voters, can lose 1").await;
+    browser.shows("#verdict", "Healthy: 3 of 3 voters active, can tolerate 1 failure").await;
     browser.shows("#self-state", "LEADER").await;
     let dead: Vec<usize> = (0..3).filter(|place| *place != leader).collect();
     dead.iter().for_each(|place| cluster.nodes[*place].kill());
-    browser.shows("#verdict", "No leader: 1 of 3 voters, 2 are needed").await;
+    browser.shows("#verdict", "No leader: 1 of 3 voters active, 2 required").await;
     browser.shows(".cluster-map-nobody", "no leader").await;
     assert!(!browser.text("#self-leader").await.unwrap().starts_with("node"));
     assert_ne!(browser.text("#self-state").await.unwrap(), "LEADER");
     for place in &dead {
         let id = &cluster.nodes[*place].id;
-        browser.shows(&format!(".cluster-card[data-node={id}]"), "silent").await;
+        browser.shows(&format!(".cluster-card[data-node={id}]"), "unreachable").await;
         browser.shows(&format!("#peers tr[data-node={id}]"), "INACTIVE").await;
     }
     assert!(!browser.text(&format!("#peers tr[data-node={name}]")).await.unwrap().contains("LEADER"));
-    browser.shows("#findings", "there is no majority").await;
+    browser.shows("#findings", "there has been no majority").await;
     for place in dead {
         cluster.nodes[place].start().await;
     }
-    browser.shows("#verdict", "Healthy: 3 of 3 voters, can lose 1").await;
+    browser.shows("#verdict", "Healthy: 3 of 3 voters active, can tolerate 1 failure").await;
     no_complaints(&browser).await;
 }
 
@@ -371,7 +373,7 @@ async fn the_node_goes_away_and_comes_back() {
     let browser = Browser::open(&cluster.nodes[0].url()).await;
     browser.shows("#verdict", "2 of 2 voters").await;
     cluster.nodes[0].kill();
-    browser.shows("#lost", "does not answer").await;
+    browser.shows("#lost", "is not responding").await;
     // The last picture stays, greyed, and leads to the other nodes.
     browser.shows("main.stale #peers", "node2").await;
     let link = browser.run("return document.querySelector('#lost a').href").await;
@@ -388,22 +390,23 @@ async fn the_node_goes_away_and_comes_back() {
 async fn a_read_replica_is_added_promoted_and_demoted_through_the_page() {
     let cluster = three_and(1).await;
     let browser = Browser::open(&cluster.nodes[0].url()).await;
-    browser.shows("#verdict", "Healthy: 3 of 3 voters, can lose 1").await;
+    browser.shows("#verdict", "Healthy: 3 of 3 voters active, can tolerate 1 failure").await;
     browser.press("main", "Add a node").await;
     browser.fill("#add-url", &cluster.nodes[3].url()).await;
     browser.click("#add-replica").await;
     browser.shows("dialog .cluster-commands", "--replica").await;
     browser.press("dialog", "Check").await;
     browser.shows("dialog .cluster-plan", "Allowed").await;
-    browser.press("dialog", "Add it").await;
-    browser.shows("dialog .cluster-outcome", "node4 is a read replica").await;
+    browser.press("dialog", "Add node").await;
+    browser.shows("dialog .cluster-outcome", "node4 is now a read replica").await;
     browser.press("dialog", "Close").await;
     browser.shows("#peers tr[data-node=node4]", "REPLICA").await;
     browser.shows(".cluster-card[data-node=node4]", "replica").await;
-    browser.shows("#verdict", "Healthy: 3 of 3 voters, can lose 1").await;
-    for (action, done, votes) in
-        [("Promote", "node4 votes", "4 of 4 voters"), ("Demote", "node4 is a read replica", "3 of 3 voters")]
-    {
+    browser.shows("#verdict", "Healthy: 3 of 3 voters active, can tolerate 1 failure").await;
+    for (action, done, votes) in [
+        ("Promote", "node4 is now a voter", "4 of 4 voters"),
+        ("Demote", "node4 is now a read replica", "3 of 3 voters"),
+    ] {
         browser.click(&format!("button[aria-label='{action} node4']")).await;
         browser.shows("dialog .cluster-plan", "Allowed").await;
         browser.press("dialog", &format!("{action} node4")).await;
@@ -431,17 +434,18 @@ async fn nodes_are_added_stopped_and_removed_through_the_page() {
     // Adding: what it costs first, then the deed.
     browser.shows("#verdict", "3 of 3 voters").await;
     browser.press("main", "Add a node").await;
-    browser.fill("#add-url", "http://localhost:1").await;
+    let absent = format!("http://127.0.0.1:{}", crate::common::free_ports(1));
+    browser.fill("#add-url", &absent).await;
     browser.press("dialog", "Check").await;
-    browser.shows("dialog .cluster-plan .bad", "http://localhost:1").await;
+    browser.shows("dialog .cluster-plan .bad", &absent).await;
     browser.fill("#add-url", &cluster.nodes[3].url()).await;
     browser.fill("#add-description", "rack 4, \"left\"").await;
     browser.press("dialog", "Check").await;
     browser.shows("dialog .cluster-plan", "Allowed").await;
     assert_eq!(voters(&cluster).await, 3);
     browser.shows("dialog .cluster-commands", "jettra-shell").await;
-    browser.press("dialog", "Add it").await;
-    browser.shows("dialog .cluster-outcome", "node4 votes: 4 voters").await;
+    browser.press("dialog", "Add node").await;
+    browser.shows("dialog .cluster-outcome", "node4 is now a voter. The cluster has 4 voters").await;
     browser.press("dialog", "Close").await;
     browser.shows(".cluster-card[data-node=node4]", "rack 4, \"left\"").await;
     browser.shows("#peers tr[data-node=node4]", "ACTIVE").await;
@@ -451,7 +455,7 @@ async fn nodes_are_added_stopped_and_removed_through_the_page() {
     browser.click("button[aria-label='Remove node4']").await;
     browser.shows("dialog .cluster-plan", "Allowed").await;
     browser.press("dialog", "Remove node4").await;
-    browser.shows("dialog .cluster-outcome", "node4 is a member no more").await;
+    browser.shows("dialog .cluster-outcome", "node4 was removed from the cluster").await;
     browser.press("dialog", "Close").await;
     browser.is_gone("#peers tr[data-node=node4]").await;
     assert_eq!(voters(&cluster).await, 3);
@@ -465,7 +469,7 @@ async fn nodes_are_added_stopped_and_removed_through_the_page() {
     browser.shows("#verdict", &format!("{paused} is paused")).await;
     browser.click(&format!("button[aria-label='Resume {paused}']")).await;
     browser.press("dialog", &format!("Resume {paused}")).await;
-    browser.shows("dialog .cluster-outcome", "may be elected").await;
+    browser.shows("dialog .cluster-outcome", "can be elected").await;
     browser.press("dialog", "Close").await;
 
     // Stopping one may be done; then no other, and the page says why and what to do.
@@ -478,12 +482,12 @@ async fn nodes_are_added_stopped_and_removed_through_the_page() {
     let (first_id, second_id) = (cluster.nodes[first].id.clone(), cluster.nodes[second].id.clone());
     browser.click(&format!("button[aria-label='Stop {first_id}']")).await;
     browser.press("dialog", &format!("Stop {first_id}")).await;
-    browser.shows("dialog .cluster-outcome", "was told to stop").await;
+    browser.shows("dialog .cluster-outcome", "is shutting down").await;
     browser.press("dialog", "Close").await;
     assert!(cluster.nodes[first].ended(10 * SECOND).await.success());
-    browser.shows("#verdict", &format!("{first_id} is silent")).await;
+    browser.shows("#verdict", &format!("{first_id} is unreachable")).await;
     browser.click(&format!("button[aria-label='Stop {second_id}']")).await;
-    let refusal = browser.shows("dialog .cluster-plan .bad", "Refused").await;
+    let refusal = browser.shows("dialog .cluster-plan .bad", "Rejected").await;
     assert!(refusal.contains("majority"), "{refusal}");
     let button = "return [...document.querySelectorAll('dialog .dialog-actions button')].at(-1).disabled";
     assert_eq!(browser.run(button).await, true);
@@ -508,7 +512,7 @@ async fn manual_screenshots() {
     pictures("set-password", false).await;
     browser.fill("#new-password", "a secret").await;
     browser.fill("#new-password-again", "a secret").await;
-    browser.press("dialog", "Set the password").await;
+    browser.press("dialog", "Set password").await;
     browser.is_gone("dialog").await;
     for node in &mut cluster.nodes {
         node.authorize("Basic YWRtaW46YSBzZWNyZXQ=");
@@ -525,7 +529,7 @@ async fn manual_screenshots() {
         tokio::time::sleep(Duration::from_millis((70.0 + 50.0 * wave) as u64)).await;
         number += 1.0;
     }
-    browser.shows("#journal", "votes").await;
+    browser.shows("#journal", "node3").await;
     pictures("cluster", true).await;
     browser.view(1280, 1230, "light").await;
     tokio::time::sleep(Duration::from_millis(900)).await;
@@ -541,16 +545,16 @@ async fn manual_screenshots() {
 
     let silent = (0..3).find(|place| *place != follower).unwrap();
     cluster.nodes[silent].kill();
-    browser.shows("#findings", "silent").await;
-    browser.shows(&format!(".cluster-card[data-node={}]", cluster.nodes[silent].id), "silent").await;
+    browser.shows("#findings", &cluster.nodes[silent].id).await;
+    browser.shows(&format!(".cluster-card[data-node={}]", cluster.nodes[silent].id), "unreachable").await;
     pictures("silent", true).await;
     browser.click(&format!("button[aria-label='Stop {}']", cluster.nodes[follower].id)).await;
-    browser.shows("dialog .cluster-plan", "Refused").await;
+    browser.shows("dialog .cluster-plan", "Rejected").await;
     pictures("stop-refused", false).await;
     browser.press("dialog", "Cancel").await;
 
     cluster.nodes[follower].kill();
-    browser.shows("#lost", "does not answer").await;
+    browser.shows("#lost", "is not responding").await;
     pictures("lost", false).await;
     cluster.nodes[follower].restart().await;
     browser.is_gone("#lost").await;
@@ -560,7 +564,7 @@ async fn manual_screenshots() {
 
     // A node that nobody has registered, and one that stands alone.
     browser.goto(&cluster.nodes[3].url()).await;
-    browser.shows("#verdict", "waits to be registered").await;
+    browser.shows("#verdict", "is waiting to be registered").await;
     pictures("waiting", true).await;
     let alone = Node::standalone(json!({ "NodeID": "alone" })).await;
     browser.goto(&alone.url()).await;

@@ -64,18 +64,18 @@ async fn documents_are_made_changed_and_brought_back() {
 
     // There is nothing yet, and the page says what to do about it.
     visit(&browser, node, "").await;
-    browser.shows("#no-databases", "no database yet").await;
+    browser.shows("#no-databases", "no databases yet").await;
     browser.shows("section pre", "/api/dbs -d").await;
     browser.press("section", "Create a database").await;
     browser.fill("dialog input", "_shop").await;
     browser.press("dialog", "Create").await;
-    browser.shows("dialog .field-error", "begins with").await;
+    browser.shows("dialog .field-error", "must start with").await;
     browser.fill("dialog input", "shop").await;
     browser.press("dialog", "Create").await;
     browser.press("main", "New collection").await;
     browser.fill("dialog input", "orders").await;
     browser.press("dialog", "Create").await;
-    browser.shows("#documents", "no document here").await;
+    browser.shows("#documents", "collection is empty").await;
     browser.shows("#places", "orders").await;
 
     // JSON is checked while it is typed.
@@ -85,7 +85,7 @@ async fn documents_are_made_changed_and_brought_back() {
     assert_eq!(browser.run("return document.querySelector('.data-document .primary').disabled").await, true);
     let text = format!("{{\"_id\": \"a/b é\", \"n\": {EXACT}, \"x\": {LONG}, \"name\": \"first\"}}");
     browser.fill("#editor", &text).await;
-    browser.shows("#json-state", "This is JSON").await;
+    browser.shows("#json-state", "Valid JSON").await;
     browser.press(".data-document", "Save").await;
     browser.shows("#document", EXACT).await;
     assert_eq!(browser.run("return location.hash").await, "#/data/shop/orders/a%2Fb%20%C3%A9");
@@ -103,13 +103,13 @@ async fn documents_are_made_changed_and_brought_back() {
     // Someone else changes it meanwhile: both are shown, and nothing is lost unseen.
     let url = format!("/api/doc?db=shop&col=orders&id={id}");
     for (choice, before, typed, left) in
-        [("Keep mine", "second", "mine", "mine"), ("Take theirs", "mine", "not kept", "theirs")]
+        [("Keep mine", "second", "mine", "mine"), ("Use theirs", "mine", "not kept", "theirs")]
     {
         browser.press(".data-document", "Edit").await;
         retype(&browser, before, typed).await;
         other.patch(&url, json!({ "name": "theirs" })).await.ok();
         browser.press(".data-document", "Save").await;
-        browser.shows("#conflict", "Someone else has saved it").await;
+        browser.shows("#conflict", "Another client has changed this document").await;
         browser.shows("#conflict section[aria-label^=Theirs] .less", "theirs").await;
         browser.shows("#conflict section[aria-label=Yours] .more", typed).await;
         assert!(raw(other, id).await.contains("theirs"), "saved over another's change");
@@ -138,12 +138,12 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.shows("#difference .more", "both").await;
     let (_, rev) = oldest.split_once('_').unwrap();
     browser.click(&format!("button[aria-label='Restore revision {rev}']")).await;
-    browser.shows("#data-bar", "is again as of").await;
+    browser.shows("#data-bar", "to its version of").await;
     assert!(raw(other, id).await.contains(&format!("{EXACT},\"x\":{LONG},\"name\":\"first\"")));
 
     // Deleted, and back.
     browser.press(".data-document", "Delete").await;
-    browser.shows("#document", "There is no such document").await;
+    browser.shows("#document", "This document does not exist").await;
     other.get(&url).await.error("not_found");
     browser.press("#data-bar", "Undo").await;
     browser.shows("#doc-facts", "revision").await;
@@ -155,7 +155,7 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.client().find(Locator::Css("a[href='#/cluster']")).await.unwrap().click().await.unwrap();
     browser.shows("#verdict", "voters").await;
     browser.run("history.back()").await;
-    browser.press(".data-document", "Go on editing").await;
+    browser.press(".data-document", "Continue editing").await;
     assert!(browser.run("return document.querySelector('#editor').value").await.as_str().unwrap().contains("draft"));
     browser.press(".data-document", "Cancel").await;
     browser.shows("#document", "first").await;
@@ -165,11 +165,11 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.shows("#doc-total", "1 document").await;
     browser.press("section", "Drop").await;
     browser.fill("dialog input", "order").await;
-    browser.press("dialog", "Drop it").await;
+    browser.press("dialog", "Drop").await;
     browser.shows("dialog .field-error", "Type orders").await;
     browser.fill("dialog input", "orders").await;
-    browser.press("dialog", "Drop it").await;
-    browser.shows("#data-bar", "orders is gone").await;
+    browser.press("dialog", "Drop").await;
+    browser.shows("#data-bar", "Dropped orders").await;
     browser.is_gone("#places a[href='#/data/shop/orders']").await;
     let left = other.get("/api/dbs/shop/cols").await.ok();
     assert!(!left.as_array().unwrap().contains(&"orders".into()), "{left}");
@@ -188,7 +188,7 @@ async fn pages_visit_each_document_once_and_follow_changes() {
 
     // Forward through cursors; a document that comes on a page that was left, and one that goes, move nothing.
     visit(&browser, node, "/shop/orders").await;
-    browser.shows("#live-state", "following").await;
+    browser.shows("#live-state", "connected").await;
     let mut seen = Vec::new();
     for page in 0..5 {
         browser.shows("#range", &format!("{}–{}", page * 50 + 1, page * 50 + 50)).await;
@@ -227,28 +227,28 @@ async fn pages_visit_each_document_once_and_follow_changes() {
 
     // Not followed, nothing moves; followed again, nothing is missing after the page is read anew.
     browser.click("#live").await;
-    browser.shows("#live-state", "not followed").await;
+    browser.shows("#live-state", "off").await;
     other.post("/api/doc?db=shop&col=orders", json!({ "_id": "a" })).await.ok();
     browser.click("#live").await;
-    browser.shows("#live-state", "following").await;
+    browser.shows("#live-state", "connected").await;
     browser.shows("[data-doc=a]", "a").await;
 
     // Words are looked for by the node, and so is what is written as a filter.
     browser.fill("#filter", "QUITO").await;
     browser.press(".data-filter", "Find").await;
-    browser.shows("#range", "1–50 of 124 that match").await;
+    browser.shows("#range", "1–50 of 124 matching").await;
     let first = shown(&browser).await;
     assert_eq!((first.len(), first[0].as_str(), first[49].as_str()), (50, "order-001", "order-101"));
     browser.press(".data-pager", "Next").await;
-    browser.shows("#range", "51–100 of 124 that match").await;
+    browser.shows("#range", "51–100 of 124 matching").await;
     assert!(shown(&browser).await.iter().all(|id| !first.contains(id)));
     browser.fill("#filter", "lima").await;
     browser.press(".data-filter", "Find").await;
-    browser.shows("#range", "1–1 of 1 that match").await;
+    browser.shows("#range", "1–1 of 1 matching").await;
     assert_eq!(shown(&browser).await, ["order-010"]);
     browser.fill("#filter", r#"{"n": {"$gte": 240}}"#).await;
     browser.press(".data-filter", "Find").await;
-    browser.shows("#range", "1–10 of 10 that match").await;
+    browser.shows("#range", "1–10 of 10 matching").await;
     other.post("/api/doc?db=shop&col=orders", json!({ "_id": "order-260", "n": 1 })).await.ok();
     other.post("/api/doc?db=shop&col=orders", json!({ "_id": "order-261", "n": 261 })).await.ok();
     browser.shows("[data-doc=order-261].new", "261").await;
@@ -293,7 +293,7 @@ async fn text_stays_text_and_large_documents_are_cut() {
     }
     browser.shows("#difference .more", "again").await;
     browser.press(".data-document", "Edit").await;
-    browser.shows("#json-state", "This is JSON").await;
+    browser.shows("#json-state", "Valid JSON").await;
     fits().await;
     browser.press(".data-document", "Cancel").await;
     browser.press(".data-document", "Delete").await;
@@ -327,12 +327,12 @@ async fn text_stays_text_and_large_documents_are_cut() {
     })
     .await;
     visit(&browser, node, "/shop/large/large").await;
-    browser.shows("#document", "Cut: the first 100").await;
+    browser.shows("#document", "Truncated to the first 100").await;
     println!("12 MiB were shown in {:?}", began.elapsed());
     browser.press(".data-document", "Tree").await;
     browser.click("#document summary").await;
     browser.shows("#document", "more").await;
-    browser.shows(".data-document", "Save as a file").await;
+    browser.shows(".data-document", "Download").await;
     browser.press(".data-document", "Edit").await;
     browser.shows("dialog", "slow").await;
     browser.press("dialog", "Cancel").await;
@@ -360,7 +360,7 @@ async fn files_come_in_and_go_out() {
     browser.shows("#import-tried", "1 document would be inserted and 1 replaced").await;
     browser.shows("#import-tried", "Quito").await;
     assert_eq!(raw(node, "a").await, r#"{"_id":"a","n":1}"#);
-    browser.press("dialog", "Import it").await;
+    browser.press("dialog", "Import").await;
     browser.shows("dialog .callout", "Imported 2 documents: 1 inserted, 1 replaced").await;
     browser.press("dialog", "Close").await;
     assert_eq!(raw(node, "a").await, r#"{"_id":"a","n":2,"to":{"city":"Quito"}}"#);
@@ -372,15 +372,15 @@ async fn files_come_in_and_go_out() {
     browser.press("section", "Import").await;
     browser.fill_file("#import-file", &lines).await;
     browser.run("document.querySelector('#import-skips').click()").await;
-    browser.press("dialog", "Import it").await;
+    browser.press("dialog", "Import").await;
     browser.shows("dialog .callout.good", "Imported 1 document").await;
     browser.shows("dialog .callout.bad", "line 2").await;
     browser.press("dialog", "Close").await;
 
     browser.press("section", "Export").await;
     browser.run("const c = document.querySelector('#export-format'); c.value = 'csv'").await;
-    browser.press("dialog", "Export it").await;
-    browser.shows("#data-bar", "orders.csv is with your downloads").await;
+    browser.press("dialog", "Export").await;
+    browser.shows("#data-bar", "Downloaded orders.csv").await;
 
     // Rules are tried before they are kept.
     visit(&browser, node, "/shop").await;
@@ -389,7 +389,7 @@ async fn files_come_in_and_go_out() {
     browser.press("dialog", "Check").await;
     browser.shows("#rules-broken", "orders/a").await;
     browser.press("dialog", "Save").await;
-    browser.shows("#data-bar", "held to these rules").await;
+    browser.shows("#data-bar", "Saved the rules").await;
     node.post("/api/doc?db=shop&col=orders", r#"{"n":1}"#).await.error("validation_failed");
     no_complaints(&browser).await;
 }
@@ -404,12 +404,12 @@ async fn manual_screenshots() {
     browser.press("#protected", "Set a password").await;
     browser.fill("#new-password", "a secret").await;
     browser.fill("#new-password-again", "a secret").await;
-    browser.press("dialog", "Set the password").await;
+    browser.press("dialog", "Set password").await;
     browser.is_gone("dialog").await;
     let mut node = node;
     node.authorize("Basic YWRtaW46YSBzZWNyZXQ=");
     browser.run("location.hash = '#/data'").await;
-    browser.shows("#no-databases", "no database yet").await;
+    browser.shows("#no-databases", "no databases yet").await;
     browser.pictures("data-empty", false).await;
 
     let names = ["Ana", "Luis", "Zoé", "Müller & Söhne"];
@@ -442,7 +442,7 @@ async fn manual_screenshots() {
     browser.shows(".deleted", "deleted").await;
     browser.pictures("data-documents", false).await;
     browser.press("section", "Import").await;
-    browser.shows("dialog", "The file").await;
+    browser.shows("dialog", "File").await;
     let file = tempfile::NamedTempFile::with_suffix(".csv").unwrap();
     std::fs::write(&file, "_id,total,to.city\norder-0001,2,Quito\nnew,3,Rome\nwrong,3\n").unwrap();
     browser.fill_file("#import-file", file.path()).await;
@@ -473,15 +473,15 @@ async fn manual_screenshots() {
     retype(&browser, "70,", "72,").await;
     node.patch(url, json!({ "total": 71, "discount": [5, 10] })).await.ok();
     browser.press(".data-document", "Save").await;
-    browser.shows("#conflict", "Someone else").await;
+    browser.shows("#conflict", "Another client").await;
     browser.pictures("data-conflict", true).await;
-    browser.press("#conflict", "Take theirs").await;
+    browser.press("#conflict", "Use theirs").await;
     browser.press(".data-document", "Delete").await;
-    browser.shows("#data-bar", "deleted").await;
+    browser.shows("#data-bar", "Deleted").await;
     browser.pictures("data-deleted", true).await;
     browser.run("location.hash = '#/data/archive'").await;
     browser.press("section", "Drop").await;
     browser.fill("dialog input", "archiv").await;
-    browser.press("dialog", "Drop it").await;
+    browser.press("dialog", "Drop").await;
     browser.pictures("data-drop", false).await;
 }

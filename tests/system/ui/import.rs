@@ -39,7 +39,7 @@ async fn the_preview_shows_what_was_detected_and_can_override_it() {
     browser.shows("#import-tried", "\"0,75\"").await;
     choose(&browser, "#import-decimal", "").await;
     browser.shows("#import-tried", "1234.50").await;
-    browser.press("dialog", "Import it").await;
+    browser.press("dialog", "Import").await;
     browser.shows("dialog .callout.good", "Imported 2 documents").await;
     let stored = node.get("/api/doc?db=shop&col=stock&id=a").await.body;
     assert_eq!(stored, r#"{"_id":"a","name":"Müller","price":1234.50,"zip":"10115","day":"2024-05-01"}"#);

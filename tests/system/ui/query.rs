@@ -94,8 +94,8 @@ async fn each_language_is_completed_answered_and_remembered() {
     keys(&browser, &format!("{CONTROL}{ENTER}")).await;
 
     // A page at a time; a row leads to its document.
-    browser.shows("#result-title", "The first 100 rows").await;
-    browser.press("#result", "Read more").await;
+    browser.shows("#result-title", "First 100 rows").await;
+    browser.press("#result", "Load more").await;
     rows(&browser, 150).await;
     browser.shows("#result-title", "150 rows").await;
     browser.shows("#result a[href='#/data/shop/orders/order-100']", "order-100").await;
@@ -103,7 +103,7 @@ async fn each_language_is_completed_answered_and_remembered() {
     // A file has the whole result, also what is not shown yet.
     browser.run("window.files = []; const make = URL.createObjectURL; URL.createObjectURL = (blob) => { blob.text().then((text) => files.push(text)); return make(blob) }").await;
     ask(&browser, "{}").await;
-    browser.shows("#result-title", "The first 100 rows").await;
+    browser.shows("#result-title", "First 100 rows").await;
     for kind in ["JSON", "CSV"] {
         browser.click(&format!("#result button[aria-label='Save as {kind}']")).await;
     }
@@ -133,28 +133,41 @@ async fn each_language_is_completed_answered_and_remembered() {
     ask(&browser, "db.orders.countDocuments()").await;
     browser.shows("#result", "250").await;
     ask(&browser, "db.nothing.find()").await;
-    browser.shows("#result", "There is no collection nothing").await;
+    browser.shows("#result", "Collection nothing does not exist").await;
 
     ask(&browser, "/* FROM old */ SELECT COUNT(*) FROM ordrs").await;
-    browser.shows("#result", "There is no collection ordrs in shop. Did you mean orders?").await;
+    browser.shows("#result", "Collection ordrs does not exist in shop. Did you mean orders?").await;
 
     // A comment neither hides a deletion nor makes Explain run it.
     ask(&browser, "db.exact.deleteMany /* all */ ({}) // .find().explain()").await;
     browser.press("dialog", "Cancel").await;
     browser.press("form", "Explain").await;
-    browser.shows("#result", "Only what finds documents can be explained").await;
+    browser.shows("#result", "Only read queries can be explained").await;
 
-    // What deletes asks first.
+    // Updates and deletes need confirmation.
+    let stored = async || node.get("/api/doc?db=shop&col=exact&id=e").await.ok();
+    for update in ["db.exact.updateMany({}, {$set: {m: 1}})", "/* all */ update exact SET m = 1 WHERE TRUE"] {
+        ask(&browser, update).await;
+        browser.shows("dialog", "modifies the documents").await;
+        browser.press("dialog", "Cancel").await;
+        browser.is_gone("dialog").await;
+        assert!(stored().await["m"].is_null(), "{update}");
+    }
+    keys(&browser, &format!("{CONTROL}{ENTER}")).await;
+    browser.press("dialog", "Run").await;
+    browser.shows("#result", "1 document updated").await;
+    assert_eq!(stored().await["m"], 1);
+
     ask(&browser, "DELETE FROM exact WHERE TRUE").await;
     browser.press("dialog", "Cancel").await;
     node.get("/api/doc?db=shop&col=exact&id=e").await.ok();
     keys(&browser, &format!("{CONTROL}{ENTER}")).await;
-    browser.press("dialog", "Run it").await;
+    browser.press("dialog", "Run").await;
     browser.shows("#result", "1 document deleted").await;
 
     // What is run within a transaction is seen by nobody else before it is committed.
     let count = async || node.get("/api/count?db=shop&col=kept").await.ok()["count"].clone();
-    for (label, said, left) in [("Roll back", "It is rolled back", 0), ("Commit", "It is committed", 1)] {
+    for (label, said, left) in [("Roll back", "Transaction rolled back", 0), ("Commit", "Transaction committed", 1)] {
         browser.press("form", "Begin a transaction").await;
         browser.shows("#query-transaction", "in a transaction").await;
         ask(&browser, "INSERT INTO kept (_id) VALUES ('one')").await;
@@ -166,6 +179,18 @@ async fn each_language_is_completed_answered_and_remembered() {
         browser.shows("#result", said).await;
         assert_eq!(count().await, left);
     }
+
+    // The page leaves a transaction that the node no longer has.
+    browser.press("form", "Begin a transaction").await;
+    browser.shows("#query-transaction", "in a transaction").await;
+    browser.run("performance.clearResourceTimings()").await;
+    ask(&browser, "SELECT _id AS again FROM kept").await;
+    browser.shows("#result th", "again").await;
+    let id = "return performance.getEntriesByType('resource').map((r) => new URL(r.name).searchParams.get('tx')).find(Boolean)";
+    let id = browser.run(id).await;
+    node.post(&format!("/api/tx/rollback?txID={}", id.as_str().unwrap()), "").await.ok();
+    ask(&browser, "SELECT _id FROM kept").await;
+    browser.shows("#query-transaction", "Begin a transaction").await;
 
     // An error is marked where it is.
     for (text, place, marked) in [
@@ -202,13 +227,13 @@ async fn a_plan_says_what_is_costly_and_the_index_that_it_advises_helps() {
 
     browser.fill("#query", "{\"total\": 70}").await;
     browser.press("form", "Explain").await;
-    browser.shows("#plan .callout", "Every document is read").await;
-    browser.shows("#plan .query-step.warn", "the costly step").await;
-    browser.press("#plan", "Make this index").await;
+    browser.shows("#plan .callout", "Full collection scan").await;
+    browser.shows("#plan .query-step.warn", "most expensive step").await;
+    browser.press("#plan", "Create this index").await;
     assert_eq!(browser.run("return document.querySelector('dialog input').value").await, "total");
-    browser.press("dialog", "Make it").await;
-    browser.shows("#plan .callout", "Well served").await;
-    browser.shows("#plan .query-candidates", "taken").await;
+    browser.press("dialog", "Create").await;
+    browser.shows("#plan .callout", "Efficient plan").await;
+    browser.shows("#plan .query-candidates", "used").await;
     assert_eq!(other.get("/api/index?db=shop&col=orders").await.ok()[0]["name"], "total");
 
     // The collection's indexes: one is made with the form, one cannot be, one goes.
@@ -219,20 +244,20 @@ async fn a_plan_says_what_is_costly_and_the_index_that_it_advises_helps() {
     browser.press("#indexes", "New index").await;
     browser.fill("dialog input", "customer").await;
     browser.click("dialog .index-choice input").await;
-    browser.press("dialog", "Make it").await;
+    browser.press("dialog", "Create").await;
     browser.shows("dialog .callout", "have the same customer").await;
     browser.press("dialog", "Cancel").await;
     browser.shows("[data-index=customer]", "failed").await;
     browser.press("[data-index=customer]", "Drop").await;
-    browser.press("dialog", "Drop it").await;
+    browser.press("dialog", "Drop").await;
     browser.is_gone("[data-index=customer]").await;
     browser.press("#indexes", "New index").await;
     browser.fill("dialog input", "address.city").await;
-    browser.press("dialog", "Add a path").await;
+    browser.press("dialog", "Add a field").await;
     browser.fill("dialog li:last-child input", "total").await;
     browser.run("document.querySelector('dialog summary').click()").await;
     browser.fill("dialog input[placeholder^='{']", &format!("{{\"total\": {{\"$lt\": {EXACT}}}}}")).await;
-    browser.press("dialog", "Make it").await;
+    browser.press("dialog", "Create").await;
     browser.shows("[data-index='address.city,total']", EXACT).await;
     browser.shows("[data-index='address.city,total']", "250").await;
     let indexes = node.get("/api/index?db=shop&col=orders").await.ok();
@@ -265,12 +290,12 @@ async fn manual_screenshots() {
     browser.fill("#query", "{\"customer\": \"Ana\", \"total\": {\"$lt\": 100}}").await;
     browser.fill("#query-sort", "total:desc").await;
     browser.press("form", "Explain").await;
-    browser.shows("#plan", "the costly step").await;
+    browser.shows("#plan", "most expensive step").await;
     browser.pictures("query-plan", true).await;
-    browser.press("#plan", "Make this index").await;
+    browser.press("#plan", "Create this index").await;
     browser.pictures("index-form", false).await;
-    browser.press("dialog", "Make it").await;
-    browser.shows("#plan", "taken").await;
+    browser.press("dialog", "Create").await;
+    browser.shows("#plan", "used").await;
     browser.run("location.hash = '#/data/shop/orders//indexes'").await;
     browser.shows("#indexes", "customer").await;
     browser.pictures("indexes", false).await;

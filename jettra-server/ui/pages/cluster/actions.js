@@ -8,29 +8,29 @@
 import { api, session } from "../../api.js";
 import { button, failure, openDialog } from "../../dialog.js";
 import { copyButton, fill, h, say, setText, withCommand } from "../../dom.js";
-import { count } from "../../format.js";
+import { count, counted } from "../../format.js";
 import { live } from "../../live.js";
 
 export const ACTIONS = [
   { name: "pause", label: "Pause", fits: (n) => n.status === "ACTIVE" && n.voter,
-    about: "It votes and is not elected. If it leads, it hands over first.", done: (id) => `${id} is paused.` },
-  { name: "resume", label: "Resume", fits: (n) => n.status === "PAUSED", about: "It may be elected again.", done: (id) => `${id} may be elected again.` },
+    about: "The node still votes but cannot be elected. If it is the leader, it transfers leadership first.", done: (id) => `${id} is paused.` },
+  { name: "resume", label: "Resume", fits: (n) => n.status === "PAUSED", about: "The node can be elected leader again.", done: (id) => `${id} can be elected again.` },
   { name: "transfer", label: "Make leader", fits: (n) => n.role !== "LEADER" && n.voter && n.status === "ACTIVE",
-    about: "The leader hands over to it. Writes wait for a moment.", done: (id) => `${id} leads.` },
+    about: "Leadership is transferred to this node. Writes pause briefly.", done: (id) => `${id} is now the leader.` },
   { name: "promote", label: "Promote", fits: (n) => n.role === "REPLICA" && n.status !== "INACTIVE",
-    about: "It votes from then on, and may be elected.", done: (id) => `${id} votes.` },
+    about: "The node becomes a voter and can be elected leader.", done: (id) => `${id} is now a voter.` },
   { name: "demote", label: "Demote", fits: (n) => n.voter,
-    about: "It becomes a read replica. If it leads, it hands over first.", done: (id) => `${id} is a read replica.` },
+    about: "The node becomes a read replica. If it is the leader, it transfers leadership first.", done: (id) => `${id} is now a read replica.` },
   { name: "stop", label: "Stop", fits: (n) => n.status !== "INACTIVE", danger: true,
-    about: "Its process finishes what it has and ends; it stays a member. Start it again on its machine.", done: (id) => `${id} was told to stop.` },
+    about: "The node finishes its in-flight requests and exits, but remains a member. It must be restarted on its own machine.", done: (id) => `${id} is shutting down.` },
   { name: "deregister", label: "Remove", fits: () => true, danger: true,
-    about: "It is a member no more. To use it again, remove its data directory and add it as a new node.", done: (id) => `${id} is a member no more.` },
+    about: "The node is removed from the cluster. To use it again, delete its data directory and add it as a new node.", done: (id) => `${id} was removed from the cluster.` },
 ];
 
 const busy = (what) => h("p", null, h("span", { class: "spinner" }), ` ${what} …`);
 
 export function actOn(action, id) {
-  const verdict = h("div", { class: "cluster-plan", "aria-live": "polite" }, busy("Asking what it would cost"));
+  const verdict = h("div", { class: "cluster-plan", "aria-live": "polite" }, busy("Checking the effect on the quorum"));
   const outcome = h("div", { class: "cluster-outcome", role: "status" });
   const dialog = openDialog({
     title: `${action.label} ${id}`,
@@ -55,7 +55,7 @@ export function actOn(action, id) {
 
   async function run() {
     go.disabled = true;
-    fill(outcome, busy("Under way"));
+    fill(outcome, busy("In progress"));
     try {
       await api.post(`/api/cluster/${action.name}`, { node: id });
       succeed(dialog, outcome, action.done(id));
@@ -76,11 +76,11 @@ export function addNode() {
   const lines = h("div");
   const form = h("form", { novalidate: true },
     h("label", { class: "field" }, h("span", null, "URL of the new node"), url),
-    h("label", { class: "field" }, h("span", null, "Description, if you like"), description),
-    h("label", { class: "row cluster-choice" }, replica, h("span", null, "Read replica: never votes")));
+    h("label", { class: "field" }, h("span", null, "Description (optional)"), description),
+    h("label", { class: "row cluster-choice" }, replica, h("span", null, "Read replica (non-voting)")));
   const dialog = openDialog({
     title: "Add a node",
-    content: [h("p", null, "Start it with ", h("code", null, "\"distributed\": true"), " and a NodeID of its own. It copies the data first."), form, verdict, outcome, lines],
+    content: [h("p", null, "Start the new node with ", h("code", null, "\"distributed\": true"), " and a unique NodeID. It copies the cluster's data before it joins."), form, verdict, outcome, lines],
   });
   const body = () => ({ url: url.value.trim(), description: description.value.trim() || undefined, voter: replica.checked ? false : undefined });
   const show = () => {
@@ -111,7 +111,7 @@ export function addNode() {
   async function check() {
     if (!url.value.trim()) return url.focus();
     go.disabled = true;
-    fill(verdict, busy("Asking what it would cost"));
+    fill(verdict, busy("Checking the effect on the quorum"));
     const about = asked();
     try {
       const plan = await api.post("/api/cluster/register", body(), { dry_run: true });
@@ -120,7 +120,7 @@ export function addNode() {
       fill(verdict, planned(plan));
       if (plan.allowed) {
         checked = about;
-        setText(go, "Add it");
+        setText(go, "Add node");
       }
     } catch (error) {
       fill(verdict, failure(error));
@@ -142,13 +142,13 @@ export function addNode() {
     const listening = new AbortController();
     const progress = () => {
       const found = find();
-      if (found?.joining) setText(text, `joining: ${count(found.joining.entries)} of ${count(found.joining.of)} entries`);
+      if (found?.joining) setText(text, `joining: ${count(found.joining.entries)} of ${counted(found.joining.of, "entry", "entries")}`);
       if (isIn(found) && node !== null) finish(found.id);
     };
     const finish = (id) => {
       listening.abort();
       const { length } = live.cluster.nodes.filter((n) => n.voter);
-      succeed(dialog, outcome, replica.checked ? `${id} is a read replica.` : `${id} votes: ${count(length)} voters now.`);
+      succeed(dialog, outcome, replica.checked ? `${id} is now a read replica.` : `${id} is now a voter. The cluster has ${counted(length, "voter")}.`);
     };
     live.addEventListener("cluster", progress, { signal: listening.signal });
     dialog.closed.then(() => listening.abort());
@@ -193,15 +193,15 @@ function succeed(dialog, outcome, text) {
 
 // A dry run as a table: what there is, and what there would be.
 function planned({ allowed, before, after, reason, next }) {
-  const rows = [["Voters", "voters"], ["Active voters", "active"], ["Majority", "majority"], ["Can lose", "failureTolerance"]];
+  const rows = [["Voters", "voters"], ["Active voters", "active"], ["Majority", "majority"], ["Failure tolerance", "failureTolerance"]];
   return [
     before && after ? h("table", { class: "cluster-plan-table" },
-      h("thead", null, h("tr", null, h("td"), h("th", { scope: "col", class: "number" }, "Now"), h("th", { scope: "col", class: "number" }, "Then"))),
+      h("thead", null, h("tr", null, h("td"), h("th", { scope: "col", class: "number" }, "Before"), h("th", { scope: "col", class: "number" }, "After"))),
       h("tbody", null, rows.map(([label, key]) => h("tr", null, h("th", { scope: "row" }, label), h("td", { class: "number" }, before[key]),
         h("td", { class: `number ${after[key] === before[key] ? "" : "cluster-plan-changed"}` }, after[key]))))) : null,
     h("div", { class: `callout ${allowed ? (after && before && after.failureTolerance < before.failureTolerance ? "warn" : "good") : "bad"}` },
-      h("p", null, h("strong", null, allowed ? "Allowed: " : "Refused: "), reason),
-      next ? h("p", null, h("strong", null, "Next: "), withCommand(next)) : null),
+      h("p", null, h("strong", null, allowed ? "Allowed: " : "Rejected: "), reason),
+      next ? h("p", null, h("strong", null, "Next step: "), withCommand(next)) : null),
   ];
 }
 
@@ -211,7 +211,7 @@ function commands(command, words, call, body) {
   const shell = `jettra-shell${location.origin === "http://localhost:8080" ? "" : ` ${location.origin}`}${user} -c ${quoted([command, ...words.map(word)].join(" "), true)}`;
   const curl = `curl -X POST ${location.origin}/api/cluster/${call}${user} -d ${quoted(JSON.stringify(body), true)}`;
   const line = (name, text) => h("div", { class: "command" }, h("span", null, name), h("pre", null, text), copyButton(text));
-  return h("div", { class: "cluster-commands" }, line("The same in the shell", shell), line("The same with curl", curl));
+  return h("div", { class: "cluster-commands" }, line("Equivalent shell command", shell), line("Equivalent curl command", curl));
 }
 
 // For a POSIX shell; double quotes where nothing in it is special in them.

@@ -10,14 +10,14 @@ const KINDS = { alarm: "bad", silent: "bad", removed: "warn", demoted: "warn", p
 const SHOWN = 50;
 
 export function journalPart() {
-  const words = h("input", { type: "search", placeholder: "Filter by word or node", "aria-label": "Filter the journal", id: "journal-filter", autocomplete: "off" });
+  const words = h("input", { type: "search", placeholder: "Filter by word or node", "aria-label": "Filter the events", id: "journal-filter", autocomplete: "off" });
   const kind = h("select", { "aria-label": "Kind of event", id: "journal-kind" }, h("option", { value: "" }, "All kinds"));
   const list = h("ol", { class: "cluster-journal", id: "journal" });
   const empty = h("p", { class: "empty" });
   const more = h("button", { type: "button", class: "ghost", hidden: true });
   let shown = SHOWN;
   const element = h("section", { class: "panel", "aria-labelledby": "journal-title" },
-    h("div", { class: "panel-head" }, h("h2", { id: "journal-title" }, "Journal"), h("div", { class: "cluster-journal-tools" }, words, kind)),
+    h("div", { class: "panel-head" }, h("h2", { id: "journal-title" }, "Event log"), h("div", { class: "cluster-journal-tools" }, words, kind)),
     list, empty, h("div", { class: "row" }, more));
   const update = () => {
     const kinds = [...new Set(live.events.map((e) => e.kind))].sort();
@@ -30,7 +30,7 @@ export function journalPart() {
     const found = live.events.filter((e) => (!kind.value || e.kind === kind.value)
       && (!wanted || `${e.kind} ${e.node ?? ""} ${e.message} ${e.by ?? ""}`.toLowerCase().includes(wanted)));
     keyed(list, found.slice(0, shown), eventKey, makeEvent);
-    setText(empty, found.length ? "" : live.events.length ? "No event of the journal is like that." : "Nothing has happened yet.");
+    setText(empty, found.length ? "" : live.events.length ? "No events match the filter." : "No events yet.");
     empty.hidden = found.length > 0;
     more.hidden = found.length <= shown;
     setText(more, `Show ${Math.min(SHOWN, found.length - shown)} more`);

@@ -3,7 +3,7 @@
 //   mapPart()    { element, update(), leave() }
 
 import { h, keyed, setClass, setText, svg, fill } from "../../dom.js";
-import { bytes, count, duration, percent, UNKNOWN } from "../../format.js";
+import { bytes, count, counted, duration, percent, UNKNOWN } from "../../format.js";
 import { live } from "../../live.js";
 import { standing } from "./words.js";
 
@@ -92,7 +92,7 @@ function updateCard(element, node, isHere) {
   part.chip.title = text;
   setText(part.about, [isHere ? "this node" : null, node.description].filter(Boolean).join(" · ") || "\u00a0");
   part.about.title = node.description ?? "";
-  setText(part.lag, node.joining ? `${count(node.joining.entries)} of ${count(node.joining.of)}` : node.lagEntries === undefined ? UNKNOWN : `${count(node.lagEntries)} entries`);
+  setText(part.lag, node.joining ? `${count(node.joining.entries)} of ${count(node.joining.of)}` : node.lagEntries === undefined ? UNKNOWN : counted(node.lagEntries, "entry", "entries"));
   setText(part.contact, contact(node));
   const m = node.status === "INACTIVE" ? undefined : node.metrics;
   const figures = {

@@ -36,7 +36,7 @@ export function selfPart() {
       set("applied", c.appliedIndex === undefined ? null : count(c.appliedIndex));
       set("commit", c.commitIndex === undefined ? null : count(c.commitIndex));
       set("uptime", c.uptimeMs === undefined ? null : duration(c.uptimeMs));
-      set("version", c.version ? `${c.version}${c.featureLevel ? `, level ${c.featureLevel}` : ""}` : null);
+      set("version", c.version ? `${c.version}${c.featureLevel ? `, feature level ${c.featureLevel}` : ""}` : null);
     },
   };
 }

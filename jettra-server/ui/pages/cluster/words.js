@@ -2,42 +2,51 @@
 //
 //   standing(node, cluster)   { word, kind, text }
 //   votes(cluster)            { voters, active, majority, failureTolerance }, as the node counts
+//   quorumSummary(cluster)    the active voters and the failure tolerance, as a phrase
 //   verdict(cluster)          { kind, title, text, next }
 
+import { counted } from "../../format.js";
+
 export function standing(node) {
-  if (node.status === "INACTIVE") return { word: "silent", kind: "bad", text: "not heard, or stopped" };
-  if (node.status === "PAUSED") return { word: "paused", kind: "warn", text: "is not elected" };
-  if (node.role === "LEADER") return { word: "leader", kind: "accent", text: "takes every write" };
-  if (node.role === "REPLICA") return { word: "replica", kind: "good", text: "serves reads, never votes" };
-  if (!node.voter) return { word: "joining", kind: "warn", text: "catches up, then votes" };
-  if (node.role === "CANDIDATE") return { word: "candidate", kind: "warn", text: "asks for votes" };
+  if (node.status === "INACTIVE") return { word: "unreachable", kind: "bad", text: "not responding, or stopped" };
+  if (node.status === "PAUSED") return { word: "paused", kind: "warn", text: "cannot be elected" };
+  if (node.role === "LEADER") return { word: "leader", kind: "accent", text: "handles all writes" };
+  if (node.role === "REPLICA") return { word: "replica", kind: "good", text: "serves reads and does not vote" };
+  if (!node.voter) return { word: "joining", kind: "warn", text: "becomes a voter when it has caught up" };
+  if (node.role === "CANDIDATE") return { word: "candidate", kind: "warn", text: "is requesting votes" };
   return { word: "follower", kind: "good", text: "replicates and votes" };
 }
 
 export const votes = (cluster) => ({ voters: 0, active: 0, majority: 1, failureTolerance: 0, ...cluster.quorum });
+
+const activeVoters = (cluster) => `${votes(cluster).active} of ${counted(votes(cluster).voters, "voter")} active`;
+
+// "3 of 3 voters active, can tolerate 1 failure"
+export function quorumSummary(cluster) {
+  const { failureTolerance } = votes(cluster);
+  return `${activeVoters(cluster)}, ${failureTolerance ? `can tolerate ${counted(failureTolerance, "failure")}` : "cannot tolerate a failure"}`;
+}
 
 const names = (nodes) => nodes.map((n) => n.id).join(", ");
 
 export function verdict(cluster) {
   const said = (kind, title, text = "", next = null) => ({ kind, title, text, next });
   if (!cluster.enabled) {
-    return said("good", "Standalone: one node, nothing replicated", "It can lose none.", "For a cluster, set \"distributed\": true in its config.json and restart it.");
+    return said("good", "Standalone: one node, no replication", "This node cannot fail over.", "To form a cluster, set \"distributed\": true in config.json and restart the node.");
   }
   if ((cluster.nodes ?? []).length === 0) {
-    return said("warn", "This node waits to be registered", "", `On a member's page choose “Add a node” and give ${location.origin}.`);
+    return said("warn", "This node is waiting to be registered", "", `In the web UI of a cluster member, choose “Add a node” and enter ${location.origin}.`);
   }
-  const { voters, active, majority, failureTolerance: tolerance } = votes(cluster);
-  const counted = `${active} of ${voters} voters`;
-  if (!cluster.leaderId) return said("bad", active < majority ? `No leader: ${counted}, ${majority} are needed` : "No leader: an election is under way");
-  const can = tolerance === 0 ? "can lose none" : `can lose ${tolerance}`;
-  const are = (kind, nodes, what) => said(kind, `${names(nodes)} ${nodes.length === 1 ? "is" : "are"} ${what}: ${counted}, ${can}`);
+  const { voters, active, majority } = votes(cluster);
+  if (!cluster.leaderId) return said("bad", active < majority ? `No leader: ${activeVoters(cluster)}, ${majority} required` : "No leader: an election is in progress");
+  const are = (kind, nodes, what) => said(kind, `${names(nodes)} ${nodes.length === 1 ? "is" : "are"} ${what}: ${quorumSummary(cluster)}`);
   const those = (fits) => cluster.nodes.filter(fits);
   const silent = those((n) => n.status === "INACTIVE");
-  if (silent.length) return are("warn", silent, "silent");
+  if (silent.length) return are("warn", silent, "unreachable");
   const joining = those((n) => !n.voter && n.role !== "REPLICA");
   if (joining.length) return are("warn", joining, "joining");
   const paused = those((n) => n.status === "PAUSED");
   if (paused.length) return are("warn", paused, "paused");
-  const thin = voters < 3 ? `Add ${voters === 1 ? "two nodes" : "a third node"} to survive the loss of one.` : null;
-  return said(thin ? "warn" : "good", `Healthy: ${counted}, ${can}`, `${cluster.leaderId} leads since term ${cluster.term}.`, thin);
+  const thin = voters < 3 ? `Add ${voters === 1 ? "two nodes" : "a third node"} to tolerate a node failure.` : null;
+  return said(thin ? "warn" : "good", `Healthy: ${quorumSummary(cluster)}`, `${cluster.leaderId} is the leader in term ${cluster.term}.`, thin);
 }

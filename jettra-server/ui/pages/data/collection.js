@@ -64,7 +64,7 @@ export function collectionView(place, context) {
       fill(outcome, failure(error));
     }
   } }, box, h("button", { type: "submit" }, "Find"));
-  const searching = h("p", { class: "row", hidden: true, id: "searching" }, h("span", { class: "spinner" }), "The node is looking for them …", button("Stop", () => asking.abort("stopped"), "small"));
+  const searching = h("p", { class: "row", hidden: true, id: "searching" }, h("span", { class: "spinner" }), "Searching …", button("Stop", () => asking.abort("stopped"), "small"));
   const outcome = h("div", { class: "data-outcome" });
   const content = h("div", { class: "data-documents", id: "documents" }, waiting());
   const [first, back, next] = [["First", -Infinity], ["Previous", -1], ["Next", 1]].map(([name, step]) => button(name, () => turn(step)));
@@ -102,7 +102,7 @@ export function collectionView(place, context) {
       recount();
     } catch (error) {
       if (mine !== asking || leaving.signal.aborted) return;
-      fill(outcome, mine.signal.aborted ? h("p", { class: "callout" }, "Stopped: this is from before.") : [failure(error), error.code === "bad_request" ? null : button("Try again", load)]);
+      fill(outcome, mine.signal.aborted ? h("p", { class: "callout" }, "Search stopped. Showing the previous results.") : [failure(error), error.code === "bad_request" ? null : button("Try again", load)]);
       // What is shown is still of the one before.
       if (mine.signal.aborted || error.code === "bad_request") [filter, starts] = [page.filter, [...page.way]];
       draw();
@@ -164,7 +164,7 @@ export function collectionView(place, context) {
   function drawRange() {
     const [n, { before }] = [alive(), page.way.at(-1)];
     const from = n === 0 ? "" : `${figure(before + 1)}–${figure(before + n)}`;
-    setText(range, from && total !== null ? `${from} of ${figure(Math.max(total, before + n))}${page.filter ? " that match" : ""}` : from);
+    setText(range, from && total !== null ? `${from} of ${figure(Math.max(total, before + n))}${page.filter ? " matching" : ""}` : from);
   }
 
   const link = (doc) => h("a", { href: href(place.db, place.col, doc.id) }, h("bdi", { class: "mono" }, seen(doc.id)));
@@ -190,7 +190,7 @@ export function collectionView(place, context) {
       h("div", { class: "row spread" }, link(doc), h("span", { class: "row muted small-text" }, state(doc), sizeOf(doc.text))), view(doc.text)) };
   }
 
-  const empty = () => h("p", { class: "empty" }, page.filter && byWords ? "These words are in none of the fields that were looked through: those of the first and the last documents." : page.filter || starts.length > 1 ? "There is no such document." : "There is no document here yet.");
+  const empty = () => h("p", { class: "empty" }, page.filter && byWords ? "No matches. A word search covers only the fields found in the first and last documents of the collection." : page.filter || starts.length > 1 ? "No documents match." : "This collection is empty.");
 
   // --- following
   function take({ id, text, isGone, passes }) {
@@ -248,7 +248,7 @@ export function collectionView(place, context) {
   on(feed, "missed", load);
   const tell = () => {
     following.checked = feed.isOn;
-    setText(heard, feed.isOn ? (feed.isHeard ? "following" : "connecting …") : "not followed");
+    setText(heard, feed.isOn ? (feed.isHeard ? "connected" : "connecting …") : "off");
     heard.className = `chip ${feed.isHeard ? "good" : ""}`;
     // What came before it is read.
     if (feed.isHeard) load();

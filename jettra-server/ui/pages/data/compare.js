@@ -8,13 +8,13 @@ import { pretty, seen } from "../../json.js";
 // Characters that are compared, rows that are shown, characters of a line, rows around a difference.
 const [COMPARED, ROWS, LINE, AROUND] = [1_500_000, 3000, 2000, 3];
 const SIGNS = { same: " ", less: "−", more: "+" };
-const SPOKEN = { same: "", less: "gone: ", more: "new: " };
+const SPOKEN = { same: "", less: "removed: ", more: "added: " };
 
 export function comparison(a, b, [nameA, nameB]) {
   const [left, right] = [pretty(a, COMPARED), pretty(b, COMPARED)];
   const all = pairs(diffLines(left.text, right.text));
   const differs = all.map((row) => row.left !== row.right);
-  if (!differs.includes(true)) return h("p", { class: "empty" }, left.isCut || right.isCut ? "No difference at their beginning; the rest is too large to be compared." : "No difference.");
+  if (!differs.includes(true)) return h("p", { class: "empty" }, left.isCut || right.isCut ? "No differences at the start. The documents are too large to compare in full." : "No differences.");
   const rows = [];
   let alike = 0;
   for (const [i, row] of [...all.entries(), [all.length]]) {
@@ -24,7 +24,7 @@ export function comparison(a, b, [nameA, nameB]) {
     if (isNear && row) rows.push(row);
   }
   const line = (row, side) => {
-    if (row > 0) return h("div", { class: "data-line filler muted" }, `  … ${count(row)} lines alike`);
+    if (row > 0) return h("div", { class: "data-line filler muted" }, `  … ${count(row)} unchanged lines`);
     const change = row[side];
     return change ? h("div", { class: `data-line ${change.kind}` }, h("span", { class: "data-line-number", "aria-hidden": "true" }, change[side]),
       h("span", { class: "data-line-sign", "aria-hidden": "true" }, SIGNS[change.kind]), h("span", { class: "visually-hidden" }, SPOKEN[change.kind]),
@@ -32,6 +32,6 @@ export function comparison(a, b, [nameA, nameB]) {
   };
   const column = (name, side) => h("section", { "aria-label": name }, h("h3", null, name),
     h("div", { class: "data-diff", tabindex: "0", role: "group", "aria-label": name }, h("div", null, rows.slice(0, ROWS).map((row) => line(row, side)))));
-  return [left.isCut || right.isCut || rows.length > ROWS ? h("p", { class: "callout warn" }, "Cut: these are too large to be compared as a whole.") : null,
+  return [left.isCut || right.isCut || rows.length > ROWS ? h("p", { class: "callout warn" }, "Truncated: the documents are too large to compare in full.") : null,
     h("div", { class: "data-sides" }, column(nameA, "left"), column(nameB, "right"))];
 }

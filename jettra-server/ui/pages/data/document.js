@@ -42,17 +42,17 @@ export function documentView(place, id, context) {
     if (editing) return;
     looks.hidden = doc === null;
     setText(facts, doc ? `revision ${doc.rev} · ${sizeOf(doc.text)}` : "");
-    const raw = doc && button("Save as a file", () => saveFile(id, doc.text), "ghost");
-    fill(actions, raw, isReadOnly ? h("span", { class: "chip" }, "read-only") : doc ? [button(draftOf(place, id) ? "Go on editing" : "Edit", edit, "primary"), button("Delete", drop)]
-      : button("Undo the deletion", () => undo(place, id, context).then(load), "primary"));
+    const raw = doc && button("Download", () => saveFile(id, doc.text), "ghost");
+    fill(actions, raw, isReadOnly ? h("span", { class: "chip" }, "read-only") : doc ? [button(draftOf(place, id) ? "Continue editing" : "Edit", edit, "primary"), button("Delete", drop)]
+      : button("Undo delete", () => undo(place, id, context).then(load), "primary"));
     const history = (current) => historyView(place, id, current, { ...context, changed: load });
-    if (doc === null) fill(content, h("p", { class: "callout warn" }, "There is no such document. What is kept of it:"), history(null));
+    if (doc === null) fill(content, h("p", { class: "callout warn" }, "This document does not exist. Its retained versions:"), history(null));
     else fill(content, look === "JSON" ? jsonView(doc.text) : look === "Tree" ? treeView(doc.text) : history(doc));
   }
 
   async function edit() {
-    if (doc?.text.length > EDITED && !await confirm({ title: "Edit it here?", confirm: "Edit",
-      text: `Browsers are slow with ${sizeOf(doc.text)}: better save it as a file, and PUT that.` })) return;
+    if (doc?.text.length > EDITED && !await confirm({ title: "Edit this large document?", confirm: "Edit",
+      text: `Editing ${sizeOf(doc.text)} in a browser is slow. Consider downloading the document and uploading the edited file with PUT /api/doc.` })) return;
     looks.hidden = true;
     fill(actions);
     editing = editor({ place, id, base: doc, context, done: (saved) => {
@@ -67,7 +67,7 @@ export function documentView(place, id, context) {
   async function drop() {
     try {
       await remove(place, id, doc.rev);
-      bar.tell(`${nameOf(id)} is deleted.`, { name: "Undo", run: () => undo(place, id, context) });
+      bar.tell(`Deleted ${nameOf(id)}.`, { name: "Undo", run: () => undo(place, id, context) });
       if (!feed.isHeard) load();
     } catch (error) {
       bar.fail(error);
@@ -78,7 +78,7 @@ export function documentView(place, id, context) {
   on(feed, "changes", ({ detail }) => {
     const change = detail.find((one) => one.id === id);
     if (!change) return;
-    if (editing) return setText(facts, "Someone else has saved it meanwhile.");
+    if (editing) return setText(facts, "Another client has changed this document.");
     if (!isKnown || (!change.isGone && change.text === undefined)) return load();
     if (change.rev === doc?.rev) return;
     doc = change.isGone ? null : change;
@@ -94,7 +94,7 @@ export function documentView(place, id, context) {
     leave() {
       leaving.abort();
       editing?.leave();
-      if (draftOf(place, id)) bar.tell("What you typed is kept, not saved.", { name: "Back to it", run: () => { location.hash = href(place.db, place.col, ...(id === null ? ["", "new"] : [id])); } });
+      if (draftOf(place, id)) bar.tell("Your changes are kept as an unsaved draft.", { name: "Open draft", run: () => { location.hash = href(place.db, place.col, ...(id === null ? ["", "new"] : [id])); } });
     },
   };
 }

@@ -36,10 +36,10 @@ export function editor({ place, id, base, context, done }) {
   // Where nobody answered, the same text is the same attempt.
   let attempt = { text: null, name: null };
 
-  const area = h("textarea", { id: "editor", spellcheck: "false", rows: Math.min(Math.max(12, begun.split("\n").length + 1), 30), "aria-label": "The document's JSON", "aria-describedby": "json-state" });
+  const area = h("textarea", { id: "editor", spellcheck: "false", rows: Math.min(Math.max(12, begun.split("\n").length + 1), 30), "aria-label": "Document JSON", "aria-describedby": "json-state" });
   area.value = draft?.text ?? begun;
   const [verdict, outcome] = [h("span", { id: "json-state", role: "status" }), h("div")];
-  const there = button("Go there", () => {
+  const there = button("Go to error", () => {
     area.focus();
     area.setSelectionRange(wrong.at, wrong.at + 1);
   }, "small");
@@ -49,7 +49,7 @@ export function editor({ place, id, base, context, done }) {
 
   function check() {
     wrong = fault(area.value);
-    setText(verdict, wrong ? `Line ${wrong.line}, column ${wrong.column}: ${wrong.message}` : "This is JSON.");
+    setText(verdict, wrong ? `Line ${wrong.line}, column ${wrong.column}: ${wrong.message}` : "Valid JSON.");
     verdict.className = wrong ? "field-error" : "muted";
     area.setAttribute("aria-invalid", String(wrong !== null));
     there.hidden = wrong === null;
@@ -78,7 +78,7 @@ export function editor({ place, id, base, context, done }) {
     if (attempt.text !== area.value || attempt.over !== over) attempt = { text: area.value, over, name: newAttempt() };
     try {
       const saved = id === null ? (await create(place, area.value, attempt.name)).id : (await replace(place, id, area.value, over, attempt.name), id);
-      context.bar.tell(`${nameOf(saved)} is saved.`);
+      context.bar.tell(`Saved ${nameOf(saved)}.`);
       finish(saved);
     } catch (error) {
       if (error.status >= 400 && error.status < 500) attempt = { text: null, name: null };
@@ -103,9 +103,9 @@ export function editor({ place, id, base, context, done }) {
         if (drafts.has(key)) drafts.set(key, { text: area.value, rev });
         edit();
       });
-      fill(element, h("div", { class: "stack", id: "conflict" }, h("div", { class: "callout warn", role: "alert" }, `Someone else has ${theirs ? "saved" : "deleted"} it since you began. Nothing of yours is saved yet.`),
+      fill(element, h("div", { class: "stack", id: "conflict" }, h("div", { class: "callout warn", role: "alert" }, `Another client has ${theirs ? "changed" : "deleted"} this document since you started editing. Your changes have not been saved.`),
         comparison(theirs?.text ?? "{}", area.value, [theirs ? `Theirs, revision ${over}` : "Theirs: deleted", "Yours"]),
-        h("div", { class: "row" }, button("Keep mine", () => write(over), "primary"), button("Take theirs", () => finish(id)), edited)));
+        h("div", { class: "row" }, button("Keep mine", () => write(over), "primary"), button("Use theirs", () => finish(id)), edited)));
       edited.focus();
     } catch (error) {
       edit(failure(error));

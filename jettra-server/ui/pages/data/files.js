@@ -10,7 +10,7 @@ import { importFile } from "./import.js";
 
 // A file may take as long as it needs; it can be stopped.
 const LONG_MS = 24 * 60 * 60 * 1000;
-const FORMATS = [["ndjson", "Lines of JSON (.ndjson)"], ["json", "One JSON array (.json)"], ["csv", "A table (.csv)"]];
+const FORMATS = [["ndjson", "Newline-delimited JSON (.ndjson)"], ["json", "JSON array (.json)"], ["csv", "CSV (.csv)"]];
 
 const choice = (id, all) => h("select", { id }, all.map(([value, text]) => h("option", { value }, text)));
 const field = (name, input) => h("label", { class: "field" }, h("span", null, name), input);
@@ -27,9 +27,9 @@ async function exportFile(place, context, filter) {
     h("label", { class: "row" }, typed, "Put the types in the header, so that an import restores the same documents"),
     h("label", { class: "row" }, raw, "Do not escape text that a spreadsheet would run as a formula"));
   format.addEventListener("change", () => { csvOptions.hidden = format.value !== "csv"; });
-  const dialog = openDialog({ title: `Export ${place.col}`, content: h("div", { class: "stack" }, field("Written as", format), csvOptions,
-    some ? h("label", { class: "row" }, some, "Only those that the filter finds") : null) });
-  fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Export it", () => dialog.close(true), "primary"));
+  const dialog = openDialog({ title: `Export ${place.col}`, content: h("div", { class: "stack" }, field("Format", format), csvOptions,
+    some ? h("label", { class: "row" }, some, "Only documents that match the filter") : null) });
+  fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Export", () => dialog.close(true), "primary"));
   if (!await dialog.closed) return;
   const query = { ...place, format: format.value, filter: some?.checked ? filter : null };
   if (format.value === "csv") Object.assign(query, { typed: typed.checked, raw: raw.checked });
@@ -41,7 +41,7 @@ async function exportFile(place, context, filter) {
       saveBlob(name, await response.blob());
     };
     await api.request("GET", "/api/export", { query, timeout: LONG_MS, read });
-    context.bar.tell(`${name} is with your downloads.${warning ? ` Note: ${warning}.` : ""}`);
+    context.bar.tell(`Downloaded ${name}.${warning ? ` Note: ${warning}.` : ""}`);
   } catch (error) {
     context.bar.fail(error);
   }

@@ -15,7 +15,7 @@ export async function filterOf(text, place) {
   const typed = text.trim();
   if (typed[0] === "{") {
     const wrong = fault(typed);
-    if (wrong) throw new ApiError("bad_request", `The filter is not JSON: at character ${wrong.at + 1}, ${wrong.message}.`);
+    if (wrong) throw new ApiError("bad_request", `The filter is not valid JSON: at character ${wrong.at + 1}, ${wrong.message}.`);
     return typed;
   }
   const words = typed.split(/\s+/).filter(Boolean);

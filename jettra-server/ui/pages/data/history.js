@@ -23,10 +23,10 @@ export function historyView(place, id, current, context) {
 
   async function show() {
     const { older, newer } = chosen;
-    if (!older || !newer) return fill(outcome, h("p", { class: "empty" }, "There is no other state to compare it with."));
+    if (!older || !newer) return fill(outcome, h("p", { class: "empty" }, "There is no other version to compare with."));
     try {
       const [a, b] = [await textOf(older), await textOf(newer)];
-      if (older === chosen.older && newer === chosen.newer) fill(outcome, comparison(a, b, [older, newer].map((state) => (state === "now" ? "Now" : `Revision ${state.split("_")[1]}`))));
+      if (older === chosen.older && newer === chosen.newer) fill(outcome, comparison(a, b, [older, newer].map((state) => (state === "now" ? "Current" : `Revision ${state.split("_")[1]}`))));
     } catch (error) {
       fill(outcome, failure(error));
     }
@@ -35,7 +35,7 @@ export function historyView(place, id, current, context) {
   async function goBack(version, when) {
     try {
       await restore(place, id, version, current?.rev ?? null);
-      context.bar.tell(`${nameOf(id)} is again as of ${when}.`);
+      context.bar.tell(`Restored ${nameOf(id)} to its version of ${when}.`);
     } catch (error) {
       context.bar.fail(error);
     }
@@ -44,7 +44,7 @@ export function historyView(place, id, current, context) {
 
   function row(version) {
     const [time, rev] = version === "now" ? [null, current.rev] : version.split("_").map(Number);
-    const when = time === null ? "now" : dateOf(time);
+    const when = time === null ? "Current" : dateOf(time);
     const choice = (name, label) => {
       const input = h("input", { type: "radio", name, value: version, "aria-label": `${label} revision ${rev}` });
       input.checked = version === chosen[name];
@@ -63,9 +63,9 @@ export function historyView(place, id, current, context) {
     const states = [...texts.keys(), ...await versions(place, id)];
     [chosen.newer, chosen.older] = states;
     const head = (name) => h("th", { scope: "col" }, name);
-    fill(element, states.length === 0 ? h("p", { class: "empty" }, "No state of it is kept.") : [
-      h("div", { class: "data-versions" }, h("table", null, h("thead", null, h("tr", null, head("Compare"), head("with"), head("State of"), h("td"))), h("tbody", null, states.slice(0, SHOWN).map(row)))),
-      states.length > SHOWN ? h("p", { class: "muted" }, `The newest ${SHOWN} of ${count(states.length)}.`) : null, outcome]);
+    fill(element, states.length === 0 ? h("p", { class: "empty" }, "No versions of this document are retained.") : [
+      h("div", { class: "data-versions" }, h("table", null, h("thead", null, h("tr", null, head("Compare"), head("with"), head("Version"), h("td"))), h("tbody", null, states.slice(0, SHOWN).map(row)))),
+      states.length > SHOWN ? h("p", { class: "muted" }, `Showing the newest ${SHOWN} of ${count(states.length)} versions.`) : null, outcome]);
     await show();
   }
 

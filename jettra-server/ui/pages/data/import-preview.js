@@ -59,7 +59,7 @@ export function preview(report, text, mode, setType) {
   const { inserted, replaced, detected } = report;
   /** @type {string[]} */
   const documents = elementsOf(membersOf(text).sample);
-  const counts = `Nothing is written yet. ${counted(inserted, "document")} would be inserted and ${figure(replaced)} ${mode === "merge" ? "merged" : "replaced"}.`;
+  const counts = `Nothing has been written yet. ${counted(inserted, "document")} would be inserted and ${figure(replaced)} ${mode === "merge" ? "merged" : "replaced"}.`;
   const sample = detected.columns?.length ? table(detected.columns, documents, setType)
     : documents.map((one) => h("pre", { class: "query-asked" }, pretty(one, 2000).text));
   return [h("div", { class: "callout", id: "import-tried" }, h("p", null, counts), h("p", { class: "muted" }, describe(detected)), sample),

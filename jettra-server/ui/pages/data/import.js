@@ -99,7 +99,7 @@ export async function importFile(place, context, changed) {
   const outcome = h("div", { class: "stack", "aria-live": "polite" });
   /** @type {HTMLElement} */
   const form = h("div", null, h("p", { class: "muted" }, "JSON, NDJSON or CSV, optionally compressed (.gz, .zst). Choose a file, or drop it here."),
-    field("The file", file), settings.general, settings.table, h("div", { class: "field" }, h("label", { class: "row" }, skips, "Skip invalid rows and continue")));
+    field("File", file), settings.general, settings.table, h("div", { class: "field" }, h("label", { class: "row" }, skips, "Skip invalid rows and continue")));
   const dialog = openDialog({ title: `Import into ${place.col}`, wide: true, content: [form, outcome] });
   let request = new AbortController();
 
@@ -152,7 +152,7 @@ export async function importFile(place, context, changed) {
     }
   };
 
-  const [check, start] = [button("Preview", () => send(true)), button("Import it", () => send(false), "primary")];
+  const [check, start] = [button("Preview", () => send(true)), button("Import", () => send(false), "primary")];
   fill(dialog.actions, button("Cancel", () => dialog.close(), "ghost"), check, start);
 
   /** @type {(control: EventTarget | null) => void} */

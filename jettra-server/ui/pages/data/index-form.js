@@ -12,9 +12,9 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
   const list = h("ul", { class: "index-keys" });
   const known = h("datalist", { id: "index-fields" }, fields.map((path) => h("option", { value: path })));
   const addKey = (path = "") => {
-    const input = h("input", { type: "text", value: path, list: known.id, "aria-label": "Path", placeholder: "customer or address.city", autocomplete: "off", spellcheck: "false" });
+    const input = h("input", { type: "text", value: path, list: known.id, "aria-label": "Field", placeholder: "customer or address.city", autocomplete: "off", spellcheck: "false" });
     const order = h("select", { "aria-label": "Order" }, h("option", { value: 1 }, "ascending"), h("option", { value: -1 }, "descending"));
-    const row = h("li", null, input, order, h("button", { type: "button", class: "small ghost", "aria-label": "Remove this path", onclick: () => {
+    const row = h("li", null, input, order, h("button", { type: "button", class: "small ghost", "aria-label": "Remove this field", onclick: () => {
       row.remove();
       if (!list.children.length) addKey();
       list.querySelector("input").focus();
@@ -32,29 +32,29 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
     const input = h("input", { type: "text", autocomplete: "off", spellcheck: "false", ...properties });
     return Object.assign(h("label", { class: "field" }, h("span", null, label), input), { input });
   };
-  const unique = box("Unique", "No two documents have the same.");
-  const sparse = box("Sparse", "Without documents that have none of the paths.");
-  const filter = field("Only documents that pass a filter", { placeholder: "{\"paid\": true}", class: "mono" });
-  const expires = field("Delete documents so many seconds after the moment at the path", { inputmode: "numeric", placeholder: "never" });
-  const name = field("Name", { placeholder: "that of its paths" });
-  const more = h("details", null, h("summary", null, "More"), filter, expires, name);
+  const unique = box("Unique", "Reject documents with duplicate values in the indexed fields.");
+  const sparse = box("Sparse", "Skip documents that have none of the indexed fields.");
+  const filter = field("Partial index: include only documents that match this filter", { placeholder: "{\"paid\": true}", class: "mono" });
+  const expires = field("TTL: delete documents this many seconds after the time in the field", { inputmode: "numeric", placeholder: "never" });
+  const name = field("Name", { placeholder: "defaults to the field names" });
+  const more = h("details", null, h("summary", null, "More options"), filter, expires, name);
   const outcome = h("div", { "aria-live": "polite" });
-  const form = h("form", { novalidate: true, id: "index-form" }, known, list, button("Add a path", () => addKey().focus(), "small ghost"), unique, sparse, more, outcome);
-  const dialog = openDialog({ title: `New index of ${col}`, content: form });
+  const form = h("form", { novalidate: true, id: "index-form" }, known, list, button("Add a field", () => addKey().focus(), "small ghost"), unique, sparse, more, outcome);
+  const dialog = openDialog({ title: `New index on ${col}`, content: form });
   const cancel = button("Cancel", () => dialog.close(), "ghost");
 
   // What the form says, as the body of the call; its filter goes as it is written.
   function body() {
     const keys = [...list.children].map((row) => [row.querySelector("input").value.trim(), Number(row.querySelector("select").value)]).filter(([path]) => path);
-    if (keys.length === 0) throw new Error("An index has a path at least.");
+    if (keys.length === 0) throw new Error("Enter at least one field.");
     const given = { database: db, collection: col, keys, unique: unique.input.checked, sparse: sparse.input.checked };
     if (name.input.value.trim()) given.name = name.input.value.trim();
     const seconds = expires.input.value.trim();
-    if (seconds && !/^\d{1,12}$/.test(seconds)) throw new Error("Seconds are a whole number.");
+    if (seconds && !/^\d{1,12}$/.test(seconds)) throw new Error("The TTL must be a whole number of seconds.");
     if (seconds) given.expireAfterSeconds = Number(seconds);
     const condition = filter.input.value.trim();
     const wrong = condition && fault(condition);
-    if (wrong) throw new Error(`The filter is not JSON: ${wrong.message}.`);
+    if (wrong) throw new Error(`The filter is not valid JSON: ${wrong.message}.`);
     return [JSON.stringify(given).replace(/}$/, () => (condition ? `,"filter":${condition}}` : "}")), given.name ?? keys.map(([path]) => path).join(",")];
   }
 
@@ -66,12 +66,12 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
       return fill(outcome, h("p", { class: "field-error" }, error.message));
     }
     create.disabled = true;
-    fill(outcome, h("p", { class: "callout" }, h("span", { class: "spinner" }), " It is being built. That goes on when this is closed."));
+    fill(outcome, h("p", { class: "callout" }, h("span", { class: "spinner" }), " Building the index. The build continues if you close this dialog."));
     setText(cancel, "Close");
     cancel.onclick = () => dialog.close(called);
     try {
       await api.post("/api/index", text);
-      say(`the index ${called} is made`);
+      say(`created the index ${called}`);
       dialog.close(called);
     } catch (error) {
       fill(outcome, failure(error));
@@ -80,7 +80,7 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
     }
   }
 
-  const create = button("Make it", make, "primary");
+  const create = button("Create", make, "primary");
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     make();

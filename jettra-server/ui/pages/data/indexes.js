@@ -26,8 +26,8 @@ export function indexesView(place, context) {
   const outcome = h("div");
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);
   const element = h("section", { class: "panel", "aria-labelledby": "indexes-title", id: "indexes" },
-    h("div", { class: "panel-head" }, h("h1", { id: "indexes-title", tabindex: "-1" }, `Indexes of ${place.col}`),
-      mayChange ? button("New index", make, "primary") : h("span", { class: "muted" }, context.isReadOnly ? "These are the cluster's own." : "An owner makes and drops them.")),
+    h("div", { class: "panel-head" }, h("h1", { id: "indexes-title", tabindex: "-1" }, `Indexes on ${place.col}`),
+      mayChange ? button("New index", make, "primary") : h("span", { class: "muted" }, context.isReadOnly ? "System indexes are read-only." : "Creating or dropping indexes requires the owner role.")),
     outcome, h("div", { class: "table-wrap" }, h("table", { class: "cards" },
       h("thead", null, h("tr", null, head("Name"), head("Keys"), head("Properties"), head("Entries", "number"), head("State"), mayChange ? head("") : null)), list)));
   let [asked, waiting, left] = [0, null, false];
@@ -80,10 +80,10 @@ export function indexesView(place, context) {
   }
 
   async function drop(name) {
-    if (!await confirm({ title: `Drop the index ${seen(name, 60)}?`, text: "Queries that use it go on, slower. It can be made again.", confirm: "Drop it", danger: true })) return;
+    if (!await confirm({ title: `Drop the index ${seen(name, 60)}?`, text: "Queries that use the index still work, but may be slower. You can recreate it later.", confirm: "Drop", danger: true })) return;
     try {
       await api.delete("/api/index", { ...place, name });
-      context.bar.tell(`The index ${seen(name, 60)} is gone.`);
+      context.bar.tell(`Dropped the index ${seen(name, 60)}.`);
     } catch (error) {
       context.bar.fail(error);
     }
@@ -103,7 +103,7 @@ export function indexesView(place, context) {
 function propertiesOf({ unique, sparse, filter, expireAfterSeconds }) {
   const chip = (text) => h("span", { class: "chip" }, text);
   const all = [unique ? chip("unique") : null, sparse ? chip("sparse") : null,
-    expireAfterSeconds === undefined ? null : chip(`documents end after ${duration(expireAfterSeconds * 1000).replace(/ 0 (?:h|min)$/, "")}`),
-    filter ? h("span", null, h("span", { class: "muted" }, "only "), h("code", null, seen(filter, 300))) : null].filter(Boolean);
+    expireAfterSeconds === undefined ? null : chip(`documents expire after ${duration(expireAfterSeconds * 1000).replace(/ 0 (?:h|min)$/, "")}`),
+    filter ? h("span", null, h("span", { class: "muted" }, "where "), h("code", null, seen(filter, 300))) : null].filter(Boolean);
   return all.length ? all : h("span", { class: "muted" }, "–");
 }

@@ -80,26 +80,26 @@ export function databaseView(db, context) {
   const panel = (actions, ...content) => h("section", { class: "panel" },
     h("div", { class: "panel-head" }, h("h1", { tabindex: "-1" }, db ?? "Data"), h("div", { class: "row" }, actions)), h("div", { class: "empty data-first" }, content));
   if (db) {
-    return known && !known.includes(db) ? panel(null, "There is no such database.") : panel(db === SYSTEM ? h("span", { class: "chip" }, "read-only") : [
+    return known && !known.includes(db) ? panel(null, "This database does not exist.") : panel(db === SYSTEM ? h("span", { class: "chip" }, "read-only") : [
       button("New collection", () => newCollection(db, context), "primary"),
       button("Rules", () => editRules(db, context)),
       button("Rename", () => rename(context, db, "/api/dbs/rename", {}, (name) => [name])),
-      button("Drop", () => drop(context, db, "every collection in it", "/api/dbs", { name: db }, []))], "Choose a collection.");
+      button("Drop", () => drop(context, db, "all its collections", "/api/dbs", { name: db }, []))], "Choose a collection.");
   }
   if (!known || known.some((name) => name !== SYSTEM)) return panel(null, "Choose a database or a collection.");
   const curl = `curl ${location.origin}/api/dbs -d '{"name":"shop"}'`;
-  return panel(null, h("p", { id: "no-databases" }, "There is no database yet. Make one with curl, or here:"),
+  return panel(null, h("p", { id: "no-databases" }, "There are no databases yet. Create one with curl or with the button below."),
     h("div", { class: "command" }, h("pre", null, curl), copyButton(curl)), button("Create a database", () => newDatabase(context), "primary"));
 }
 
 export const collectionActions = (place, context) => (place.col.startsWith("_") ? null : [
   button("Rename", () => rename(context, place.col, "/api/cols/rename", { database: place.db }, (name) => [place.db, name])),
-  button("Drop", () => drop(context, place.col, "every document in it", "/api/cols", { database: place.db, collection: place.col }, [place.db]))]);
+  button("Drop", () => drop(context, place.col, "all its documents", "/api/cols", { database: place.db, collection: place.col }, [place.db]))]);
 
 function badName(name) {
-  if (!/^[\p{L}\p{N}-]/u.test(name)) return "A name begins with a letter, a digit or -.";
-  if (name.endsWith(" ")) return "A name does not end with a blank.";
-  return /^[\p{L}\p{N}\p{M}_. -]{1,120}$/u.test(name) ? "" : "A name has 120 letters, digits, _ . - and blanks at most.";
+  if (!/^[\p{L}\p{N}-]/u.test(name)) return "A name must start with a letter, a digit or a hyphen.";
+  if (name.endsWith(" ")) return "A name must not end with a space.";
+  return /^[\p{L}\p{N}\p{M}_. -]{1,120}$/u.test(name) ? "" : "A name may have up to 120 characters: letters, digits, spaces and _ . -";
 }
 
 // Asks for a name, does it, goes to `to(name)` and says so.
@@ -117,12 +117,12 @@ async function ask(context, question, act, to, said) {
   }
 }
 
-const made = (name) => `${name} is made.`;
+const made = (name) => `Created ${name}.`;
 const newDatabase = (context) => ask(context, { title: "New database", confirm: "Create" }, (name) => api.post("/api/dbs", { name }), (name) => [name], made);
 const newCollection = (database, context) => ask(context, { title: `New collection in ${database}`, confirm: "Create" },
   (collection) => api.post("/api/cols", { database, collection }), (name) => [database, name], made);
 const rename = (context, oldName, path, body, to) => ask(context, { title: `Rename ${oldName}`, label: "New name", value: oldName, confirm: "Rename" },
-  (newName) => api.post(path, { ...body, oldName, newName }), to, (name) => `${oldName} is ${name} now.`);
-const drop = (context, name, what, path, query, to) => ask(context, { title: `Drop ${name}`, text: `With it go ${what} and all versions. This cannot be undone.`,
-  label: `Type ${name} to go on`, confirm: "Drop it", check: (typed) => (typed === name ? "" : `Type ${name}, just so.`) },
-() => api.delete(path, query), () => to, () => `${name} is gone.`);
+  (newName) => api.post(path, { ...body, oldName, newName }), to, (name) => `Renamed ${oldName} to ${name}.`);
+const drop = (context, name, what, path, query, to) => ask(context, { title: `Drop ${name}`, text: `This deletes ${name}, ${what} and all previous versions. It cannot be undone.`,
+  label: `Type ${name} to confirm`, confirm: "Drop", check: (typed) => (typed === name ? "" : `Type ${name} exactly.`) },
+() => api.delete(path, query), () => to, () => `Dropped ${name}.`);

@@ -5,7 +5,7 @@
 import { api, session } from "../../api.js";
 import { button, failure, openDialog } from "../../dialog.js";
 import { fill, h } from "../../dom.js";
-import { count as figure } from "../../format.js";
+import { counted } from "../../format.js";
 import { fault, pretty } from "../../json.js";
 import { create, href, nameOf, newAttempt, readDocument, readDocuments, replace } from "./store.js";
 
@@ -42,8 +42,8 @@ export async function editRules(db, context) {
   const choice = h("select", { id: "rules-document", onchange: show }, docs.map(({ id }) => h("option", { value: id }, nameOf(id))), mayChange || !docs.length ? h("option", { value: "" }, "New") : null);
   const area = h("textarea", { id: "rules-text", rows: 16, spellcheck: "false", readonly: !mayChange, "aria-label": "Rules as JSON" });
   const outcome = h("div", { "aria-live": "polite" });
-  const dialog = openDialog({ title: `Rules of ${db}`, wide: true, content: h("div", { class: "stack" },
-    h("p", { class: "muted" }, "Each collection has a list of fields with what they must be: not_null, not_empty, min_value, max_value, range, regex, enum, unique, referenced, jsonschema."),
+  const dialog = openDialog({ title: `Validation rules for ${db}`, wide: true, content: h("div", { class: "stack" },
+    h("p", { class: "muted" }, "For each collection, list its fields and their rules. Rule types: not_null, not_empty, min_value, max_value, range, regex, enum, unique, referenced, jsonschema."),
     h("label", { class: "row" }, h("span", { class: "muted" }, "Document"), choice), area, outcome) });
 
   async function ask(act) {
@@ -53,7 +53,7 @@ export async function editRules(db, context) {
       area.focus();
       return null;
     }
-    fill(outcome, h("p", { class: "callout" }, h("span", { class: "spinner" }), " The node looks at the documents …"));
+    fill(outcome, h("p", { class: "callout" }, h("span", { class: "spinner" }), " Checking the documents …"));
     try {
       return await act(area.value);
     } catch (error) {
@@ -66,8 +66,8 @@ export async function editRules(db, context) {
     const found = await ask(async (body) => (await api.request("POST", "/api/rules/check", { query: { db, timeout: "600s" }, body, timeout: LONG_MS })).data);
     if (found === null) return;
     const { violations, more } = found;
-    fill(outcome, violations.length === 0 ? h("p", { class: "callout good" }, "All documents that are there keep them.")
-      : h("div", { class: "callout bad" }, h("p", null, `${figure(violations.length)}${more ? " and more" : ""} do not keep them:`),
+    fill(outcome, violations.length === 0 ? h("p", { class: "callout good" }, "All existing documents satisfy the rules.")
+      : h("div", { class: "callout bad" }, h("p", null, `${more ? "The first " : ""}${counted(violations.length, "violation")}:`),
         h("ul", { id: "rules-broken" }, violations.map(({ col, id, message }) => h("li", null, h("a", { href: href(db, col, id), onclick: () => dialog.close() }, `${col}/${nameOf(id)}`), ` ${message}`)))));
   }
 
@@ -76,7 +76,7 @@ export async function editRules(db, context) {
     const saved = await ask((text) => (known === null ? create(place, text, newAttempt()) : replace(place, known.id, text, known.rev)));
     if (saved === null) return;
     dialog.close();
-    context.bar.tell(`Documents of ${db} are held to these rules from now on.`);
+    context.bar.tell(`Saved the rules. They apply to all future writes in ${db}.`);
     context.refresh();
   }
 

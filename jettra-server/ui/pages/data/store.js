@@ -36,7 +36,7 @@ export async function readRows(method, path, options, most = PAGE) {
       }
       const text = chunks.join("");
       const { items, isWhole } = itemsOf(text);
-      if (done && !isWhole) throw new ApiError("unreachable", "the node broke off its answer");
+      if (done && !isWhole) throw new ApiError("unreachable", "the node's response was truncated");
       if (done || items.length > 0) {
         found = { rows: text[0] === "[" ? items.map(({ from, to }) => text.slice(from, to)) : null, text, isWhole };
         if (!done) await reader.cancel();
@@ -83,9 +83,9 @@ export const readVersion = async (place, id, version) => (await api.request("GET
 export async function undo(place, id, { bar }) {
   try {
     const [newest] = await versions(place, id);
-    if (!newest) throw new Error(`No version of ${nameOf(id)} is kept.`);
+    if (!newest) throw new Error(`No version of ${nameOf(id)} is retained.`);
     await restore(place, id, newest, null);
-    bar.tell(`${nameOf(id)} is back.`);
+    bar.tell(`Restored ${nameOf(id)}.`);
   } catch (error) {
     bar.fail(error);
   }

@@ -7,6 +7,7 @@
 // its height.
 
 import { fill, h, say } from "../../dom.js";
+import { counted } from "../../format.js";
 import { complete, WORDS } from "./complete.js";
 import { kindOf } from "./language.js";
 
@@ -69,7 +70,7 @@ export function queryEditor({ value, known, oninput, onrun }) {
     list.style.top = `${anchor.offsetTop + anchor.offsetHeight - frame.scrollTop + 2}px`;
     list.style.left = `${Math.max(0, Math.min(anchor.offsetLeft, element.clientWidth - list.offsetWidth - 8))}px`;
     choose(0);
-    say(`${found.items.length} suggestions`);
+    say(counted(found.items.length, "suggestion"));
   }
 
   function take(at) {

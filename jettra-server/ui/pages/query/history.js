@@ -44,10 +44,10 @@ export function historyList(choose) {
     const all = read();
     fill(list, all.map((one) => h("li", null, h("button", { type: "button", class: "query-past", onclick: () => choose(one) },
       h("code", null, one.text.slice(0, SHOWN).split("\n").map((line) => seen(line)).join("\n")), h("span", { class: "muted small-text" }, [one.db, one.col, one.sort && `sorted by ${one.sort}`, ago(one.time)].filter(Boolean).join(" · "))))));
-    fill(element, h("div", { class: "panel-head" }, h("h2", null, "Before"), all.length ? button("Forget all", () => {
+    fill(element, h("div", { class: "panel-head" }, h("h2", null, "History"), all.length ? button("Clear history", () => {
       write([]);
       draw();
-    }, "small ghost") : null), all.length ? list : h("p", { class: "muted" }, "What you run is kept here, in this browser."));
+    }, "small ghost") : null), all.length ? list : h("p", { class: "muted" }, "Queries that you run appear here. They are stored in this browser only."));
   };
   draw();
   return element;

@@ -19,7 +19,7 @@ export async function missingNotices(db, names, isCertain) {
     const existing = await collections(db);
     return absent(existing).filter((name) => isCertain || nearest(name, existing)).map((name) => {
       const near = nearest(name, existing);
-      return `There is no collection ${name} in ${db}.${near ? ` Did you mean ${near}?` : ""}`;
+      return `Collection ${name} does not exist in ${db}.${near ? ` Did you mean ${near}?` : ""}`;
     });
   } catch {
     // The result is shown without a notice.

@@ -4,25 +4,23 @@
 //   planView(text, { advise })     an element; advise(paths) → a button that makes such an index, or null
 
 import { h } from "../../dom.js";
-import { count, duration } from "../../format.js";
+import { count, counted, duration } from "../../format.js";
 import { elementsOf, membersOf, seen } from "../../json.js";
 
 // So many documents for each one that is found are a waste.
 const WASTE = 8;
 
 const REASONS = {
-  no_condition: "has nothing that the query asks for",
-  not_first_path: "has it, but not as its first path",
-  not_ready: "is being built, or has failed",
-  sparse_would_miss: "leaves out documents that may be wanted",
-  filter_not_implied: "has a filter that the query does not imply",
-  fewer_equalities: "narrows less than the one that was taken",
-  does_not_sort: "would leave the sorting to memory",
-  array_bounds: "cannot say this of arrays",
-  hint_names_other: "is not the one that the hint names",
+  no_condition: "the query has no condition on its fields",
+  not_first_path: "the query has no condition on its first field",
+  not_ready: "the index is still building, or its build failed",
+  sparse_would_miss: "the sparse index omits possible matches",
+  filter_not_implied: "the query does not imply the index's filter",
+  fewer_equalities: "another index covers more conditions",
+  does_not_sort: "the index does not provide the sort order",
+  array_bounds: "array values prevent using both range bounds",
+  hint_names_other: "the hint names another index",
 };
-
-const noun = (n, one, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;
 
 export function planView(text, { advise }) {
   // As texts, so that numbers in filters stay as they were written.
@@ -32,28 +30,28 @@ export function planView(text, { advise }) {
   // An index that leads to an eighth of the documents is left for reading all of them.
   const isLeft = keys > 0 && documents > keys;
   const costly = isWasteful ? (/"stage":"scan"/.test(all.plan) ? "scan" : "fetch") : sorts ? "sort" : null;
-  const verdict = costly === "scan" ? ["warn", `Every document is read: ${noun(documents, "document")} for ${count(returned)} found.`]
-    : costly === "fetch" && isLeft ? ["warn", `The index would lead to too many: all ${noun(documents, "document")} are read for ${count(returned)} found.`]
-      : costly === "fetch" ? ["warn", `The index leads to ${noun(documents, "document")}, of which ${count(returned)} ${returned === 1 ? "passes" : "pass"}.`]
-        : costly === "sort" ? ["", `${noun(returned, "document")} found, then sorted in memory: an index that has this order would spare that.`]
-          : ["good", `Well served: ${noun(documents, "document")} looked at, ${count(returned)} found.`];
+  const verdict = costly === "scan" ? ["warn", `Full collection scan: ${counted(documents, "document")} read, ${count(returned)} returned.`]
+    : costly === "fetch" && isLeft ? ["warn", `The index is not selective enough, so the collection was scanned: ${counted(documents, "document")} read, ${count(returned)} returned.`]
+      : costly === "fetch" ? ["warn", `The index selects ${counted(documents, "document")}, of which ${count(returned)} ${returned === 1 ? "matches" : "match"}.`]
+        : costly === "sort" ? ["", `${counted(returned, "document")} sorted in memory. An index in this order would avoid the sort.`]
+          : ["good", `Efficient plan: ${counted(documents, "document")} read, ${count(returned)} returned.`];
   const figure = (name, value) => h("div", null, h("dt", null, name), h("dd", null, value));
   const paths = advice ? pathsOf(advice) : null;
 
   return h("div", { class: "stack", id: "plan" },
     h("div", { class: `callout ${verdict[0]}` }, h("p", null, h("strong", null, verdict[1])),
       advice ? h("div", { class: "row spread" }, h("p", { id: "advice" }, `${advice[0].toUpperCase()}${advice.slice(1)}.`), paths ? advise(paths) : null) : null),
-    h("dl", { class: "query-figures" }, figure("Found", count(returned)), figure("Documents read", count(documents)), figure("Index entries read", count(keys)),
-      figure("Sorted in memory", sorts ? "yes" : "no"), figure("Took", duration(ms)), figure("Revision", count(revision))),
+    h("dl", { class: "query-figures" }, figure("Returned", count(returned)), figure("Documents read", count(documents)), figure("Index entries read", count(keys)),
+      figure("Sorted in memory", sorts ? "yes" : "no"), figure("Duration", duration(ms)), figure("Revision", count(revision))),
     h("div", { class: "columns" },
-      h("section", { "aria-labelledby": "steps-title" }, h("h3", { id: "steps-title" }, "Steps, the last one first"),
+      h("section", { "aria-labelledby": "steps-title" }, h("h3", { id: "steps-title" }, "Plan (last step first)"),
         tree(all.plan, { costly, sorts, documents, returned, keys, isLeft })),
-      h("section", { "aria-labelledby": "candidates-title" }, h("h3", { id: "candidates-title" }, "Indexes that were considered"), candidatesTable(candidates))));
+      h("section", { "aria-labelledby": "candidates-title" }, h("h3", { id: "candidates-title" }, "Candidate indexes"), candidatesTable(candidates))));
 }
 
 function step(kind, title, about, costly, inputs = []) {
   const card = h("div", { class: `query-step ${kind === costly ? "warn" : ""}` },
-    h("div", { class: "row spread" }, h("strong", null, title), kind === costly ? h("span", { class: "chip warn" }, "the costly step") : null), about);
+    h("div", { class: "row spread" }, h("strong", null, title), kind === costly ? h("span", { class: "chip warn" }, "most expensive step") : null), about);
   return h("li", null, card, inputs.length ? h("ul", { class: "query-plan" }, inputs) : null);
 }
 
@@ -64,18 +62,18 @@ function tree(plan, { costly, sorts, documents, returned, keys, isLeft }) {
     const way = direction === "\"backward\"" ? ", backwards" : "";
     const name = index && JSON.parse(index);
     switch (JSON.parse(stage)) {
-      case "fetch": return step("fetch", "Look at the documents", [h("code", { class: "query-condition" }, seen(filter, 1000)), text(`${count(returned)} of ${count(documents)} pass`)], costly, [draw(input)]);
-      case "scan": return step("scan", "Read every document", text(`${noun(documents, "document")} by _id${way}`), costly);
-      case "union": return step("union", "Either of these, without repeats", null, costly, elementsOf(inputs).map(draw));
-      case "index": return step("index", ["Read the index ", h("bdi", { class: "mono" }, seen(name, 120))], [
+      case "fetch": return step("fetch", "Fetch and filter documents", [h("code", { class: "query-condition" }, seen(filter, 1000)), text(`${count(returned)} of ${count(documents)} matched`)], costly, [draw(input)]);
+      case "scan": return step("scan", "Scan the collection", text(`${counted(documents, "document")} by _id${way}`), costly);
+      case "union": return step("union", "Union, without duplicates", null, costly, elementsOf(inputs).map(draw));
+      case "index": return step("index", ["Scan the index ", h("bdi", { class: "mono" }, seen(name, 120))], [
         range ? h("code", { class: "query-condition" }, shown(range)) : null,
         ranges ? Object.entries(membersOf(ranges)).map(([path, list]) => h("code", { class: "query-condition" }, `${seen(path, 60)}: ${elementsOf(list).map(shown).join(" ")}`)) : null,
-        text(isLeft ? `left after ${noun(keys, "entry", "entries")}` : keys ? `${noun(keys, "entry", "entries")} in all${way}` : `by _id${way}`)], costly);
+        text(isLeft ? `abandoned after ${counted(keys, "entry", "entries")}` : keys ? `${counted(keys, "entry", "entries")} in total${way}` : `by _id${way}`)], costly);
       default: return step("other", seen(stage), h("code", { class: "query-condition" }, seen(raw, 500)), costly);
     }
   };
   const found = draw(plan);
-  return h("ul", { class: "query-plan" }, sorts ? step("sort", "Sort in memory", text(noun(returned, "document")), costly, [found]) : found);
+  return h("ul", { class: "query-plan" }, sorts ? step("sort", "Sort in memory", text(counted(returned, "document")), costly, [found]) : found);
 }
 
 // ["(20900","∞)"]
@@ -83,13 +81,13 @@ const shown = (range) => seen(JSON.parse(range).join(" … "), 300);
 
 function candidatesTable(candidates) {
   const head = (name) => h("th", { scope: "col" }, name);
-  return h("table", { class: "query-candidates" }, h("thead", null, h("tr", null, head("Index"), head("Why"))),
+  return h("table", { class: "query-candidates" }, h("thead", null, h("tr", null, head("Index"), head("Reason"))),
     h("tbody", null, [...candidates].sort((a, b) => b.taken - a.taken).map(({ index, taken, why }) => h("tr", null,
-      h("th", { scope: "row" }, h("bdi", { class: "mono" }, seen(index, 80)), taken ? [" ", h("span", { class: "chip good" }, "taken")] : null), h("td", null, REASONS[why] ?? why)))));
+      h("th", { scope: "row" }, h("bdi", { class: "mono" }, seen(index, 80)), taken ? [" ", h("span", { class: "chip good" }, "used")] : null), h("td", null, REASONS[why] ?? why)))));
 }
 
 // 'an index on ("address.city", total) would …'
 function pathsOf(advice) {
-  const [, list] = /^an index on \((.+)\) would/.exec(advice) ?? [];
+  const [, list] = /\bindex on \((.+)\) would/.exec(advice) ?? [];
   return list ? [...list.matchAll(/("(?:\\.|[^"\\])*")|[^\s,"][^,]*/g)].map(([all, quoted]) => (quoted ? JSON.parse(quoted) : all)) : null;
 }

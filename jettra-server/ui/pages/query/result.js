@@ -36,11 +36,11 @@ export function resultView({ answer, took, more, name, link, empty }) {
 
   function tell() {
     const isAll = next === null && isWhole;
-    fill(figures, isAll ? noun(rows.length) : `The first ${noun(rows.length)}`, h("span", { class: "muted query-took" }, ` in ${took}`));
+    fill(figures, isAll ? noun(rows.length) : `First ${noun(rows.length)}`, h("span", { class: "muted query-took" }, ` in ${took}`));
     further.hidden = shown >= rows.length && !next;
-    setText(further, rows.length > shown ? `Show ${count(Math.min(PAGE, rows.length - shown))} more` : "Read more");
+    setText(further, rows.length > shown ? `Show ${count(Math.min(PAGE, rows.length - shown))} more` : "Load more");
     tools.hidden = rows.length === 0;
-    if (!isWhole) fill(outcome, h("p", { class: "callout warn" }, `The answer is longer than this page reads: these are its first ${noun(rows.length)}. Ask for less with LIMIT, or for fewer fields.`));
+    if (!isWhole) fill(outcome, h("p", { class: "callout warn" }, `The result is too large for the web UI and was truncated to ${noun(rows.length)}. Add a LIMIT or select fewer fields.`));
   }
 
   // Two that read on at once would both have the same rows.
@@ -93,7 +93,7 @@ export function resultView({ answer, took, more, name, link, empty }) {
         ({ next, isWhole } = page);
         tell();
       }
-      fill(outcome, next || !isWhole ? h("p", { class: "callout warn" }, `The file has the first ${noun(rows.length)} only: this page reads no more than ${bytes(FILE)}. GET /api/query with limit=0 gives all.`) : null);
+      fill(outcome, next || !isWhole ? h("p", { class: "callout warn" }, `The file was truncated to ${noun(rows.length)} because the web UI saves at most ${bytes(FILE)}. Use GET /api/query with limit=0 for the full result.`) : null);
       if (kind === "JSON") saveFile(name, `[${rows.join(",\n")}]\n`, "json");
       else saveFile(name, csvOf(rows, kind === "raw CSV"), "csv");
       say(`${noun(rows.length)} saved`);

@@ -18,7 +18,7 @@ export const PAGE = 100;
 // What the browser sees is said at once, with its place.
 function check({ text, kind }) {
   const wrong = text.trim() && fault(text, true);
-  if (wrong) throw new ApiError("bad_request", `${kind === "filter" ? "the filter" : "the pipeline"} is not JSON: ${wrong.message}`, 400, wrong);
+  if (wrong) throw new ApiError("bad_request", `${kind === "filter" ? "the filter" : "the pipeline"} is not valid JSON: ${wrong.message}`, 400, wrong);
 }
 
 function filterBody({ text, db, col, sort, fields }, more) {
@@ -30,7 +30,7 @@ export async function run(asked, { signal, after, limit = PAGE }) {
   const { kind, text, db, col, here } = asked;
   if (kind === "filter" || kind === "pipeline") {
     check(asked);
-    if (!col) throw new ApiError("bad_request", "Choose the collection that this is about.");
+    if (!col) throw new ApiError("bad_request", "Select a collection first.");
     if (kind === "filter") return readRows("POST", "/api/query", { query: here, body: filterBody(asked, { limit, after }), signal }, MOST);
     return readRows("POST", "/api/aggregate", { query: { db, col, ...here }, body: text, signal }, MOST);
   }
@@ -46,11 +46,11 @@ export async function explain(asked, { signal }) {
   const { kind, text, db, here } = asked;
   if (kind === "filter") {
     check(asked);
-    if (!asked.col) throw new ApiError("bad_request", "Choose the collection that this is about.");
+    if (!asked.col) throw new ApiError("bad_request", "Select a collection first.");
     return { plan: (await api.request("POST", "/api/query", { query: here, body: filterBody(asked, { limit: PAGE, explain: true }), signal })).text };
   }
   const command = kind === "pipeline" ? null : explained(text, kind);
-  if (!command) throw new ApiError("bad_request", "Only what finds documents can be explained: a filter, SELECT, FIND, or db.….find(…).");
+  if (!command) throw new ApiError("bad_request", "Only read queries can be explained: a filter, SELECT, FIND or db.….find(…).");
   try {
     return { plan: (await api.request("POST", "/api/command", { query: { db, ...here }, body: { command }, signal })).text };
   } catch (error) {
