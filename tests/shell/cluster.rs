@@ -175,6 +175,7 @@ async fn the_life_of_a_document() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_exit_code_tells_whether_all_succeeded() {
     let node = Node::standalone(json!({})).await;
+    let register_absent = format!("cluster register 127.0.0.1:{}", crate::common::free_ports(1));
     for (given, wanted) in [
         ("use shop; get users nobody", "\"nobody\""),
         ("use shop; patch users nobody {}", "(not_found)"),
@@ -184,7 +185,7 @@ async fn the_exit_code_tells_whether_all_succeeded() {
         ("use shop; show version users nobody 1_1", "\"1_1\""),
         ("fedrated nodes", "\"federated nodes\""),
         ("count users", "use"),
-        ("cluster register localhost:1", "(conflict)"),
+        (&register_absent, "(conflict)"),
     ] {
         let run = commands(&node, &format!("{given}; show dbs")).await;
         assert_eq!(run.code, 1, "{given}: {}", run.out);

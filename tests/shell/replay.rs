@@ -96,7 +96,8 @@ fn every_flag_and_command_of_a7c10c3_still_exists() {
     }
     let script: String =
         recorded::lines("a7c10c3", "shell-commands.txt").iter().map(|name| format!("help {name}\n")).collect();
-    let output = shell(dir.path(), &["--keep-going"], &script);
+    let node = jettra_client::testing::FakeNode::start().unwrap();
+    let output = shell(dir.path(), &[&node.url(), "--keep-going"], &script);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 

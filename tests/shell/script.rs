@@ -60,7 +60,8 @@ fn the_exit_code_tells_whether_all_succeeded() {
 
 #[test]
 fn an_unknown_command_is_named_with_the_nearest() {
-    let (code, _, err) = run(shell("http://localhost:1").args(["-c", "fedrated nodes"]));
+    let node = FakeNode::start().unwrap();
+    let (code, _, err) = run(shell(&node.url()).args(["-c", "fedrated nodes"]));
     assert_eq!(code, 1);
     assert_eq!(
         err,
@@ -99,7 +100,7 @@ fn commands_come_from_several_places_and_clusters_have_names() {
     let (code, _, err) = run(named("shop").args(["--timing", "-c", "show dbs"]));
     assert!(code == 0 && err.ends_with(" ms)\n"), "{err}");
     let (code, out, err) =
-        run(shell("http://localhost:1").env("JETTRA_SHELL_CONFIG", &config).args(["-c", "connect shop; show dbs"]));
+        run(shell(&down.url()).env("JETTRA_SHELL_CONFIG", &config).args(["-c", "connect shop; show dbs"]));
     assert!(code == 0 && out.contains("shop"), "{out}{err}");
     // What is given counts more than the environment, and the first failure is told.
     assert_eq!(run(shell(&node.url()).env("JETTRA_URL", down.url()).args(["-c", "show dbs"])).0, 0);
@@ -109,7 +110,7 @@ fn commands_come_from_several_places_and_clusters_have_names() {
     let (_, out, _) = run(Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell")).arg("man"));
     assert!(out.contains(".TH jettra-shell") && out.contains("Exit codes"), "{out}");
     // A password that others can read is not used.
-    std::fs::write(&config, "[connections.shop]\nurl = \"localhost\"\npassword = \"x\"\n").unwrap();
+    std::fs::write(&config, format!("[connections.shop]\nurl = \"{}\"\npassword = \"x\"\n", node.url())).unwrap();
     std::fs::set_permissions(&config, std::os::unix::fs::PermissionsExt::from_mode(0o644)).unwrap();
     let (code, _, err) = run(named("shop").args(["-c", "show dbs"]));
     assert!(code == 1 && err.contains("chmod 600"), "{err}");
@@ -236,7 +237,8 @@ fn a_password_is_shown_to_the_cluster_that_it_belongs_to_and_to_nobody_else() {
     let known = run(shell(&cluster.node(0).url()).args(["-c", &connect(&cluster.node(1).url())]).envs(environment));
     assert!(cluster.node(1).received().iter().any(|call| call.authorization.is_some()), "{known:?}");
     // What stands before @ is in no message.
-    let (code, out, err) = run(shell(&elsewhere.url()).args(["-c", "connect http://admin:TOPSECRET@localhost:1"]));
+    let with_password = elsewhere.url().replace("://", "://admin:TOPSECRET@");
+    let (code, out, err) = run(shell(&elsewhere.url()).args(["-c", &format!("connect {with_password}")]));
     assert!(code == 1 && !out.contains("TOPSECRET") && !err.contains("TOPSECRET"), "{out}{err}");
 }
 
@@ -296,7 +298,9 @@ fn help_and_version() {
     let bare = || Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
     assert!(run(bare().arg("--version")).1.starts_with("jettra-shell "));
     assert!(run(bare().arg("--help")).1.contains("--keep-going"));
-    let (code, out, _) = run(bare().write_stdin("help"));
+    let down = FakeNode::start().unwrap();
+    down.stop();
+    let (code, out, _) = run(shell(&down.url()).write_stdin("help"));
     assert_eq!(code, 0);
     assert!(out.contains("federated nodes"));
 }

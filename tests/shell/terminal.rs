@@ -15,6 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 struct Person {
     session: OsSession,
     directory: tempfile::TempDir,
+    _default_node: FakeNode,
 }
 
 impl Person {
@@ -32,14 +33,18 @@ impl Person {
     }
 
     fn begins(directory: tempfile::TempDir, arguments: &[&str], variables: &[(&str, &str)]) -> Person {
+        // Without a URL the shell must not reach a real node on the default port.
+        let (default_node, config) = (FakeNode::start().unwrap(), directory.path().join("config.toml"));
+        let connection = format!("connection = 'test'\n[connections.test]\nurl = '{}'\n", default_node.url());
+        std::fs::write(&config, connection).unwrap();
         let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
         command.args(arguments).env("TERM", "xterm").env("JETTRA_HISTORY", directory.path().join("state/history"));
         command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env_remove("NO_COLOR");
-        command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", "/nonexistent");
+        command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", &config);
         command.envs(variables.iter().copied());
         let mut session = Session::spawn(command).unwrap();
         session.set_expect_timeout(Some(PATIENCE));
-        Person { session, directory }
+        Person { session, directory, _default_node: default_node }
     }
 
     fn types(&mut self, text: &str) {
