@@ -39,7 +39,7 @@ impl Shell {
             _ => result.is_err() || self.transaction.is_none(),
         };
         if fails_transaction && result.is_ok() {
-            output::note(&format!("{name} has ended the transaction; nothing of it is written"));
+            output::note(&format!("{name} aborted the transaction; its writes were discarded"));
         }
         self.is_transaction_failed |= fails_transaction;
         result
@@ -48,7 +48,9 @@ impl Shell {
     async fn run_command(&mut self, command: &Command, arguments: &[&str]) -> Result<Report, Failure> {
         let may_run = AFTER_FAILURE.contains(&command.name) || (self.is_interactive && command.name == "begin");
         if self.is_transaction_failed && !may_run {
-            return Err(Failure::Message("not run, because the transaction has failed; end it with: rollback".into()));
+            return Err(Failure::Message(
+                "statement not run because the transaction has failed; end it with: rollback".into(),
+            ));
         }
         (command.run)(self, arguments).await
     }

@@ -41,7 +41,7 @@ impl Failure {
 
     /// The input ends inside this quote, bracket or comment.
     pub fn not_closed(open: &str) -> Failure {
-        Failure::Message(format!("the input ends inside of {open}, which is not closed"))
+        Failure::Message(format!("unexpected end of input: {open} is not closed"))
     }
 
     /// What the program's end tells of it.
@@ -67,7 +67,7 @@ impl std::fmt::Display for Failure {
             Failure::Client(error) => error.to_string(),
             Failure::Usage(usage) => format!("usage: {usage}"),
             Failure::NotFound(said) | Failure::Message(said) => said.clone(),
-            Failure::Output(error) => format!("the result cannot be written: {error}"),
+            Failure::Output(error) => format!("cannot write the output: {error}"),
             Failure::Io(error) => error.to_string(),
             Failure::Located(failure, _) => return failure.fmt(f),
         };

@@ -41,7 +41,7 @@ pub async fn run_file(shell: &mut Shell, path: &Path, keep_going: bool) -> Resul
         Ok(input)
     };
     let input =
-        open().map_err(|error: io::Error| Failure::Message(format!("{} cannot be read: {error}", path.display())))?;
+        open().map_err(|error: io::Error| Failure::Message(format!("cannot read {}: {error}", path.display())))?;
     run(shell, input, keep_going).await
 }
 
@@ -53,7 +53,7 @@ pub async fn run_file(shell: &mut Shell, path: &Path, keep_going: bool) -> Resul
 pub async fn run(shell: &mut Shell, input: impl BufRead, keep_going: bool) -> Result<u8, Failure> {
     let mut script = Script { shell, reader: Reader::default(), keep_going, code: 0 };
     let mut decoder = Decoder::new(input);
-    let unreadable = |error| Failure::Message(format!("the commands cannot be read: {error}"));
+    let unreadable = |error| Failure::Message(format!("cannot read the script: {error}"));
     while !script.is_stopped()
         && let Some(text) = decoder.next().map_err(unreadable)?
     {
@@ -61,7 +61,7 @@ pub async fn run(shell: &mut Shell, input: impl BufRead, keep_going: bool) -> Re
         if script.reader.pending() > MAX_STATEMENT_BYTES {
             let line = decoder.line();
             return Err(Failure::Message(format!(
-                "line {line}: a statement is longer than {MAX_STATEMENT_BYTES} bytes, or not closed"
+                "line {line}: the statement exceeds {MAX_STATEMENT_BYTES} bytes; check for an unclosed quote or bracket"
             )));
         }
     }
@@ -114,7 +114,7 @@ pub async fn end(shell: &Shell) -> u8 {
     // Where its node is not reached, it ends by itself.
     transaction.rollback().await.ok();
     let failure =
-        Failure::Message("the commands end in a transaction, so nothing of it is written; end it with: commit".into());
+        Failure::Message("the script ended in an open transaction, which was rolled back; end it with: commit".into());
     output::print_error(&failure, shell.settings.format.unwrap_or_default());
     failure.exit_code()
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jettra_client::{JettraClient, ReadOptions, Tls, Transaction};
 
 use crate::failure::Failure;
-use crate::output::Format;
+use crate::output::{Format, Header};
 use crate::text;
 
 /// What the shell begins with.
@@ -83,7 +83,7 @@ impl Shell {
         }
         let asked = rustyline::DefaultEditor::new().and_then(|mut line| line.readline(&format!("{question} [y/N] ")));
         let is_yes = asked.is_ok_and(|answer| matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"));
-        if is_yes { Ok(()) } else { Err(Failure::Message("nothing was changed".into())) }
+        if is_yes { Ok(()) } else { Err(Failure::Message("cancelled; nothing was changed".into())) }
     }
 
     /// Goes on within a transaction.
@@ -120,7 +120,12 @@ impl Shell {
     /// If there is none.
     pub fn transaction(&self) -> Result<Transaction, Failure> {
         let transaction = self.transaction.as_ref().map(|(transaction, _)| transaction.clone());
-        transaction.ok_or_else(|| Failure::Message("no transaction is under way; begin one with: begin".into()))
+        transaction.ok_or_else(|| Failure::Message("no transaction is in progress; begin one with: begin".into()))
+    }
+
+    /// Selects a table's header. CSV output has its own, because scripts depend on its column names.
+    pub fn header(&self, table: Header, csv: Header) -> Header {
+        self.settings.format.unwrap_or_default().header(table, csv)
     }
 
     /// How queries read.
@@ -135,7 +140,7 @@ impl Shell {
     pub fn database(&self) -> Result<&str, Failure> {
         self.database
             .as_deref()
-            .ok_or_else(|| Failure::Message("no database is in use; choose one with: use <db>".into()))
+            .ok_or_else(|| Failure::Message("no database is selected; select one with: use <db>".into()))
     }
 }
 
@@ -180,11 +185,24 @@ pub fn credentials(user: Option<&str>, password: Option<String>) -> Result<Optio
 /// # Errors
 /// If there is no terminal.
 pub fn password_for(user: &str) -> Result<String, Failure> {
+    prompt_password("Password", user, "use --password-file or set JETTRA_PASSWORD")
+}
+
+/// Prompts for a user's new password, without showing it.
+///
+/// # Errors
+/// If there is no terminal.
+pub fn new_password_for(user: &str) -> Result<String, Failure> {
+    prompt_password("New password", user, "set JETTRA_NEW_PASSWORD")
+}
+
+/// `alternative` says how to supply the password without a terminal.
+fn prompt_password(label: &str, user: &str, alternative: &str) -> Result<String, Failure> {
     if !std::io::stdin().is_terminal() {
-        let said = format!("no password for {user:?}; give --password-file or set JETTRA_PASSWORD");
+        let said = format!("no {} for {user:?}; {alternative}", label.to_lowercase());
         return Err(Failure::Message(said));
     }
-    rpassword::prompt_password(format!("Password of {}: ", text::plain(user))).map_err(|error| match error.kind() {
+    rpassword::prompt_password(format!("{label} for {}: ", text::plain(user))).map_err(|error| match error.kind() {
         std::io::ErrorKind::Interrupted => Failure::Message("cancelled".into()),
         _ => Failure::Io(error),
     })

@@ -184,7 +184,7 @@ async fn the_exit_code_tells_whether_all_succeeded() {
         ("use shop; revert users nobody 1_1", "(not_found)"),
         ("use shop; show version users nobody 1_1", "\"1_1\""),
         ("fedrated nodes", "\"federated nodes\""),
-        ("count users", "use"),
+        ("count users", "use <db>"),
         (&register_absent, "(conflict)"),
     ] {
         let run = commands(&node, &format!("{given}; show dbs")).await;
@@ -244,16 +244,16 @@ async fn the_cluster_is_shown_and_changed() {
 
     let out =
         commands(&cluster.nodes[0], "cluster stop node3 --dry-run; cluster deregister node3 --dry-run").await.ok();
-    assert_eq!(out.matches("Allowed: nothing was changed").count(), 2, "{out}");
-    assert!(out.contains("3 voters, 3 active, majority 2, may lose 1"), "{out}");
+    assert_eq!(out.matches("Allowed (dry run): nothing was changed").count(), 2, "{out}");
+    assert!(out.contains("3 voters, 3 active, majority 2, failure tolerance 1"), "{out}");
     cluster.settled().await;
 
-    assert_eq!(commands(&cluster.nodes[2], "cluster transfer node2").await.ok(), "node2 leads now\n");
+    assert_eq!(commands(&cluster.nodes[2], "cluster transfer node2").await.ok(), "node2 is now the leader\n");
     assert_eq!(as_json(&cluster.nodes[0], "federated leader").await["id"], "node2");
     let out = commands(&cluster.nodes[0], "cluster stop node3").await.ok();
-    assert_eq!(out, "node3 was told to stop\n");
+    assert_eq!(out, "node3 is shutting down\n");
     assert_eq!(cluster.nodes[2].ended(20 * SECOND).await.code(), Some(0));
-    assert_eq!(commands(&cluster.nodes[0], "cluster stop node3").await.ok(), "node3 had stopped already\n");
+    assert_eq!(commands(&cluster.nodes[0], "cluster stop node3").await.ok(), "node3 is already stopped\n");
     let refused = commands(&cluster.nodes[0], "cluster stop node1").await;
     assert!(refused.code == 1 && refused.err.contains("(quorum_at_risk)"), "{}", refused.err);
     assert_eq!(commands(&cluster.nodes[0], "cluster deregister node3").await.ok(), "Deregistered node3\n");
@@ -265,7 +265,7 @@ async fn the_cluster_is_shown_and_changed() {
     fourth.start().await;
     let url = fourth.url();
     let plan = commands(&cluster.nodes[0], &format!("cluster register {url} --replica --dry-run")).await.ok();
-    assert!(plan.contains("Allowed: nothing was changed"), "{plan}");
+    assert!(plan.contains("Allowed (dry run): nothing was changed"), "{plan}");
     let out = commands(&cluster.nodes[0], &format!("federated register {url} --replica")).await.ok();
     assert_eq!(out, "Registered node4\n");
     cluster.nodes[0].catch_up().await;
@@ -275,9 +275,15 @@ async fn the_cluster_is_shown_and_changed() {
     let asked = commands(cluster.nodes.last().unwrap(), "cluster status").await.ok();
     assert!(asked.contains("Asked node4 (REPLICA), leader "), "{asked}");
     let out = commands(&cluster.nodes[0], "cluster promote node4 --dry-run; cluster promote node4").await.ok();
-    assert!(out.contains("3 voters, 3 active, majority 2, may lose 1") && out.ends_with("Promoted node4\n"), "{out}");
+    assert!(
+        out.contains("3 voters, 3 active, majority 2, failure tolerance 1") && out.ends_with("Promoted node4\n"),
+        "{out}"
+    );
     let out = commands(&cluster.nodes[0], "cluster demote node4 --dry-run; federated demote node4").await.ok();
-    assert!(out.contains("2 voters, 2 active, majority 2, may lose 0") && out.ends_with("Demoted node4\n"), "{out}");
+    assert!(
+        out.contains("2 voters, 2 active, majority 2, failure tolerance 0") && out.ends_with("Demoted node4\n"),
+        "{out}"
+    );
 
     let alone = Node::standalone(json!({})).await;
     let out = commands(&alone, "cluster status").await.ok();

@@ -27,7 +27,7 @@ async fn an_import_has_a_preview_and_reports_its_counts() {
 
     let (code, out, err) = run(&node, dir.path(), "table", "import ~/in.csv c dry_run=true").await;
     let preview = [
-        "Nothing was written. 2 documents would be, 0 of them there already",
+        "Dry run: nothing was written. Would import 2 documents (0 already stored)",
         "1 to insert, 1 to replace, 1 failed",
         layout,
         "Types: _id:string, name:string, price:number",

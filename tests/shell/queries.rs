@@ -100,7 +100,7 @@ async fn indexes_are_made_explained_and_dropped() {
         "explain db.users.find({born: 1815})",
     ] {
         let out = printed(&node, explain).await;
-        assert!(out.contains("index age ") && out.contains("= 1815\n") && out.contains("│ age   ┆ yes   ┆ "), "{out}");
+        assert!(out.contains("index age ") && out.contains("= 1815\n") && out.contains("│ age   ┆ yes  ┆ "), "{out}");
         assert!(out.lines().all(|line| line.chars().count() <= 80), "{out}");
     }
     let (code, _, err) = run(&node, "create index orders of --unique --name owner").await;

@@ -86,7 +86,7 @@ fn queries_go_to_the_node_as_they_were_typed() {
 fn what_is_wrong_is_shown_with_its_place() {
     let node = shop();
     let (_, _, err) = run(&node, &["-c", "use shop; find users {born: x}"], "");
-    assert_eq!(err, "error: the filter is not JSON: expected value\n  {\"born\": x}\n           ^\n");
+    assert_eq!(err, "error: the filter is not valid JSON: expected value\n  {\"born\": x}\n           ^\n");
     let (_, _, err) = run(&node, &["-c", "use shop; select nothing"], "");
     assert!(err.ends_with("(bad_request)\n  select nothing\n  ^\n"), "{err}");
     let (_, _, err) = run(&node, &["--format", "json", "-c", "use shop; select nothing"], "");

@@ -65,7 +65,7 @@ fn an_unknown_command_is_named_with_the_nearest() {
     assert_eq!(code, 1);
     assert_eq!(
         err,
-        "error: there is no command \"fedrated nodes\"; did you mean \"federated nodes\"? all are listed by: help\n"
+        "error: unknown command \"fedrated nodes\"; did you mean \"federated nodes\"? List the commands with: help\n"
     );
 }
 
@@ -184,8 +184,8 @@ fn catalog_and_cluster_commands() {
         "Renamed to store",
         "term 1",
         "Registered node4",
-        "node2 leads now",
-        "node3 was told to stop",
+        "node2 is now the leader",
+        "node3 is shutting down",
         "Deregistered node3",
         "cluster transfer <node id or url>",
     ] {
@@ -230,7 +230,7 @@ fn a_password_is_shown_to_the_cluster_that_it_belongs_to_and_to_nobody_else() {
     let environment = [("JETTRA_USER", "admin"), ("JETTRA_PASSWORD", "password")];
     let connect = |url: &str| format!("connect {url}; show dbs");
     let (_, _, err) = run(shell(&cluster.node(0).url()).args(["-c", &connect(&elsewhere.url())]).envs(environment));
-    assert!(err.contains("user and password were left out"), "{err}");
+    assert!(err.contains("your credentials were not sent"), "{err}");
     assert!(elsewhere.received().iter().all(|call| call.authorization.is_none()), "{:?}", elsewhere.received());
     assert!(!elsewhere.received().is_empty());
     // A member of the same cluster is another matter.
@@ -309,7 +309,7 @@ fn help_and_version() {
 fn the_doctor_tells_scripts_by_the_exit_code() {
     let cluster = FakeCluster::start(3).unwrap();
     let (code, out, _) = run(shell(&cluster.urls()[0]).args(["-c", "cluster doctor"]));
-    assert_eq!((code, out.as_str()), (0, "Healthy: nothing was found\n"));
+    assert_eq!((code, out.as_str()), (0, "Healthy: no problems found\n"));
     let (code, _, _) = run(shell(&cluster.urls()[0]).args(["-c", "cluster stop node3"]));
     assert_eq!(code, 0);
     let (code, out, err) = run(shell(&cluster.urls()[0]).args(["-c", "cluster doctor"]));
@@ -328,5 +328,5 @@ fn the_journal_is_a_table() {
     assert!(!out.contains("elected") && out.contains("node3 joined the cluster"), "{out}");
     assert!(out.find("node2") < out.find("node3"), "oldest first: {out}");
     let (code, _, err) = run(shell(&cluster.urls()[0]).args(["-c", "cluster events --limit few"]));
-    assert!(code == 1 && err.contains("no number of events"), "{err}");
+    assert!(code == 1 && err.contains("invalid limit"), "{err}");
 }

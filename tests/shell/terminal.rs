@@ -268,7 +268,7 @@ fn a_password_is_asked_for_and_not_shown() {
     let mut person = Person::sits_down(&[&node.url()]);
     person.sees("jettra> ");
     person.types("login admin\r");
-    person.sees("Password of admin: ");
+    person.sees("Password for admin: ");
     person.types("password\r");
     let shown = person.sees("Logged in as admin (admin)");
     assert!(!shown.contains("password"), "{shown}");

@@ -95,7 +95,7 @@ impl Connection {
         match timeout(TIMEOUT, exchange).await {
             Ok(Ok(())) => self.response.outcome(),
             Ok(Err(error)) => Err(super::target::explained(error.to_string())),
-            Err(_) => Err(format!("no answer within {} s", TIMEOUT.as_secs())),
+            Err(_) => Err(format!("no response within {} s", TIMEOUT.as_secs())),
         }
     }
 }

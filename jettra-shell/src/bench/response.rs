@@ -50,14 +50,14 @@ impl Response {
             return Err("the node closed the connection".into());
         }
         let pieces = self.filled + length;
-        let beyond = "more came than the answer's length";
+        let beyond = "the response exceeds its Content-Length";
         if self.head.is_some() {
             self.missing = self.missing.checked_sub(length).ok_or(beyond)?;
         } else if let Some(head) = Head::parse(&self.buffer[..pieces])? {
             self.missing = (head.length + head.body).checked_sub(pieces).ok_or(beyond)?;
             self.head = Some(head);
         } else if pieces >= KEPT {
-            return Err(format!("the answer's head is longer than {KEPT} bytes"));
+            return Err(format!("the response headers are longer than {KEPT} bytes"));
         }
         self.filled = pieces.min(KEPT);
         Ok(self.head.is_some() && self.missing == 0)
@@ -80,7 +80,7 @@ impl Response {
                 let said: String = String::from_utf8_lossy(body).chars().take(200).collect();
                 Err(format!("status {}: {said}", head.status))
             }
-            None => Err("no answer".into()),
+            None => Err("no response".into()),
         }
     }
 }
@@ -93,7 +93,7 @@ impl Head {
         let length = match answer.parse(bytes) {
             Ok(httparse::Status::Complete(length)) => length,
             Ok(httparse::Status::Partial) => return Ok(None),
-            Err(error) => return Err(format!("the answer is no HTTP/1.1: {error}")),
+            Err(error) => return Err(format!("the response is not HTTP/1.1: {error}")),
         };
         let value = |name: &str| {
             let header = answer.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
@@ -101,8 +101,8 @@ impl Head {
         };
         let Some(body) = value("content-length").and_then(|length| length.parse().ok()) else {
             return Err(match value("transfer-encoding") {
-                Some(encoding) => format!("the answer is {encoding}; the load reads only those with a Content-Length"),
-                None => "the answer has no Content-Length".into(),
+                Some(encoding) => format!("the response is {encoding}; the benchmark requires a Content-Length"),
+                None => "the response has no Content-Length".into(),
             });
         };
         let last = value("connection").is_some_and(|connection| connection.eq_ignore_ascii_case("close"));
@@ -162,8 +162,8 @@ mod tests {
         let chunked = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n";
         assert!(refused(chunked).contains("is chunked"));
         assert!(refused("HTTP/1.1 200 OK\r\n\r\n").contains("no Content-Length"));
-        assert!(refused("SSH-2.0-OpenSSH_9.2\r\n\r\n").contains("no HTTP/1.1"));
-        assert!(refused("HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nabc").contains("more came"));
+        assert!(refused("SSH-2.0-OpenSSH_9.2\r\n\r\n").contains("not HTTP/1.1"));
+        assert!(refused("HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nabc").contains("exceeds its Content-Length"));
         assert!(refused(&format!("HTTP/1.1 200 OK\r\nx: {}", "x".repeat(KEPT))).contains("longer than"));
         assert!(answer.came(0).unwrap_err().contains("closed"));
     }

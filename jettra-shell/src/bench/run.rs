@@ -75,7 +75,7 @@ async fn measure_all(options: &BenchOptions, target: &Target) -> Result<Vec<Row>
         for &clients in &options.clients {
             let clients = (0..clients.into()).map(|place| Connection::new(target, place, consistency)).collect();
             let measured = measure(&plan, clients).await;
-            rows.extend(measured.map_err(|error| Failure::Message(format!("a client of the load failed: {error}")))?);
+            rows.extend(measured.map_err(|error| Failure::Message(format!("a benchmark client failed: {error}")))?);
         }
     }
     Ok(rows)
@@ -124,7 +124,8 @@ fn client(urls: &[String], credentials: Option<&(String, String)>, tls: Tls) -> 
 fn authorization(http: &Client, credentials: Option<&(String, String)>) -> Result<Option<HeaderValue>, Failure> {
     let Some((user, password)) = credentials else { return Ok(None) };
     let example = http.get(DEFAULT_URL).basic_auth(user, Some(password)).build();
-    let headers = example.map_err(|error| Failure::Message(format!("user and password fit no header: {error}")))?;
+    let headers = example
+        .map_err(|error| Failure::Message(format!("cannot encode the credentials as an HTTP header: {error}")))?;
     Ok(headers.headers().get(AUTHORIZATION).cloned())
 }
 
@@ -135,8 +136,8 @@ fn target(
 ) -> Result<Target, Failure> {
     let parse = |url: &String| match Url::parse(&full_url(url)) {
         Ok(parsed) if matches!(parsed.scheme(), "http" | "https") => Ok(parsed),
-        Ok(_) => Err(Failure::Message(format!("{url:?} is no URL of a node: name it by http:// or https://"))),
-        Err(error) => Err(Failure::Message(format!("{url:?} is no URL of a node: {error}"))),
+        Ok(_) => Err(Failure::Message(format!("invalid node URL {url:?}: the scheme must be http or https"))),
+        Err(error) => Err(Failure::Message(format!("invalid node URL {url:?}: {error}"))),
     };
     let mut target = Target {
         urls: options.url.iter().map(parse).collect::<Result<_, _>>()?,
@@ -164,7 +165,7 @@ async fn prepare(http: &Client, target: &Target) -> Result<(), Failure> {
         let mut request = target.request(Method::POST, url.clone());
         *request.body_mut() = Some(lines.join("\n").into());
         let sent = send(http, request).await;
-        sent.map_err(|said| Failure::Message(format!("the documents cannot be saved: {said}")))?;
+        sent.map_err(|said| Failure::Message(format!("cannot save the documents: {said}")))?;
         first = last;
     }
     Ok(())

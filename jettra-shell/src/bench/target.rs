@@ -114,7 +114,7 @@ pub fn http(tls: &ClientConfig) -> Result<Client, Failure> {
         .tcp_nodelay(true)
         .timeout(TIMEOUT);
     let built = builder.redirect(reqwest::redirect::Policy::none()).build();
-    built.map_err(|error| Failure::Message(format!("the HTTP client cannot be set up: {error:?}")))
+    built.map_err(|error| Failure::Message(format!("cannot create the HTTP client: {error:?}")))
 }
 
 /// Sends a request and waits for the whole answer, of which only the status matters.

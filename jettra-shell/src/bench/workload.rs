@@ -94,13 +94,13 @@ pub async fn run(
         tally: Mutex::default(),
     });
     let clients = usize::from(options.clients.first().copied().unwrap_or(1));
-    let header = "s, documents, documents/s, p99 ms, errors, each node's MiB: memory / documents + log on disk";
+    let header = "s, documents, documents/s, p99 ms, errors, MiB per node: memory / documents + log on disk";
     output::print_progress(&format!("{}; {header}", counted(clients as u64, "client")));
     let began = Instant::now();
     let writers: Vec<_> = (0..clients).map(|number| tokio::spawn(Arc::clone(&stream).write(number))).collect();
     let writing = async {
         for writer in writers {
-            writer.await.map_err(|error| Failure::Message(format!("a client of the load failed: {error}")))??;
+            writer.await.map_err(|error| Failure::Message(format!("a benchmark client failed: {error}")))??;
         }
         Ok::<_, Failure>(())
     };
@@ -187,7 +187,7 @@ impl Stream {
             }
             tokio::time::sleep(REST).await;
         }
-        Err(Failure::Message(format!("the documents cannot be saved: {said}")))
+        Err(Failure::Message(format!("cannot save the documents: {said}")))
     }
 
     fn tally(&self) -> MutexGuard<'_, Tally> {

@@ -40,8 +40,8 @@ pub fn restart() -> String {
         Err(error) => error.to_string(),
     };
     format!(
-        "every user of this machine can read the password on the command line ({because}); \
-         better: --password-file, {VARIABLE}, or -u alone, which asks"
+        "the password on the command line is visible to other users of this machine ({because}); \
+         use --password-file or {VARIABLE}, or give only -u to be prompted"
     )
 }
 
@@ -53,7 +53,7 @@ fn replace(mut command: Command, name: &OsStr) -> String {
 
 #[cfg(not(unix))]
 fn replace(_: Command, _: &OsStr) -> String {
-    "it cannot be taken off on this system".into()
+    "it cannot be hidden on this platform".into()
 }
 
 /// The arguments without any password, and the last password. They are known to be in order.

@@ -16,40 +16,46 @@ use crate::output::Format;
 use crate::shell::{Settings, credentials};
 
 /// What the program's end tells.
-const EXIT_CODES: &str = "Exit codes: 0 all done, 1 a command failed, 2 wrong arguments, 3 no node can be reached, 4 not allowed \
-    (the first one counts), 141 nobody reads the output";
+const EXIT_CODES: &str = "\
+Exit codes (the first failure determines the code):
+  0    success
+  1    a command failed
+  2    invalid arguments
+  3    no node is reachable
+  4    authentication failed or permission denied
+  141  the output pipe was closed";
 
 static VERSION: LazyLock<String> =
     LazyLock::new(|| format!("{} (feature level {FEATURE_LEVEL})", env!("CARGO_PKG_VERSION")));
 
-/// The shell of JettraDB.
+/// The JettraDB command-line shell.
 ///
-/// Without -c and -f it reads commands from the terminal, or from its input if that is no terminal.
-/// Commands are separated by ';' or by lines; `help` lists them.
+/// Without -c or -f, the shell reads commands from the terminal or from standard input. Commands are separated by
+/// ';' or line breaks. Type `help` to list them.
 #[derive(Debug, Parser)]
 #[command(name = "jettra-shell", version = VERSION.as_str(), args_conflicts_with_subcommands = true, after_help = EXIT_CODES)]
 pub struct Cli {
-    /// A node to connect to, several separated by ',', or a name in config.toml [default: http://localhost:8080]
+    /// Node URL, comma-separated list of URLs, or connection name from config.toml [default: http://localhost:8080]
     #[arg(value_name = "URL")]
     node: Option<String>,
 
-    /// The same
+    /// Same as the URL argument
     #[arg(long, value_name = "URL", env = "JETTRA_URL")]
     url: Option<String>,
 
-    /// Run these commands, separated by ';', and exit; may be given several times
+    /// Run these commands, separated by ';', and exit; may be repeated
     #[arg(short, long, value_name = "COMMANDS")]
     pub command: Vec<String>,
 
-    /// Run the commands in this file, behind those of -c, and exit; '-' is the input
+    /// Run the commands in this file, after any -c commands, and exit; '-' reads standard input
     #[arg(long, value_name = "FILE")]
     pub file: Option<PathBuf>,
 
-    /// The same as --file; with the name of a format that is not also a file, the same as --format
+    /// Same as --file; same as --format if the value names a format and no such file exists
     #[arg(short = 'f', value_name = "FILE", conflicts_with = "file")]
     file_or_format: Option<PathBuf>,
 
-    /// The user to connect as
+    /// User to log in as
     #[arg(short, long, env = "JETTRA_USER")]
     user: Option<String>,
 
@@ -59,27 +65,27 @@ pub struct Cli {
     #[command(flatten)]
     tls: TlsFiles,
 
-    /// How to print results [default: table; where the output is no terminal, documents as ndjson]
+    /// Output format [default: table; ndjson for documents if the output is not a terminal]
     #[arg(long, value_enum, overrides_with = "format")]
     format: Option<Format>,
 
-    /// Leave colours and hints away at the terminal, as NO_COLOR does
+    /// Disable colours and history hints, like NO_COLOR
     #[arg(long)]
     no_color: bool,
 
-    /// Tell how long each command took
+    /// Print the elapsed time of each command
     #[arg(long)]
     timing: bool,
 
-    /// How long one command may wait for the cluster, in seconds [default: 5, and 30 for a query]
+    /// Timeout of each command in seconds [default: 5; 30 for queries]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     timeout: Option<f64>,
 
-    /// With -c, -f or piped input: go on after a command that failed (the exit code tells it all the same)
+    /// Continue a script after a command fails; the exit code still reports the failure
     #[arg(short, long)]
     pub keep_going: bool,
 
-    /// Something else than commands
+    /// A subcommand to run instead of shell commands
     #[command(subcommand)]
     pub task: Option<Task>,
 }
@@ -87,27 +93,27 @@ pub struct Cli {
 /// What the program does beside running commands.
 #[derive(Debug, Subcommand)]
 pub enum Task {
-    /// Print the completions of a shell, to be read by it
+    /// Print a completion script for bash, zsh or another shell
     Completions {
-        /// Which one
+        /// Shell to generate the script for
         shell: clap_complete::Shell,
     },
     /// Print the manual page
     Man,
-    /// Print a config.toml to begin with, for ~/.config/jettra
+    /// Print an example config.toml for ~/.config/jettra
     Config,
-    /// Copy the databases of another server, such as one of JettraDBVM
+    /// Copy the databases of another JettraDB or JettraDBVM server
     Import {
-        /// Where it is
+        /// URL of the source server
         #[arg(long, value_name = "URL")]
         from_url: String,
-        /// The cluster that takes them
+        /// URL of the destination cluster
         #[arg(long, value_name = "URL", env = "JETTRA_URL", default_value = DEFAULT_URL)]
         url: String,
-        /// One database of it
+        /// Copy only this database
         database: Option<String>,
     },
-    /// Measure writes and reads of a cluster under load
+    /// Benchmark a cluster's write and read performance
     Bench(Box<BenchOptions>),
 }
 
@@ -171,6 +177,6 @@ impl Cli {
 fn seconds(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(seconds) if seconds > 0.0 && seconds <= 3600.0 => Ok(seconds),
-        _ => Err("give a number of seconds above 0 and up to 3600".into()),
+        _ => Err("expected a number of seconds greater than 0 and at most 3600".into()),
     }
 }

@@ -82,7 +82,7 @@ pub fn flags<'a, const N: usize>(arguments: &[&'a str], known: [&str; N]) -> (Ve
 pub fn checked_name(name: &str) -> Result<&str, Failure> {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '.' | '-');
     if name.trim().is_empty() || !name.chars().all(fits) {
-        return Err(Failure::Message(format!("{name:?} is no name; use letters, digits, blanks, '_', '.' and '-'")));
+        return Err(Failure::Message(format!("invalid name {name:?}; use letters, digits, spaces, '_', '.' and '-'")));
     }
     Ok(name)
 }

@@ -13,7 +13,7 @@ pub const COMMAND: Command = Command {
     name: "help",
     aliases: &["?"],
     usage: "help [command]",
-    help: "list the commands, or show one",
+    help: "list all commands, or describe one",
     arguments: &[Argument::Command],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

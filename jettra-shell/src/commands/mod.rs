@@ -128,8 +128,8 @@ pub fn unknown(words: &[&str]) -> String {
     // One word that begins commands as it stands is no mistyped other one.
     let begins = if most == 2 && words.len() == 1 { begun() } else { None };
     match begins.or(two).or_else(first).or_else(begun) {
-        Some(name) => format!("there is no command {said:?}; did you mean {name:?}? all are listed by: help"),
-        None => format!("there is no command {said:?}; all are listed by: help"),
+        Some(name) => format!("unknown command {said:?}; did you mean {name:?}? List the commands with: help"),
+        None => format!("unknown command {said:?}; list the commands with: help"),
     }
 }
 
@@ -164,11 +164,11 @@ mod tests {
     fn an_unknown_command_is_named_with_the_nearest() {
         assert_eq!(
             unknown(&["fnid", "users"]),
-            r#"there is no command "fnid users"; did you mean "find"? all are listed by: help"#
+            r#"unknown command "fnid users"; did you mean "find"? List the commands with: help"#
         );
         assert!(unknown(&["federated", "ndoes"]).contains(r#""federated nodes""#));
         assert!(unknown(&["cluster"]).contains(r#""cluster status""#));
-        assert_eq!(unknown(&["xyzzy"]), r#"there is no command "xyzzy"; all are listed by: help"#);
+        assert_eq!(unknown(&["xyzzy"]), r#"unknown command "xyzzy"; list the commands with: help"#);
     }
 
     /// `docs/shell.md`: what it says of itself, and the table of commands.

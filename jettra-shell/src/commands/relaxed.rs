@@ -32,7 +32,7 @@ pub fn checked<'a>(what: &str, text: &'a str) -> Result<Cow<'a, str>, Failure> {
     let Err(error) = serde_json::from_str::<IgnoredAny>(&json) else { return Ok(json.into()) };
     let told = error.to_string();
     let why = told.split(" at line ").next().unwrap_or_default();
-    let failure = Failure::Message(format!("{what} is not JSON: {why}"));
+    let failure = Failure::Message(format!("{what} is not valid JSON: {why}"));
     Err(match caret::at_column(&json, error.line(), error.column()) {
         Some(place) => Failure::Located(Box::new(failure), place),
         None => failure,
@@ -114,7 +114,7 @@ mod tests {
             assert_eq!(json(typed), wanted);
         }
         let wrong = checked("the filter", "{a: b}").unwrap_err();
-        assert_eq!(wrong.to_string(), "the filter is not JSON: expected value");
+        assert_eq!(wrong.to_string(), "the filter is not valid JSON: expected value");
         assert!(matches!(wrong, Failure::Located(_, place) if place == "  {\"a\": b}\n        ^"));
         for kept in ["{ \"a\" : 1.0 }", "{a", "{a: b}", "users", ""] {
             assert_eq!(json(kept), kept);

@@ -8,19 +8,20 @@ use serde::Deserialize;
 use crate::failure::Failure;
 
 /// A file to begin with: what `jettra-shell config` prints.
-pub const EXAMPLE: &str = r#"# Where jettra-shell looks for clusters by name: ~/.config/jettra/config.toml ($XDG_CONFIG_HOME, or JETTRA_SHELL_CONFIG).
-# Whoever reads it can use what is in it: chmod 600 it if there is a password.
+pub const EXAMPLE: &str = r#"# Named connections for jettra-shell. Save this file as ~/.config/jettra/config.toml
+# (XDG_CONFIG_HOME changes the directory, and JETTRA_SHELL_CONFIG the whole path).
+# If the file contains a password, restrict it with chmod 600.
 
-# The one to use where no URL and no name is given:
+# The default connection, used if no URL or name is given:
 # connection = "shop"
 
-# jettra-shell shop, or in the shell: connect shop
+# Use this connection with `jettra-shell shop`, or with `connect shop` in the shell.
 # [connections.shop]
-# url = "https://db1:8080,https://db2:8080"   # where the first does not answer, the next is asked
+# url = "https://db1:8080,https://db2:8080"   # the next URL is tried if one is unreachable
 # user = "eva"
-# password = "…"                              # asked for at the terminal unless set
-# cacert = "/etc/jettra/ca.pem"               # the authority of the nodes' certificates, if it is none of the system's
-# cert = "/home/eva/eva.pem"                  # what to show where nodes ask for a certificate
+# password = "…"                              # prompted for if omitted
+# cacert = "/etc/jettra/ca.pem"               # CA certificate, if the system does not trust it
+# cert = "/home/eva/eva.pem"                  # client certificate for mutual TLS
 # key = "/home/eva/eva-key.pem"
 "#;
 
@@ -72,7 +73,9 @@ impl Connections {
         };
         let read: Connections = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
         if read.connections.values().any(|connection| connection.password.is_some()) && is_open(&path) {
-            return Err(wrong("there is a password in it, and others can read it: chmod 600 it".into()));
+            return Err(wrong(
+                "the file contains a password and other users can access it; run chmod 600 on it".into(),
+            ));
         }
         Ok(read)
     }
@@ -86,7 +89,7 @@ impl Connections {
             (Some(name), _) => Ok(self.connections.get(name)),
             (None, None) => Ok(None),
             (None, Some(name)) => self.connections.get(name).map(Some).ok_or_else(|| {
-                Failure::Message(format!("connection = {name:?} in config.toml names none of [connections]"))
+                Failure::Message(format!("connection = {name:?} in config.toml is not defined under [connections]"))
             }),
         }
     }

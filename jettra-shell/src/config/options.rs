@@ -14,15 +14,15 @@ pub const DEFAULT_URL: &str = "http://localhost:8080";
 /// Whom to believe by https, and what to show.
 #[derive(Debug, Clone, Default, Args)]
 pub struct TlsFiles {
-    /// A PEM file: the authority of the cluster's certificates, where that is none of the system's
+    /// CA certificate (PEM) that signed the nodes' certificates, if the system does not trust it
     #[arg(long, value_name = "FILE", env = "JETTRA_CACERT")]
     cacert: Option<PathBuf>,
 
-    /// A PEM file: the certificate to show where nodes ask for one
+    /// Client certificate (PEM) for mutual TLS
     #[arg(long, value_name = "FILE", env = "JETTRA_CERT", requires = "key")]
     cert: Option<PathBuf>,
 
-    /// A PEM file: its key
+    /// Private key (PEM) of the client certificate
     #[arg(long, value_name = "FILE", env = "JETTRA_KEY", requires = "cert")]
     key: Option<PathBuf>,
 }
@@ -44,7 +44,7 @@ impl TlsFiles {
     /// # Errors
     /// If one cannot be read, or holds something else.
     pub fn read(&self) -> Result<Tls, Failure> {
-        let wrong = |file: &PathBuf, why: String| Failure::Message(format!("{} cannot be used: {why}", file.display()));
+        let wrong = |file: &PathBuf, why: String| Failure::Message(format!("cannot use {}: {why}", file.display()));
         let content = |file: &PathBuf| std::fs::read(file).map_err(|error| wrong(file, error.to_string()));
         let mut tls = Tls::default();
         if let Some(file) = &self.cacert {
@@ -60,11 +60,11 @@ impl TlsFiles {
 /// Where the user's password comes from.
 #[derive(Debug, Clone, Args)]
 pub struct Password {
-    /// The user's password; better by --password-file or JETTRA_PASSWORD, or asked for at a terminal if none is given
+    /// Password; prefer --password-file or JETTRA_PASSWORD, or give only --user to be prompted
     #[arg(short, long, env = "JETTRA_PASSWORD", hide_env_values = true)]
     password: Option<String>,
 
-    /// A file whose first line is the user's password; '-' is the first line of the input
+    /// Read the password from the first line of this file; '-' reads standard input
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 }
@@ -76,8 +76,7 @@ impl Password {
     /// If the file cannot be read, or has no line.
     pub fn given(&self) -> Result<Option<String>, Failure> {
         let Some(file) = &self.password_file else { return Ok(self.password.clone()) };
-        let wrong =
-            |why: String| Failure::Message(format!("the password cannot be read from {}: {why}", file.display()));
+        let wrong = |why: String| Failure::Message(format!("cannot read the password from {}: {why}", file.display()));
         let line = if file.as_os_str() == "-" {
             first_line(std::io::stdin().lock())
         } else {
@@ -86,7 +85,7 @@ impl Password {
         let line = line.map_err(|error| wrong(error.to_string()))?;
         let password = line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
         if password.is_empty() {
-            return Err(wrong("its first line is empty".into()));
+            return Err(wrong("the first line is empty".into()));
         }
         Ok(Some(password.to_owned()))
     }

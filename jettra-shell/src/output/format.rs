@@ -5,15 +5,25 @@ use clap::ValueEnum;
 /// How results are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum Format {
-    /// Tables and sentences, for people.
+    /// Human-readable tables and messages.
     #[default]
     Table,
-    /// One JSON value a command, for programs.
+    /// One JSON value per command.
     Json,
-    /// One JSON value a line: a document, a row, an entry of a list.
+    /// One JSON value per line: a document, row or list entry.
     Ndjson,
-    /// Comma-separated values under a header: of documents their fields, and what is nested as JSON.
+    /// Comma-separated values with a header row; nested values are written as JSON.
     Csv,
-    /// As `csv`, but formulas and control characters are not escaped.
+    /// Like `csv`, but formulas and control characters are not escaped.
     CsvRaw,
+}
+
+/// The column names of a table.
+pub type Header = &'static [&'static str];
+
+impl Format {
+    /// Selects `csv` for the CSV formats, whose column names scripts depend on, and `table` otherwise.
+    pub fn header(self, table: Header, csv: Header) -> Header {
+        if matches!(self, Format::Csv | Format::CsvRaw) { csv } else { table }
+    }
 }

@@ -8,7 +8,7 @@ mod report;
 mod rows;
 mod table;
 
-pub use format::Format;
+pub use format::{Format, Header};
 pub use messages::{note, note_with_excerpt, print_error, print_progress, print_timing};
 pub use report::{Report, print, print_in_place, print_line, render, written_at};
 pub use table::table;

@@ -57,7 +57,7 @@ fn pager() -> Option<Child> {
         Ok(pager) => Some(pager),
         Err(error) => {
             if error.kind() != ErrorKind::NotFound {
-                output::note(&format!("the pager cannot be used: {error}"));
+                output::note(&format!("cannot start the pager: {error}"));
             }
             None
         }

@@ -26,8 +26,8 @@ const EDIT: &str = r"\e";
 const HISTORY: usize = 1000;
 
 /// What is told of a line that cannot be read.
-const NOT_TEXT: &str = "a byte came that is not UTF-8; the line, and what came with it, was not run \
-    (set the terminal to UTF-8)";
+const NOT_TEXT: &str = "the input is not UTF-8, so the line and any text pasted with it were not run; \
+                        set the terminal's encoding to UTF-8";
 
 /// Whether a person types.
 pub fn at_terminal() -> bool {
@@ -104,7 +104,7 @@ fn edited(text: &str) -> Result<String, Failure> {
     let ended = command.args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(file.path()).status()?;
     if !ended.success() {
         return Err(Failure::Message(format!(
-            "{editor:?} ended with {ended}, so nothing was run; EDITOR names another one"
+            "the editor {editor:?} failed ({ended}), so nothing was run; set VISUAL or EDITOR to use another"
         )));
     }
     let written = crate::text::encoding::read_to_string(file.path())?;
@@ -160,7 +160,7 @@ fn step(runtime: &Runtime, shell: &mut Shell, statement: &Statement) -> Result<b
             result = shell.run(statement) => result,
             interrupted = &mut interrupted => {
                 interrupted?;
-                Err(Failure::Message("cancelled; a write that was under way may have happened".into()))
+                Err(Failure::Message("cancelled; a write in progress may still have been applied".into()))
             }
         }
     });
@@ -202,7 +202,7 @@ impl NodeStatus {
         if let (Some(before), Some(now)) = (&self.node, &now)
             && before != now
         {
-            output::note(&format!("{before} does not answer; {now} is asked now"));
+            output::note(&format!("{before} is not responding; now connected to {now}"));
         }
         self.node = now.or(self.node.take());
     }
@@ -211,7 +211,7 @@ impl NodeStatus {
 /// `jettra node2:shop> `, and `jettra> ` until a database is in use.
 fn prompt(shell: &Shell, asked: &NodeStatus) -> String {
     let node = match &asked.node {
-        Some(node) if !asked.is_there => format!(" {} (no answer)", text::plain(node)),
+        Some(node) if !asked.is_there => format!(" {} (unreachable)", text::plain(node)),
         Some(node) if shell.database.is_some() => format!(" {}", text::plain(node)),
         _ => String::new(),
     };
@@ -234,12 +234,12 @@ fn keep(editor: &mut Editor<LineHelper, DefaultHistory>, file: Option<&Path>) {
 }
 
 fn broken(error: ReadlineError) -> Failure {
-    Failure::Message(format!("the terminal cannot be used: {error}"))
+    Failure::Message(format!("cannot use the terminal: {error}"))
 }
 
 /// Welcomes a person.
 fn greet() {
     let version = env!("CARGO_PKG_VERSION");
     // If the terminal is closed, the first prompt will say so.
-    writeln!(io::stdout(), "JettraDB shell {version}; help lists the commands").unwrap_or_default();
+    writeln!(io::stdout(), "JettraDB shell {version}. Type \"help\" to list the commands.").unwrap_or_default();
 }

@@ -26,7 +26,7 @@ pub enum Mode {
     Put,
     /// Read documents
     Get,
-    /// Save and read in turn
+    /// Alternate between saving and reading
     Mixed,
 }
 

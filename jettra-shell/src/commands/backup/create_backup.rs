@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "backup",
     aliases: &[],
     usage: "backup [db]",
-    help: "write a backup of a database, or of all, on the node that is asked",
+    help: "back up one database (default: all) on the connected node",
     arguments: &[Argument::Database],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -29,7 +29,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let records = async || client.backups().await.ok()?.into_iter().find_map(|one| one.records).map(Progress::Count);
     let made = with_progress("records", client.backup(database), records).await?;
     let said = format!(
-        "{}: {} as they were at revision {}, {} bytes; fetch it with: fetch backup {} <path>",
+        "{}: {} at revision {}, {} bytes; download it with: fetch backup {} <path>",
         made.file,
         counted(made.documents, "document"),
         made.rev,

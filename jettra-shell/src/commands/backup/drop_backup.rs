@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     name: "drop backup",
     aliases: &[],
     usage: "drop backup <file>",
-    help: "remove a backup from the node that has it",
+    help: "delete a backup from the node that stores it",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -20,5 +20,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [file] = exactly(arguments, &COMMAND)?;
     shell.confirm(&format!("Delete the backup {}?", text::plain(file)))?;
     shell.client.delete_backup(file).await?;
-    Ok(Report::status(format!("Removed {}", text::plain(file)), "deleted"))
+    Ok(Report::status(format!("Deleted backup {}", text::plain(file)), "deleted"))
 }

@@ -23,7 +23,7 @@ pub const COMMAND: Command = Command {
     name: "fetch backup",
     aliases: &[],
     usage: "fetch backup <file> <path>",
-    help: "copy a backup to this machine; what broke off goes on where it was",
+    help: "download a backup to this machine; an interrupted download is resumed",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -55,14 +55,17 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
                 if out.metadata().is_ok_and(|written| written.len() == 0) {
                     std::fs::remove_file(&part).unwrap_or_default();
                 } else {
-                    note(&format!("what came is kept in {part}: the same command goes on from there"));
+                    note(&format!("the partial download is in {part}; run the same command again to resume"));
                 }
                 return Err(failure);
             }
         }
     };
     std::fs::rename(&part, path).map_err(|error| file_error(path, &error))?;
-    Ok(Report::Message(format!("Wrote {bytes} bytes to {}", text::plain(path)), json!({"file": path, "bytes": bytes})))
+    Ok(Report::Message(
+        format!("Wrote {} to {}", text::counted(bytes, "byte"), text::plain(path)),
+        json!({"file": path, "bytes": bytes}),
+    ))
 }
 
 /// Writes what comes from this byte on behind what is there. Gives how much there is then.

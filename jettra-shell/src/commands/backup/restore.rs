@@ -17,11 +17,11 @@ use crate::text::{self, counted};
 pub const COMMAND: Command = Command {
     name: "restore",
     aliases: &[],
-    usage: "restore <file> <db> [from=<its name then>] [col=<one collection> [as=<new name>]] [at=<revision or time>] \
+    usage: "restore <file> <db> [from=<db in the backup>] [col=<collection> [as=<new name>]] [at=<revision or time>] \
             [ttl=false]",
-    help: "put a database out of a backup in the place of the one that is there, or one collection beside the others; at= shows it \
-           as it was before, by a backup of all; ttl=false leaves out TTL indexes, so that expired documents \
-           stay; a path with a slash is a file on this machine",
+    help: "replace a database with its copy in a backup, or with col= restore a single collection; at= restores an \
+           earlier point in time, and requires a backup of all databases; ttl=false omits TTL indexes, so that \
+           expired documents are not deleted; a file name with a slash is a local file",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -43,7 +43,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         };
     }
     if is_whole {
-        let question = format!("Put {} of the backup in the place of the one that is there?", text::plain(database));
+        let question = format!("Replace the database {} with its copy in the backup?", text::plain(database));
         shell.confirm(&question)?;
     }
     let done = if file.contains(['/', '\\']) {
@@ -57,7 +57,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let mut said = format!("Restored {} with {}", text::plain(database), counted(done.documents, "document"));
     if let Some(failed) = done.failed {
-        said += &format!("\n{} did not come over:", counted(failed, "file"));
+        said += &format!("\n{} could not be restored:", counted(failed, "file"));
         done.errors.iter().for_each(|error| said += &format!("\n  {}", text::plain(error)));
     }
     Ok(Report::Message(said, json!(done)))

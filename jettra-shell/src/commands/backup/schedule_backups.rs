@@ -13,8 +13,8 @@ pub const COMMAND: Command = Command {
     name: "schedule backups",
     aliases: &[],
     usage: "schedule backups <time>|never [keep] [s3://bucket/folder]",
-    help: "have backups of all made by themselves, say each 6h, and the newest 28 (or keep) of them kept; they are copied to a bucket if \
-           one is named",
+    help: "back up all databases at an interval such as 6h and retain the newest backups (default: 28); optionally \
+           copy each one to an S3 bucket",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

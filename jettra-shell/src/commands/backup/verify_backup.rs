@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "verify backup",
     aliases: &[],
     usage: "verify backup <file>",
-    help: "read a backup to its end, on the node that has it, and check all of it",
+    help: "check the integrity of a backup on the node that stores it",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -22,6 +22,6 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [file] = exactly(arguments, &COMMAND)?;
     let checked = with_progress("reading", shell.client.verify_backup(file), async || None).await?;
-    let said = format!("{} is whole: {}", text::plain(file), counted(checked.documents, "document"));
+    let said = format!("{} is intact: {}", text::plain(file), counted(checked.documents, "document"));
     Ok(Report::Message(said, json!(checked)))
 }

@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster demote",
     aliases: &["federated demote"],
     usage: "cluster demote <node id or url> [--dry-run]",
-    help: "make a voter a read replica, which never votes",
+    help: "demote a voter to a non-voting read replica",
     arguments: &[Argument::Node, Argument::OneOf(&["--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -15,7 +15,7 @@ pub const COMMAND: Command = Command {
     name: "cluster doctor",
     aliases: &["doctor"],
     usage: "cluster doctor",
-    help: "say what is wrong with the cluster and what to do (in a script, findings count as a failure: exit code 1)",
+    help: "diagnose cluster problems and suggest fixes (in a script, any finding sets exit code 1)",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -24,7 +24,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
     let diagnosis = shell.client.get_doctor().await?;
     if diagnosis.healthy {
-        return Ok(Report::Message("Healthy: nothing was found".into(), json!(diagnosis)));
+        return Ok(Report::Message("Healthy: no problems found".into(), json!(diagnosis)));
     }
     let mut said: Vec<String> = diagnosis.findings.iter().map(drawn).collect();
     said.push(format!("Not healthy: {}", counted(diagnosis.findings.len() as u64, "finding")));
@@ -35,9 +35,9 @@ fn drawn(finding: &Finding) -> String {
     let row = |name: &str, text: &str| vec![name.to_owned(), text.to_owned()];
     let rows = [
         row("Since (UTC)", &utc(finding.since)),
-        row("Works", &finding.works),
+        row("Still works", &finding.works),
         row("At risk", &finding.at_risk),
-        row("Next", &finding.next),
+        row("Next step", &finding.next),
     ];
-    table(&["What", &crate::text::plain(&finding.what)], &rows)
+    table(&["Problem", &crate::text::plain(&finding.what)], &rows)
 }

@@ -15,7 +15,7 @@ pub const COMMAND: Command = Command {
     name: "cluster events",
     aliases: &["cluster journal"],
     usage: "cluster events [--limit N]",
-    help: "show what happened to the cluster and who asked: the newest 20 events, oldest first (--limit 0 means all)",
+    help: "show the cluster event log: the latest 20 events by default, oldest first (--limit 0 shows all)",
     arguments: &[Argument::OneOf(&["--limit"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -28,13 +28,16 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         [] => LIMIT,
         ["--limit", number] => number
             .parse()
-            .map_err(|_| Failure::Message(format!("{number:?} is no number of events; give 0 or more")))?,
+            .map_err(|_| Failure::Message(format!("invalid limit {number:?}: expected a non-negative integer")))?,
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     let mut events = shell.client.get_cluster_events(&EventOptions::new().newest_first().limit(limit)).await?;
     events.reverse();
     Ok(Report::Table {
-        header: &["Revision", "Time (UTC)", "Kind", "Node", "By", "What"],
+        header: shell.header(
+            &["Revision", "Time (UTC)", "Kind", "Node", "By", "Message"],
+            &["Revision", "Time (UTC)", "Kind", "Node", "By", "What"],
+        ),
         rows: events.iter().map(row).collect(),
         json: json!(events),
     })

@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "federated leader",
     aliases: &["federated node-leader"],
     usage: "federated leader",
-    help: "show which node leads",
+    help: "show the current leader",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -21,7 +21,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
     let leader = shell.client.get_node_leader().await?;
     let Some(leader) = leader else {
-        return Err(Failure::Message("the cluster has no leader now; look at: cluster status".into()));
+        return Err(Failure::Message("the cluster currently has no leader; diagnose it with: cluster status".into()));
     };
     Ok(Report::Table {
         header: &["Node ID", "URL", "Status"],

@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster pause",
     aliases: &[],
     usage: "cluster pause <node id or url> [--dry-run]",
-    help: "let a node lead no more; it stays a member and votes",
+    help: "prevent a node from being the leader; it remains a voting member",
     arguments: &[Argument::Node, Argument::OneOf(&["--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

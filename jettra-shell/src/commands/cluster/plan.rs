@@ -23,24 +23,29 @@ pub async fn review(
     if shell.is_interactive && !shell.is_confirmed {
         let plan = plan.await?;
         output::print_line(&describe(&plan))?;
-        shell.confirm(if plan.allowed { "Go on?" } else { "It is refused unless it is forced. Go on?" })?;
+        shell.confirm(if plan.allowed {
+            "Continue?"
+        } else {
+            "The change will be rejected unless it is forced. Continue?"
+        })?;
     }
     Ok(None)
 }
 
 /// What a membership change would do, where it is not made.
 fn planned(plan: &ChangePlan) -> Report {
-    let verdict = if plan.allowed { "Allowed" } else { "Refused" };
-    Report::Message(format!("{verdict}: nothing was changed\n{}", describe(plan)), json!(plan))
+    let verdict = if plan.allowed { "Allowed" } else { "Rejected" };
+    Report::Message(format!("{verdict} (dry run): nothing was changed\n{}", describe(plan)), json!(plan))
 }
 
 /// The votes before and after a membership change, and why it is allowed or not.
 fn describe(plan: &ChangePlan) -> String {
     let votes = |votes: Option<Quorum>| match votes {
         Some(Quorum { voters, active, majority, failure_tolerance }) => {
-            format!("{voters} voters, {active} active, majority {majority}, may lose {failure_tolerance}")
+            let voters = text::counted(voters, "voter");
+            format!("{voters}, {active} active, majority {majority}, failure tolerance {failure_tolerance}")
         }
-        None => "not told".into(),
+        None => "unknown".into(),
     };
     let mut said = format!("before: {}\nafter:  {}", votes(plan.before), votes(plan.after));
     if let Some(reason) = &plan.reason {

@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster promote",
     aliases: &["federated promote"],
     usage: "cluster promote <node id or url> [--dry-run]",
-    help: "make a read replica a voter",
+    help: "promote a read replica to a voter",
     arguments: &[Argument::Node, Argument::OneOf(&["--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -27,7 +27,10 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     let answer = shell.client.promote(node).await?;
     let said = match answer.status.as_str() {
-        "joining" => format!("{} will vote when it has caught up; look at: cluster status", text::plain(node)),
+        "joining" => format!(
+            "{} will become a voter when it has caught up; check its progress with: cluster status",
+            text::plain(node)
+        ),
         _ => format!("Promoted {}", text::plain(node)),
     };
     Ok(Report::Message(said, json!(answer)))

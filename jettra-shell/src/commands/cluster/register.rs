@@ -19,7 +19,7 @@ pub const COMMAND: Command = Command {
     name: "cluster register",
     aliases: &["cluster add", "federated register", "federated add"],
     usage: "cluster register <url> [description] [--replica] [--dry-run]",
-    help: "add a node to the cluster; --replica: as a read replica, which never votes",
+    help: "add a node to the cluster; --replica adds it as a non-voting read replica",
     arguments: &[Argument::Any, Argument::OneOf(&["--replica", "--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -68,7 +68,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     let said = match answer.status.as_str() {
         "registered" => format!("Registered {}", text::plain(node)),
-        "joining" => format!("{} is joining; look at: cluster status", text::plain(node)),
+        "joining" => format!("{} is joining; check its progress with: cluster status", text::plain(node)),
         other => format!("{}: {}", text::plain(node), text::plain(other)),
     };
     Ok(Report::Message(said, json!(answer)))

@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster resume",
     aliases: &[],
     usage: "cluster resume <node id or url> [--dry-run]",
-    help: "end what cluster pause began",
+    help: "allow a paused node to become the leader again",
     arguments: &[Argument::Node, Argument::OneOf(&["--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

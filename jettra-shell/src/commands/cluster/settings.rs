@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "cluster settings",
     aliases: &[],
     usage: "cluster settings [<name>=<value> ...]",
-    help: "show the settings that all nodes go by, or change some",
+    help: "show or change the cluster-wide settings",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -16,7 +16,8 @@ pub const COMMAND: Command = Command {
     name: "cluster status",
     aliases: &[],
     usage: "cluster status [--watch]",
-    help: "show term, indexes and every member of the cluster, as the asked node sees them; with --watch each second anew, until Ctrl-C",
+    help: "show the term, log indexes and members as the connected node sees them; --watch refreshes every second \
+           until Ctrl-C",
     arguments: &[Argument::OneOf(&["--watch"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -55,10 +56,7 @@ async fn status(shell: &Shell) -> Result<Report, Failure> {
         known(view.feature_level)
     );
     if !view.enabled {
-        return Ok(Report::Message(
-            format!("This node is not distributed: it is a cluster of one\n{version}"),
-            json!(view),
-        ));
+        return Ok(Report::Message(format!("This node is standalone (not distributed)\n{version}"), json!(view)));
     }
     let row = |node: &NodeView| {
         let mark = if node.role == Role::Leader { " *" } else { "" };
@@ -68,7 +66,7 @@ async fn status(shell: &Shell) -> Result<Report, Failure> {
             node.status.to_string(),
             format!("{}{mark}", node.role),
             match node.joining {
-                Some(progress) => format!("has {} of {} entries", progress.entries, progress.of),
+                Some(progress) => format!("joining, at entry {} of {}", progress.entries, progress.of),
                 None => if node.voter { "yes" } else { "no" }.to_owned(),
             },
             known(node.matched_index),

@@ -15,7 +15,7 @@ pub const COMMAND: Command = Command {
     name: "cluster stop",
     aliases: &["federated stop"],
     usage: "cluster stop <node id or url> [--force] [--dry-run]",
-    help: "stop a node; it stays a member",
+    help: "shut down a node; it remains a member",
     arguments: &[Argument::Node, Argument::OneOf(&["--dry-run", "--force"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -29,8 +29,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let options = if force { MembershipOptions::new().force() } else { MembershipOptions::new() };
     let answer = shell.client.stop_with(node, &options).await?;
     let said = match answer.status.as_str() {
-        "stopped_already" => format!("{} had stopped already", text::plain(node)),
-        _ => format!("{} was told to stop", text::plain(node)),
+        "stopped_already" => format!("{} is already stopped", text::plain(node)),
+        _ => format!("{} is shutting down", text::plain(node)),
     };
     Ok(Report::Message(said, json!(answer)))
 }

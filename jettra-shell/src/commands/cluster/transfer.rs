@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster transfer",
     aliases: &[],
     usage: "cluster transfer <node id or url> [--dry-run]",
-    help: "hand leadership to a node",
+    help: "transfer leadership to a node",
     arguments: &[Argument::Node, Argument::OneOf(&["--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -26,5 +26,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(plan);
     }
     let answer = shell.client.transfer(node).await?;
-    Ok(Report::Message(format!("{} leads now", text::plain(&answer.leader_id)), json!(answer)))
+    Ok(Report::Message(format!("{} is now the leader", text::plain(&answer.leader_id)), json!(answer)))
 }

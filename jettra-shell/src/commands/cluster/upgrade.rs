@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "cluster upgrade",
     aliases: &[],
     usage: "cluster upgrade [level]",
-    help: "raise the feature level, once all nodes run a version that supports it; there is no way back",
+    help: "raise the feature level after all nodes run a version that supports it; this cannot be undone",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -23,7 +23,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         [level] => Some(level.parse().map_err(|_| Failure::Usage(COMMAND.usage))?),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
-    shell.confirm("There is no way back to programs of before. Go on?")?;
+    shell.confirm("Older server versions will no longer be able to run in this cluster. Continue?")?;
     let answer = shell.client.upgrade(level).await?;
     Ok(Report::Message(format!("The cluster is at feature level {}", answer.feature_level), json!(answer)))
 }

@@ -14,17 +14,18 @@ pub const COMMAND: Command = Command {
     name: "batch",
     aliases: &[],
     usage: "batch <json>",
-    help: "carry out several writes, all or none: [{op: 'save', db: 'shop', col: 'orders', doc: {…}}, …] with save, replace, patch, delete and check",
+    help: "apply several operations atomically: [{op: 'save', db: 'shop', col: 'orders', doc: {…}}, …]; op is save, \
+           replace, patch, delete or check",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [operations] = exactly(arguments, &COMMAND)?;
-    let operations = relaxed::checked("the operations", operations)?;
+    let operations = relaxed::checked("the list of operations", operations)?;
     let is_list = operations.trim_start().starts_with('[');
     let body = if is_list { format!(r#"{{"operations":{operations}}}"#) } else { operations.into_owned() };
     let done = shell.client.batch(body).await?;
-    let said = format!("Carried out {} at revision {}", counted(done.results.len() as u64, "operation"), done.rev);
+    let said = format!("Applied {} at revision {}", counted(done.results.len() as u64, "operation"), done.rev);
     Ok(Report::Message(said, json!(done)))
 }

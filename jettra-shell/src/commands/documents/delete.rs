@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     name: "delete",
     aliases: &[],
     usage: "delete <col> <id>",
-    help: "delete a document (its states stay in its history)",
+    help: "delete a document (its previous versions remain in its history)",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -19,8 +19,8 @@ pub const COMMAND: Command = Command {
     name: "export",
     aliases: &[],
     usage: "export <col> <file> [format=json|ndjson|csv] [filter={…}] [sort=…] [fields=…] [typed=true] [raw=true]",
-    help: "write a collection to a local file, or to standard output if the file is -; the extension gives the format, and \
-           typed=true writes CSV that imports as the same documents",
+    help: "export a collection to a local file, or to standard output if the file is -; the extension gives the \
+           format, and typed=true writes CSV that imports as the same documents",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -42,7 +42,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     let bytes = save_download(download, path).await?;
     Ok(Report::Message(
-        format!("Wrote {} bytes to {}", bytes, text::plain(path)),
+        format!("Wrote {} to {}", text::counted(bytes, "byte"), text::plain(path)),
         json!({"file": path, "bytes": bytes}),
     ))
 }

@@ -13,7 +13,7 @@ pub const COMMAND: Command = Command {
     name: "history",
     aliases: &[],
     usage: "history <col> <id>",
-    help: "list the earlier states of a document, newest first",
+    help: "list the previous versions of a document, newest first",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

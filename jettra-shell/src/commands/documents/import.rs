@@ -22,8 +22,8 @@ pub const COMMAND: Command = Command {
     usage: "import <file> <col> [format=json|ndjson|csv] [mode=upsert|insert|merge] [on_error=stop|skip] [dry_run=true] \
             [encoding=…] [delimiter=…] [decimal=point|comma] [header=<line>|none] [types=a:number,…] [key=<column>|none], \
             or import --from-url <url> [db]",
-    help: "write the documents of a local file into a collection (the extension gives the format, and the rest is detected; \
-           dry_run=true shows a preview), or copy the databases of another server, such as one of JettraDBVM",
+    help: "import a local file into a collection (the extension gives the format, and other options are detected; \
+           dry_run=true shows a preview), or copy the databases of another JettraDB or JettraDBVM server",
     arguments: &[Argument::Any, Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -75,7 +75,7 @@ fn summary(done: &ImportReport) -> String {
 
 fn preview(done: &ImportReport) -> String {
     let mut lines = vec![format!(
-        "Nothing was written. {} would be, {} of them there already",
+        "Dry run: nothing was written. Would import {} ({} already stored)",
         counted(done.count, "document"),
         done.existing
     )];

@@ -20,8 +20,8 @@ const OWN: [&str; 2] = ["_engine", "_info"];
 const RULES: &str = "_rules";
 
 /// What is told of a server that wants to know who asks.
-const LOGIN: &str = "asks who you are; give it a name, with url, user and password, in the file that jettra-shell \
-    config begins, and import --from-url <name>";
+const LOGIN: &str = "requires authentication; add a named connection with its url, user and password to config.toml \
+                     (jettra-shell config prints an example), then run: import --from-url <name>";
 
 /// What has come over.
 #[derive(Default)]
@@ -76,7 +76,7 @@ pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report,
         counted(databases, "database")
     );
     if failed > 0 {
-        said += &format!("; {} did not come over", counted(failed, "document"));
+        said += &format!("; {} could not be copied", counted(failed, "document"));
     }
     let json = json!({"databases": databases, "collections": collections, "documents": documents, "failed": failed});
     Ok(if failed > 0 { Report::Problem(said, json) } else { Report::Message(said, json) })
@@ -92,7 +92,7 @@ async fn copy(
     for index in there.get_indexes(database, collection).await? {
         let made = shell.client.create_index(database, collection, &paths(&index), &options(&index)).await;
         if let Err(error) = made {
-            output::note(&format!("{place}: the index on {}: {error}", text::plain(&index.field)));
+            output::note(&format!("{place}: cannot create the index on {}: {error}", text::plain(&index.field)));
         }
     }
     let directory = tempfile::tempdir()?;

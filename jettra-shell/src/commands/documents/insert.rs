@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "insert",
     aliases: &[],
     usage: "insert <col> <json>",
-    help: "save a document (its _id names it; a fresh one is made if there is none)",
+    help: "save a document under its _id, which is generated if it is missing",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

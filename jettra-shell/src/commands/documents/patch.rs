@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "patch",
     aliases: &[],
     usage: "patch <col> <id> <json>",
-    help: "change parts of a document (JSON merge patch; null removes a field)",
+    help: "update fields of a document (JSON merge patch; null removes a field)",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     name: "revert",
     aliases: &[],
     usage: "revert <col> <id> <version>",
-    help: "make an earlier state of a document its state again",
+    help: "restore a previous version of a document",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

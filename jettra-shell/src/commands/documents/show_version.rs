@@ -10,7 +10,7 @@ pub const COMMAND: Command = Command {
     name: "show version",
     aliases: &[],
     usage: "show version <col> <id> <version>",
-    help: "show an earlier state of a document",
+    help: "show a previous version of a document",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "update",
     aliases: &[],
     usage: "update <col> <id> <json>",
-    help: "replace a document, or create it under this id",
+    help: "replace a document, or create it with this id",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

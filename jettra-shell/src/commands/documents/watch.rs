@@ -15,7 +15,7 @@ pub const COMMAND: Command = Command {
     name: "watch",
     aliases: &[],
     usage: "watch <col>",
-    help: "print every change of a collection from now on, a line each, until Ctrl-C",
+    help: "print each new change to a collection, one per line, until Ctrl-C",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -28,6 +28,8 @@ fn format_of(name: &str) -> Result<&'static str, Failure> {
         Some("json") => Ok("json"),
         Some("ndjson" | "jsonl") => Ok("ndjson"),
         Some("csv") => Ok("csv"),
-        _ => Err(Failure::Message("the file's name does not say its format; add format=json, ndjson or csv".into())),
+        _ => Err(Failure::Message(
+            "cannot determine the format from the file name; add format=json, format=ndjson or format=csv".into(),
+        )),
     }
 }

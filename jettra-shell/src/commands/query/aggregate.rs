@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "aggregate",
     aliases: &[],
     usage: "aggregate <col> [pipeline]",
-    help: "show what a pipeline makes of a collection, such as [{$sortByCount: '$city'}] (stages as in MongoDB)",
+    help: "run a MongoDB-style aggregation pipeline, such as [{$sortByCount: '$city'}]",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -65,5 +65,6 @@ impl<'a> Query<'a> {
 }
 
 fn number(text: &str) -> Result<u64, Failure> {
-    text.parse().map_err(|_| Failure::Message(format!("{text:?} is no number of documents; give 0 or more")))
+    text.parse()
+        .map_err(|_| Failure::Message(format!("invalid limit or offset {text:?}: expected a non-negative integer")))
 }

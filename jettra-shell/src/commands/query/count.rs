@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "count",
     aliases: &[],
     usage: "count <col> [filter]",
-    help: "count the documents of a collection, or those that pass a filter",
+    help: "count the documents in a collection, or those that match a filter",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

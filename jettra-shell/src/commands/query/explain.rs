@@ -15,8 +15,8 @@ use crate::text::{self, counted};
 pub const COMMAND: Command = Command {
     name: "explain",
     aliases: &[],
-    usage: "explain <what find takes, or a query such as SELECT ...>",
-    help: "show how a query is answered: the plan, the indexes that were weighed and why, and what it took",
+    usage: "explain <arguments of find, or a query such as SELECT ...>",
+    help: "show a query's plan, the indexes that were considered and execution statistics",
     arguments: &[Argument::Collection, Argument::OneOf(OPTIONS)],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -55,7 +55,7 @@ pub fn report(explanation: &Explanation) -> Report {
     let mut said = String::new();
     stage(&explanation.plan, "", "", &mut said);
     let Explanation { keys_examined, documents_examined, returned, sort_in_memory, ms, revision, .. } = explanation;
-    let sorted = if *sort_in_memory { ", put in order in memory" } else { "" };
+    let sorted = if *sort_in_memory { ", sorted in memory" } else { "" };
     let figures = format!(
         "Read {} and {} for {}{sorted}, in {ms:.1} ms at revision {revision}",
         counted(*keys_examined, "index key"),
@@ -69,7 +69,7 @@ pub fn report(explanation: &Explanation) -> Report {
     };
     if !explanation.candidates.is_empty() {
         let rows: Vec<Vec<String>> = explanation.candidates.iter().map(row).collect();
-        said = format!("{said}\n{}", table(&["Index", "Taken", "Why"], &rows));
+        said = format!("{said}\n{}", table(&["Index", "Used", "Reason"], &rows));
     }
     if let Some(advice) = &explanation.advice {
         said = format!("{said}\nAdvice: {}", text::wrapped(&text::plain(advice), 80, "Advice: ".len()));
@@ -124,15 +124,15 @@ fn ranges(paths: &Value) -> String {
 /// The node's codes in words; it says some reasons in words itself.
 fn reason(why: &str) -> &str {
     match why {
-        "no_condition" => "the query has no condition on its paths",
-        "not_first_path" => "the query has no condition on its first path",
-        "not_ready" => "it is not ready",
-        "sparse_would_miss" => "it leaves out documents that the query wants (sparse)",
-        "filter_not_implied" => "it leaves out documents that the query wants (filter)",
-        "fewer_equalities" => "another one serves more of the conditions",
-        "does_not_sort" => "it does not give the order",
-        "hint_names_other" => "the hint names another one",
-        "array_bounds" => "its arrays do not serve both bounds of a range",
+        "no_condition" => "the query has no condition on its fields",
+        "not_first_path" => "the query has no condition on its first field",
+        "not_ready" => "the index is not ready",
+        "sparse_would_miss" => "the sparse index omits possible matches",
+        "filter_not_implied" => "the query does not imply the index's filter",
+        "fewer_equalities" => "another index covers more conditions",
+        "does_not_sort" => "the index does not provide the sort order",
+        "hint_names_other" => "the hint names another index",
+        "array_bounds" => "array values prevent using both range bounds",
         words => words,
     }
 }

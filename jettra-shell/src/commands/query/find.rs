@@ -12,8 +12,8 @@ pub const COMMAND: Command = Command {
     name: "find",
     aliases: &[],
     usage: "find <col> [filter] [--sort S] [--fields F] [--limit N] [--offset N] [--hint INDEX] [--explain]",
-    help: "list documents that pass a filter such as {born: {$lt: 1900}}, in _id order unless sorted (born:desc,name), \
-           100 unless a limit is given (0 means all)",
+    help: "list the documents that match a filter such as {born: {$lt: 1900}}; sorted by _id unless --sort is given \
+           (born:desc,name), and limited to 100 unless --limit is given (0 means all)",
     arguments: &[Argument::Collection, Argument::OneOf(OPTIONS)],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -40,7 +40,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if !query.has_limit && found.len() > SHOWN {
         found.truncate(SHOWN);
         let next = query.offset + SHOWN as u64;
-        output::note(&format!("there are more: --offset {next} goes on, and --limit 0 shows all"));
+        output::note(&format!("more documents match; use --offset {next} for the next page, or --limit 0 for all"));
     }
     Ok(Report::Documents(found))
 }

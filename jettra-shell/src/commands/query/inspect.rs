@@ -30,8 +30,10 @@ pub fn warning(query: &str) -> Option<&'static str> {
     let mut actions = methods(query);
     actions.push(&verb);
     actions.into_iter().find_map(|action| match action {
-        "delete" | "drop" | "dropIndex" | "deleteMany" | "deleteOne" | "remove" => Some("It deletes what it names."),
-        "update" | "updateMany" | "updateOne" | "replaceOne" => Some("It changes the documents that it matches."),
+        "delete" | "drop" | "dropIndex" | "deleteMany" | "deleteOne" | "remove" => Some("This statement deletes data."),
+        "update" | "updateMany" | "updateOne" | "replaceOne" => {
+            Some("This statement modifies the documents that it matches.")
+        }
         _ => None,
     })
 }

@@ -17,7 +17,7 @@ pub const COMMAND: Command = Command {
     name: "sql",
     aliases: &[],
     usage: "[sql] <SELECT ..., FIND IN ..., db.<col>.find(...), ...>",
-    help: "run SQL, JQL or what is typed in mongosh; the word sql may be left out",
+    help: "run a SQL, JQL or mongosh statement; the word sql is optional",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -28,7 +28,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Err(Failure::Usage(COMMAND.usage));
     }
     if let Some(warning) = inspect::warning(query) {
-        shell.confirm(&format!("{warning} Go on?"))?;
+        shell.confirm(&format!("{warning} Continue?"))?;
     }
     let output = shell.client.command_with(shell.database()?, query, &[], &shell.reading()).await;
     let output = output.map_err(|error| with_line_hint(Failure::in_text(error, query), query))?;

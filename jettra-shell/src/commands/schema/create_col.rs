@@ -10,7 +10,7 @@ pub const COMMAND: Command = Command {
     name: "create col",
     aliases: &["create collection"],
     usage: "create col <name>",
-    help: "create a collection in the database in use (it may exist already)",
+    help: "create a collection in the current database if it does not exist",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

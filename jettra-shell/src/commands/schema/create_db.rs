@@ -10,7 +10,7 @@ pub const COMMAND: Command = Command {
     name: "create db",
     aliases: &["create database"],
     usage: "create db <name>",
-    help: "create a database (it may exist already; a word 'engine' and its name may follow and say nothing)",
+    help: "create a database if it does not exist (a trailing 'engine <name>' is accepted and ignored)",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -18,7 +18,7 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let name = match arguments {
         [name, word, _] if word.eq_ignore_ascii_case("engine") => {
-            output::note("there is one engine for every database; which one was asked for makes no difference");
+            output::note("the engine name is ignored: all databases use the same storage engine");
             name
         }
         _ => exactly::<1>(arguments, &COMMAND)?[0],

@@ -19,8 +19,8 @@ pub const COMMAND: Command = Command {
     name: "create index",
     aliases: &[],
     usage: "create index <col> <paths> [--unique] [--sparse] [--name N] [--expire SECONDS] [--filter F]",
-    help: "make an index on paths such as email or city,born:desc; --expire deletes documents so long after the time at \
-           the path",
+    help: "create an index on fields such as email or city,born:desc; --expire creates a TTL index, which deletes \
+           each document that many seconds after the time in the field",
     arguments: &[
         Argument::Collection,
         Argument::Any,
@@ -85,7 +85,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let (collection, paths) = (text::plain(collection), text::plain(paths));
     let said = match answer.status.as_str() {
         "building" => {
-            format!("The index on {paths} is being built; see how far it is with: show indexes {collection}")
+            format!("The index on {paths} is being built; check its progress with: show indexes {collection}")
         }
         _ => format!("Created the index on {paths}"),
     };
@@ -94,6 +94,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 fn seconds(text: &str) -> Result<Duration, Failure> {
-    let wrong = |_| Failure::Message(format!("{text:?} is no number of seconds; give 0 or more"));
+    let wrong = |_| Failure::Message(format!("invalid number of seconds {text:?}: expected a non-negative integer"));
     text.parse().map(Duration::from_secs).map_err(wrong)
 }

@@ -11,14 +11,14 @@ pub const COMMAND: Command = Command {
     name: "drop db",
     aliases: &[],
     usage: "drop db <name>",
-    help: "delete a database and everything in it",
+    help: "delete a database and all its collections",
     arguments: &[Argument::Database],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
-    shell.confirm(&format!("Delete the database {} and all that is in it?", text::plain(name)))?;
+    shell.confirm(&format!("Delete the database {} and all its data?", text::plain(name)))?;
     shell.client.delete_database(checked_name(name)?).await?;
     if shell.database.as_deref() == Some(name) {
         shell.database = None;

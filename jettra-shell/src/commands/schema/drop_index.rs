@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     name: "drop index",
     aliases: &[],
     usage: "drop index <col> <name>",
-    help: "delete an index; the documents stay",
+    help: "delete an index; the documents are not affected",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

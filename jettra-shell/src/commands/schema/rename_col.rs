@@ -10,7 +10,7 @@ pub const COMMAND: Command = Command {
     name: "rename col",
     aliases: &["rename collection"],
     usage: "rename col <old> <new>",
-    help: "rename a collection of the database in use",
+    help: "rename a collection in the current database",
     arguments: &[Argument::Collection, Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "show collections",
     aliases: &["show cols"],
     usage: "show collections [db]",
-    help: "list the collections of the database in use, or of another",
+    help: "list the collections of a database (default: the current one)",
     arguments: &[Argument::Database],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

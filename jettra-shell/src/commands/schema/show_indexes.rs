@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "show indexes",
     aliases: &["show index"],
     usage: "show indexes <col>",
-    help: "list the indexes of a collection beside that by _id, and how far they are",
+    help: "list a collection's secondary indexes and their build progress",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -26,7 +26,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let mut said = table(&["Name", "Paths", "Kind", "Entries", "State"], &rows);
     for index in &indexes {
         if let Some(error) = &index.error {
-            let told = format!("{} failed: {error}; mend them, drop it, and make it anew", index.name);
+            let told = format!("{} failed: {error}; fix the documents, then drop and recreate the index", index.name);
             said = format!("{said}\n{}", text::wrapped(&text::plain(&told), 80, 2));
         }
     }

@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "begin",
     aliases: &["begin transaction", "begin work", "start transaction"],
     usage: "begin",
-    help: "begin a transaction: what follows is seen by nobody else until commit",
+    help: "begin a transaction; other clients cannot see its writes until commit",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -20,7 +20,7 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
     if shell.transaction.is_some() {
-        return Err(Failure::Message("a transaction is under way; commit or rollback first".into()));
+        return Err(Failure::Message("a transaction is already in progress; commit or roll it back first".into()));
     }
     let transaction = shell.client.begin().await?;
     let rev = transaction.rev();

@@ -13,7 +13,7 @@ pub const COMMAND: Command = Command {
     name: "commit",
     aliases: &["commit transaction", "commit work"],
     usage: "commit",
-    help: "carry the transaction out, if nothing that it read has changed",
+    help: "commit the transaction; fails with a conflict if data that it read has changed",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -21,9 +21,7 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
     if shell.discard_failed_transaction().await {
-        return Err(Failure::Message(
-            "the transaction has failed and was rolled back; nothing of it is written".into(),
-        ));
+        return Err(Failure::Message("the transaction failed and was rolled back; nothing was written".into()));
     }
     let transaction = shell.transaction()?;
     match transaction.commit().await {

@@ -19,7 +19,7 @@ pub const COMMAND: Command = Command {
     name: "connect",
     aliases: &["connect node", "connect federated"],
     usage: "connect [url]",
-    help: "connect to a node (http://localhost:8080 if no URL is given)",
+    help: "connect to a node by URL, or to a cluster named in config.toml (default: http://localhost:8080)",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -58,7 +58,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     if stranger {
         output::note(
-            "this is no known member of the cluster you were logged in to, so user and password were left out; log in with: login <user>",
+            "this node is not a known member of the previous cluster, so your credentials were not sent; \
+             log in with: login <user>",
         );
     }
     shell.transaction = None;

@@ -10,7 +10,7 @@ pub const COMMAND: Command = Command {
     name: "exit",
     aliases: &["quit"],
     usage: "exit",
-    help: "leave the shell",
+    help: "exit the shell",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

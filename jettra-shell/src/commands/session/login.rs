@@ -13,7 +13,7 @@ pub const COMMAND: Command = Command {
     name: "login",
     aliases: &[],
     usage: "login [user [password]]",
-    help: "say who you are (the password is asked for if it is not given)",
+    help: "log in; prompts for the password if it is omitted",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -42,5 +42,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 async fn ask(user: &str) -> Result<String, Failure> {
     let user = user.to_owned();
     let asked = tokio::task::spawn_blocking(move || password_for(&user));
-    asked.await.map_err(|_| Failure::Message("the password was not read".into()))?
+    asked.await.map_err(|_| Failure::Message("cannot read the password".into()))?
 }

@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "logout",
     aliases: &[],
     usage: "logout",
-    help: "end the session of login on every node, and forget user and password",
+    help: "revoke the session's token on every node and discard the credentials",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -10,7 +10,7 @@ pub const COMMAND: Command = Command {
     name: "rollback",
     aliases: &["rollback transaction", "rollback work"],
     usage: "rollback",
-    help: "end the transaction without a trace",
+    help: "abort the transaction and discard its writes",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

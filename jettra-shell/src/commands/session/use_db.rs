@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "use",
     aliases: &[],
     usage: "use <db>",
-    help: "choose the database that the other commands work on",
+    help: "set the current database",
     arguments: &[Argument::Database],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

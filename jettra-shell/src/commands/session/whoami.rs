@@ -13,7 +13,7 @@ pub const COMMAND: Command = Command {
     name: "whoami",
     aliases: &[],
     usage: "whoami",
-    help: "tell as whom the cluster knows you, and what you may do",
+    help: "show the current user, with its role and databases",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

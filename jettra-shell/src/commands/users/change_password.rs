@@ -11,7 +11,8 @@ pub const COMMAND: Command = Command {
     name: "change password",
     aliases: &[],
     usage: "change password",
-    help: "change your own password; both are asked for, or taken from JETTRA_PASSWORD and JETTRA_NEW_PASSWORD",
+    help: "change your own password; prompts for the old and new passwords unless JETTRA_PASSWORD and \
+           JETTRA_NEW_PASSWORD are set",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -20,7 +21,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
     let user = shell.client.whoami().await?.username;
     let old = std::env::var("JETTRA_PASSWORD").map_or_else(|_| password_for(&user), Ok)?;
-    let new = new_password("the same user from now on")?;
+    let new = new_password(&user)?;
     shell.client.change_password(&old, &new).await?;
     shell.settings.credentials = Some((user, new));
     Ok(Report::status("Changed the password", "changed"))

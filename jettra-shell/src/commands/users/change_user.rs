@@ -14,7 +14,8 @@ pub const COMMAND: Command = Command {
     name: "change user",
     aliases: &[],
     usage: "change user <name> [role=<reader|writereader|owner|admin>] [dbs=<db,…>] [password]",
-    help: "change what a user may do (dbs=* is all databases), or the password, which is asked for or taken from JETTRA_NEW_PASSWORD",
+    help: "change a user's role, databases (dbs=* means all) or password; prompts for the password unless \
+           JETTRA_NEW_PASSWORD is set",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

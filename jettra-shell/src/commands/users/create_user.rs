@@ -3,7 +3,7 @@
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
 use crate::output::Report;
-use crate::shell::{Shell, password_for};
+use crate::shell::{Shell, new_password_for};
 use crate::text;
 
 /// Makes a user.
@@ -11,7 +11,8 @@ pub const COMMAND: Command = Command {
     name: "create user",
     aliases: &[],
     usage: "create user <name> <reader|writereader|owner|admin> [db…]",
-    help: "make a user for these databases, or for all; the password is asked for, or taken from JETTRA_NEW_PASSWORD",
+    help: "create a user with access to the given databases (default: all); prompts for the password unless \
+           JETTRA_NEW_PASSWORD is set",
     arguments: &[Argument::Any, Argument::OneOf(&["reader", "writereader", "owner", "admin"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -26,5 +27,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
 /// The password that a user is to have: from `JETTRA_NEW_PASSWORD`, or asked for.
 pub(super) fn new_password(name: &str) -> Result<String, Failure> {
-    std::env::var("JETTRA_NEW_PASSWORD").map_or_else(|_| password_for(name), Ok)
+    std::env::var("JETTRA_NEW_PASSWORD").map_or_else(|_| new_password_for(name), Ok)
 }

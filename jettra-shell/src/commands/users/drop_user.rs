@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     name: "drop user",
     aliases: &[],
     usage: "drop user <name>",
-    help: "remove a user; tokens and streams end",
+    help: "delete a user, revoke their tokens and close their streams",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -20,5 +20,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
     shell.confirm(&format!("Delete the user {}?", text::plain(name)))?;
     shell.client.delete_user(name).await?;
-    Ok(Report::status(format!("Removed user {}", text::plain(name)), "deleted"))
+    Ok(Report::status(format!("Deleted user {}", text::plain(name)), "deleted"))
 }

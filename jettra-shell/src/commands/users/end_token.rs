@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     name: "end token",
     aliases: &["tokens end", "logins end"],
     usage: "end token <id>",
-    help: "end the login with this id, on every node; the id all ends every login, and replaces the key that signs them",
+    help: "revoke a login token on every node; the id all revokes every token and rotates the signing key",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -20,8 +20,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [id] = exactly(arguments, &COMMAND)?;
     shell.client.end_login(id).await?;
     let said = match id {
-        "all" => "Ended all logins; tokens are signed with a new key".to_owned(),
-        id => format!("Ended the login {}", text::plain(id)),
+        "all" => "Revoked all tokens and rotated the signing key".to_owned(),
+        id => format!("Revoked token {}", text::plain(id)),
     };
     Ok(Report::status(said, "ended"))
 }

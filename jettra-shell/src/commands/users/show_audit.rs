@@ -15,7 +15,8 @@ pub const COMMAND: Command = Command {
     name: "show audit",
     aliases: &["audit"],
     usage: "show audit [--limit N]",
-    help: "show who changed users, databases, indexes, rules, settings or the cluster: the newest 20 entries, oldest first",
+    help: "show the audit log of changes to users, databases, indexes, rules, settings and the cluster: the latest 20 \
+           entries by default, oldest first",
     arguments: &[Argument::OneOf(&["--limit"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -39,7 +40,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         [] => LIMIT,
         ["--limit", number] => number
             .parse()
-            .map_err(|_| Failure::Message(format!("{number:?} is no number of entries; give 0 or more")))?,
+            .map_err(|_| Failure::Message(format!("invalid limit {number:?}: expected a non-negative integer")))?,
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     let newest = shell.reading();
@@ -47,9 +48,14 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let found = shell.client.query_documents("_system", "_audit", &newest).await?;
     let entries: Result<Vec<Entry>, _> =
         found.iter().rev().map(|document| serde_json::from_str(document.as_str())).collect();
-    let entries = entries.map_err(|error| Failure::Message(format!("an entry is of another version: {error}")))?;
+    let entries = entries.map_err(|error| {
+        Failure::Message(format!("cannot parse an audit entry, which another server version may have written: {error}"))
+    })?;
     Ok(Report::Table {
-        header: &["Time (UTC)", "User", "From", "Node", "What", "Of what", "Outcome"],
+        header: shell.header(
+            &["Time (UTC)", "User", "Address", "Node", "Action", "Target", "Outcome"],
+            &["Time (UTC)", "User", "From", "Node", "What", "Of what", "Outcome"],
+        ),
         rows: entries.iter().map(row).collect(),
         json: json!(entries),
     })

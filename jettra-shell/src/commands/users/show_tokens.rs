@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "show tokens",
     aliases: &["tokens", "logins"],
     usage: "show tokens",
-    help: "show who is logged in, newest first; end token ends one",
+    help: "list the active login tokens, newest first",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -23,7 +23,10 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
     let logins = shell.client.logins().await?;
     Ok(Report::Table {
-        header: &["Id", "User", "Role", "Since (UTC)", "Ends unless used (UTC)", "Ends (UTC)", "This one"],
+        header: shell.header(
+            &["Id", "User", "Role", "Issued (UTC)", "Expires if idle (UTC)", "Expires (UTC)", "Current"],
+            &["Id", "User", "Role", "Since (UTC)", "Ends unless used (UTC)", "Ends (UTC)", "This one"],
+        ),
         rows: logins.iter().map(row).collect(),
         json: json!(logins),
     })

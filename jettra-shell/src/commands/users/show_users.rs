@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "show users",
     aliases: &["users"],
     usage: "show users",
-    help: "list the users and what they may do",
+    help: "list the users with their roles and databases",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
