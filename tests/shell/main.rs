@@ -12,6 +12,7 @@ mod demo;
 mod files;
 mod queries;
 mod query_requests;
+mod reference;
 mod replay;
 mod script;
 mod statements;

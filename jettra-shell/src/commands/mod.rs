@@ -171,31 +171,6 @@ mod tests {
         assert_eq!(unknown(&["xyzzy"]), r#"unknown command "xyzzy"; list the commands with: help"#);
     }
 
-    /// `docs/shell.md`: what it says of itself, and the table of commands.
-    fn manual() -> String {
-        let (before, _) = include_str!("../../../docs/shell.md").split_once(BEGIN).unwrap_or_default();
-        let plain = |text: &str| text.replace('|', "\\|").replace('<', "&lt;");
-        let row = |command: &Command| {
-            let also: Vec<String> = command.aliases.iter().map(|alias| format!("`{alias}`")).collect();
-            let also = if also.is_empty() { String::new() } else { format!("; also {}", also.join(", ")) };
-            format!("| `{}` | {}{also} |\n", command.usage.replace('|', "\\|"), plain(command.help))
-        };
-        format!("{before}{BEGIN}| | |\n|---|---|\n{}", TABLE.iter().map(row).collect::<String>())
-    }
-
-    /// What stands before the table.
-    const BEGIN: &str = "## Commands\n\n";
-
-    #[test]
-    fn the_manual_has_every_command() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/shell.md");
-        if std::env::var_os("JETTRA_WRITE_EXPECTED").is_some() {
-            std::fs::write(path, manual()).unwrap();
-        }
-        let there = std::fs::read_to_string(path).unwrap();
-        assert!(there == manual(), "run this test once with JETTRA_WRITE_EXPECTED=1 and look at the change");
-    }
-
     #[test]
     fn the_table_is_in_order() {
         for command in TABLE {
