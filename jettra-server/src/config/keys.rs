@@ -49,43 +49,43 @@ keys! {
     HOST = "Host", "JETTRA_HOST", Some("host"), Kind::Text,
         "Address or host name to listen on [default: 0.0.0.0]";
     PORT = "Port", "JETTRA_PORT", Some("port"), Kind::Number(1..=65_535),
-        "Port for clients, nodes, UI and probes [default: 8080]";
+        "Port for clients, other nodes, the web UI and probes [default: 8080]";
     DATA_DIR = "DataDir", "JETTRA_DATA_DIR", Some("data-dir"), Kind::Text,
-        "Directory of all data, relative to the working directory [default: data]";
+        "Data directory; a relative path starts at the working directory [default: data]";
     BACKUP_DIR = "BackupDir", "JETTRA_BACKUP_DIR", Some("backup-dir"), Kind::Text,
-        "Directory of this node's backups, best on another disk [default: backups in DataDir]";
+        "Directory for this node's backups, preferably on another disk [default: backups in DataDir]";
     DISTRIBUTED = "distributed", "JETTRA_DISTRIBUTED", Some("distributed"), Kind::Switch,
-        "Be a member of a cluster [default: false]";
+        "Run as a member of a cluster instead of a standalone node [default: false]";
     NODE_ID = "NodeID", "JETTRA_NODE_ID", Some("node-id"), Kind::Text,
-        "The node's unique name [default: made at the first start and kept]";
+        "Unique name of this node [default: generated at the first start]";
     BOOTSTRAP = "Bootstrap", "JETTRA_BOOTSTRAP", Some("bootstrap"), Kind::Switch,
-        "Begin a new cluster; true on exactly one node [default: false]";
+        "Create a new cluster if the data directory is empty; set it on exactly one node [default: false]";
     VOTER = "Voter", "JETTRA_VOTER", Some("voter"), Kind::Switch,
-        "Be a voter when registered by Peers; false: a read replica, which never votes [default: true]";
+        "Join through Peers as a voter; false joins as a read replica [default: true]";
     PEERS = "Peers", "JETTRA_PEERS", Some("peers"), Kind::List,
-        "URLs of nodes to ask for registration [default: none]";
+        "URLs of nodes through which this node joins the cluster [default: none]";
     ADVERTISE_URL = "AdvertiseUrl", "JETTRA_ADVERTISE_URL", Some("advertise-url"), Kind::Text,
-        "URL where clients and other nodes reach this node [default: from Host and Port]";
+        "URL at which clients and other nodes reach this node [default: derived from Host and Port]";
     ADMIN_PASSWORD = "AdminPassword", "JETTRA_ADMIN_PASSWORD", None, Kind::Secret,
-        "The administrator's first password";
+        "Initial password of the user admin, 8 to 1024 bytes";
     CLUSTER_SECRET = "ClusterSecret", "JETTRA_CLUSTER_SECRET", None, Kind::Secret,
-        "What nodes prove to each other, the same on all; 16 bytes or more";
+        "Shared secret that authenticates nodes to each other, at least 16 bytes";
     CLUSTER_SECRET_BEFORE = "ClusterSecretBefore", "JETTRA_CLUSTER_SECRET_BEFORE", None, Kind::Secret,
-        "The ClusterSecret before, taken as well while it is changed on one node after the other [default: none]";
+        "Previous cluster secret, still accepted during a rolling secret rotation [default: none]";
     TLS_CERT = "TlsCert", "JETTRA_TLS_CERT", Some("tls-cert"), Kind::Text,
-        "PEM file of this node's certificate: with it the port speaks TLS only [default: none]";
+        "PEM file with this node's certificate chain; if set, the port accepts only TLS [default: none]";
     TLS_KEY = "TlsKey", "JETTRA_TLS_KEY", Some("tls-key"), Kind::Text,
-        "PEM file of its key [default: key.pem beside TlsCert]";
+        "PEM file with the private key of TlsCert [default: key.pem beside TlsCert]";
     TLS_CA = "TlsCa", "JETTRA_TLS_CA", Some("tls-ca"), Kind::Text,
-        "PEM file of the authorities that other nodes' certificates must be of [default: ca.pem beside TlsCert, else the system's]";
+        "PEM file with the CA certificates that verify other nodes [default: ca.pem beside TlsCert, or the system's CAs]";
     TLS_CLIENT_AUTH = "TlsClientAuth", "JETTRA_TLS_CLIENT_AUTH", Some("tls-client-auth"), Kind::Switch,
-        "Take connections only from who shows a certificate of TlsCa [default: false]";
+        "Require every client to present a certificate signed by TlsCa (mutual TLS) [default: false]";
     ALLOWED_HOSTS = "AllowedHosts", "JETTRA_ALLOWED_HOSTS", Some("allowed-hosts"), Kind::List,
-        "Further Host headers to accept, as name or name:port [default: none]";
+        "Additional Host header values to accept, as name or name:port [default: none]";
     TRUSTED_PROXIES = "TrustedProxies", "JETTRA_TRUSTED_PROXIES", Some("trusted-proxies"), Kind::List,
-        "Addresses of proxies whose X-Forwarded-For says who a client is [default: none]";
+        "Addresses of proxies whose X-Forwarded-For header identifies the client [default: none]";
     METRICS_PUBLIC = "MetricsPublic", "JETTRA_METRICS_PUBLIC", Some("metrics-public"), Kind::Switch,
-        "Let other machines read the metrics without credentials [default: false]";
+        "Allow other machines to read the metrics without credentials [default: false]";
     HEARTBEAT_MS = "HeartbeatMs", "JETTRA_HEARTBEAT_MS", Some("heartbeat-ms"), Kind::Number(5..=MS_MAX),
         "Raft heartbeat interval in milliseconds; must exceed the round trip between nodes [default: 250]";
     ELECTION_MIN_MS = "ElectionMinMs", "JETTRA_ELECTION_MIN_MS", Some("election-min-ms"), Kind::Number(10..=MS_MAX),
@@ -93,37 +93,37 @@ keys! {
     ELECTION_MAX_MS = "ElectionMaxMs", "JETTRA_ELECTION_MAX_MS", Some("election-max-ms"), Kind::Number(10..=MS_MAX),
         "Maximum election timeout in milliseconds; unset timings are derived from those that are set [default: 1600]";
     INACTIVE_AFTER_MS = "InactiveAfterMs", "JETTRA_INACTIVE_AFTER_MS", Some("inactive-after-ms"), Kind::Number(100..=MS_MAX),
-        "Silence after which a member counts as INACTIVE [default: 3000]";
+        "Show a member as INACTIVE after this many milliseconds without contact [default: 3000]";
     REQUEST_TIMEOUT_MS = "RequestTimeoutMs", "JETTRA_REQUEST_TIMEOUT_MS", Some("request-timeout-ms"), Kind::Number(100..=MS_MAX),
-        "How long a request may take that names no timeout [default: 10000]";
+        "Timeout in milliseconds for requests that do not specify one [default: 10000]";
     SEND_TIMEOUT_MS = "SendTimeoutMs", "JETTRA_SEND_TIMEOUT_MS", Some("send-timeout-ms"), Kind::Number(100..=MS_MAX),
-        "How long a client may take nothing of its answer before it is cut off [default: 30000]";
+        "Close a connection if the client reads no response data for this many milliseconds [default: 30000]";
     MAX_BODY_BYTES = "MaxBodyBytes", "JETTRA_MAX_BODY_BYTES", Some("max-body-bytes"), Kind::Number(1_024..=1 << 30),
-        "Longest request body [default: 16777216]";
+        "Maximum size of a request body in bytes [default: 16777216]";
     MAX_CONNECTIONS = "MaxConnections", "JETTRA_MAX_CONNECTIONS", Some("max-connections"), Kind::Number(16..=1_000_000),
-        "Connections served at once [default: 1000]";
+        "Maximum number of concurrent connections [default: 1000]";
     MAX_CONNECTIONS_PER_ADDRESS = "MaxConnectionsPerAddress", "JETTRA_MAX_CONNECTIONS_PER_ADDRESS", Some("max-connections-per-address"), Kind::Number(1..=1_000_000),
-        "Connections from one other machine [default: half of MaxConnections]";
+        "Maximum number of concurrent connections from one remote address [default: half of MaxConnections]";
     MAX_IN_FLIGHT_BYTES = "MaxInFlightBytes", "JETTRA_MAX_IN_FLIGHT_BYTES", Some("max-in-flight-bytes"), Kind::Number(1_024..=BYTES_MAX),
-        "Bytes of requests under way before writes get `busy` [default: 67108864]";
+        "Memory for in-flight requests in bytes; beyond it, writes fail with `busy` [default: 67108864]";
     MAX_ANSWER_BYTES = "MaxAnswerBytes", "JETTRA_MAX_ANSWER_BYTES", Some("max-answer-bytes"), Kind::Number(1_024..=BYTES_MAX),
-        "Bytes of answers under way before reads get `busy` [default: 134217728]";
+        "Memory for in-flight responses in bytes; beyond it, reads fail with `busy` [default: 134217728]";
     STORAGE_ENGINE = "StorageEngine", "JETTRA_STORAGE_ENGINE", Some("storage-engine"), Kind::Text,
-        "What documents are stored with in a new data directory: fjall or sled; an existing one keeps its own [default: fjall]";
+        "Storage engine of a new data directory, fjall or sled; an existing directory keeps its engine [default: fjall]";
     CACHE_BYTES = "CacheBytes", "JETTRA_CACHE_BYTES", Some("cache-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Memory for cached documents, beside what the system caches of their files [default: 25165824]";
+        "Size of the document cache in bytes, in addition to the operating system's page cache [default: 25165824]";
     WRITE_BUFFER_BYTES = "WriteBufferBytes", "JETTRA_WRITE_BUFFER_BYTES", Some("write-buffer-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Memory for documents that were written and are not in the store on disk yet [default: 67108864]";
+        "Size in bytes of the buffer that holds writes until the next checkpoint [default: 67108864]";
     LOG_RETAIN_ENTRIES = "LogRetainEntries", "JETTRA_LOG_RETAIN_ENTRIES", Some("log-retain-entries"), Kind::Number(1..=100_000_000),
-        "Log entries kept for followers that are behind [default: 100000]";
+        "Number of Raft log entries retained for lagging followers [default: 100000]";
     LOG_RETAIN_BYTES = "LogRetainBytes", "JETTRA_LOG_RETAIN_BYTES", Some("log-retain-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Bytes of log kept for them [default: 268435456]";
+        "Size in bytes of the Raft log retained for lagging followers [default: 268435456]";
     DISK_RESERVE_BYTES = "DiskReserveBytes", "JETTRA_DISK_RESERVE_BYTES", Some("disk-reserve-bytes"), Kind::Number(0..=BYTES_MAX),
-        "Free disk space below which writes get `storage_full` [default: 268435456]";
+        "Free disk space in bytes below which writes fail with `storage_full` [default: 268435456]";
     LOG_FORMAT = "LogFormat", "JETTRA_LOG_FORMAT", Some("log-format"), Kind::Text,
-        "How log lines look: human or json [default: human]";
+        "Format of log lines, human or json [default: human]";
     LOG_LEVEL = "LogLevel", "JETTRA_LOG_LEVEL", Some("log-level"), Kind::Text,
-        "A level, or tracing directives such as info,jettra_server=debug [default: info]";
+        "Log level, or tracing directives such as info,jettra_server=debug [default: info]";
 }
 
 impl Key {
