@@ -25,6 +25,7 @@ mod compatibility;
 mod conventions;
 mod host;
 mod layers;
+mod manual;
 mod security;
 mod storage;
 mod ui;

@@ -6,7 +6,7 @@ use crate::limits;
 pub const TABLE: &[(&str, u64)] = &[
     ("bulkDocuments", limits::BULK_DOCUMENTS as u64),
     ("documentDepth", crate::document::json::MAX_DEPTH as u64),
-    ("documentIdBytes", 512),
+    ("documentIdBytes", crate::document::names::MAX_DOCUMENT_ID as u64),
     ("headSeconds", limits::HEAD.as_secs()),
     ("bodySeconds", limits::BODY.as_secs()),
     ("requestSeconds", limits::TIMEOUT.as_secs()),

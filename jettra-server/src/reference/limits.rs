@@ -1,0 +1,167 @@
+//! `docs/reference/limits.md`.
+
+use std::time::Duration;
+
+use regex::Regex;
+
+use self::Figure::{Bytes, Count, Time};
+use self::Source::{Constant, Private, Reported};
+use super::{bytes, check_region, count, millis, source_of, table};
+use crate::limits;
+use crate::service::limit_table::TABLE;
+
+/// Where the value of a limit is defined.
+#[derive(Clone, Copy)]
+enum Source {
+    /// The entry of this name in [`TABLE`].
+    Reported(&'static str),
+    /// A constant that the crate can name.
+    Constant(u64),
+    /// A private constant, as its file or module and its name. It is read from the source.
+    Private(&'static str, &'static str),
+}
+
+/// A limit and its unit. Times are in seconds.
+#[derive(Clone, Copy)]
+enum Figure {
+    Count(Source),
+    Bytes(Source),
+    Time(Source),
+}
+
+const fn size(value: usize) -> Source {
+    Constant(value as u64)
+}
+
+const fn time(value: Duration) -> Figure {
+    Time(Constant(value.as_secs()))
+}
+
+/// The sections of the page, each with its limits.
+#[rustfmt::skip]
+const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
+    ("Documents and names", &[
+        ("Nesting depth of a document", Count(Reported("documentDepth"))),
+        ("Length of `_id`", Bytes(Reported("documentIdBytes"))),
+        ("Characters in the name of a database, collection or node", Count(size(crate::document::names::MAX_NAME))),
+        ("Size of the name of a database or collection", Bytes(size(crate::document::names::MAX_NAME_BYTES))),
+        ("Documents in a bulk write, or in an update or delete of many", Count(Reported("bulkDocuments"))),
+        ("Stored documents that one write reads or replaces", Bytes(Constant(crate::state::TOUCHED))),
+        ("Steps in the [work budget](../guarantees.md#work-limit) of a write", Count(Constant(crate::document::steps::MAX_STEPS))),
+        ("Rules in one document of `_rules`", Count(Private("document/rule", "MOST"))),
+        ("Size of a JSON Schema", Bytes(Reported("schemaBytes"))),
+    ]),
+    ("Requests", &[
+        ("Time to send the request head; also the idle timeout of a connection", Time(Reported("headSeconds"))),
+        ("Time to send a request body", Time(Reported("bodySeconds"))),
+        ("Largest `timeout=`", Time(Reported("requestSeconds"))),
+        ("Concurrent requests on one HTTP/2 connection", Count(Reported("http2Streams"))),
+        ("Body of a request that needs no credentials, such as a login", Bytes(size(limits::PUBLIC_BODY))),
+    ]),
+    ("Queries", &[
+        ("Concurrent queries per node", Count(Reported("queries"))),
+        ("Concurrent queries per node and user", Count(Reported("queriesOfOneUser"))),
+        ("Wait for a query slot before `busy`", time(limits::SCAN_TURN)),
+        ("Default timeout of a query", Time(Reported("querySeconds"))),
+        ("Duration of any query", time(limits::SCAN)),
+        ("Memory of a query for sorting, grouping and joining", Bytes(Reported("queryMemoryBytes"))),
+        ("Size of a filter", Bytes(Private("document/filter/parse.rs", "LONGEST"))),
+        ("Conditions in a filter", Count(Private("document/filter/parse.rs", "MOST"))),
+        ("Size of a regular expression", Bytes(Private("document", "LONGEST_REGEX"))),
+        ("Fields in a projection", Count(size(limits::FIELDS))),
+        ("Paths in a sort order or an index", Count(size(crate::document::sort::MOST))),
+        ("Size of a pipeline", Bytes(Private("query/aggregate/parse.rs", "LONGEST"))),
+        ("Stages in a pipeline", Count(Private("query/aggregate/parse.rs", "MOST"))),
+        ("Size of an SQL, JQL or mongosh statement", Bytes(Private("dialect/mod.rs", "LONGEST"))),
+        ("`params` of a statement", Count(size(crate::dialect::MAX_PARAMETERS))),
+        ("Nesting depth of SQL", Count(Private("dialect/sql/syntax.rs", "DEEPEST"))),
+        ("Collections in an SQL statement", Count(Private("dialect/sql/from.rs", "COLLECTIONS"))),
+        ("Paths of an update operator, or values of `$each`", Count(Private("document/update/mod.rs", "MAX_OPERANDS"))),
+        ("Open `at=` snapshots per node", Count(Private("service/snapshots.rs", "MAX_SNAPSHOTS"))),
+        ("Idle time of such a snapshot", Time(Private("service/snapshots.rs", "MAX_IDLE"))),
+        ("Lifetime of such a snapshot", Time(Private("service/snapshots.rs", "MAX_AGE"))),
+    ]),
+    ("Indexes", &[
+        ("Indexes per collection", Count(Private("state/apply/indexes.rs", "MOST"))),
+        ("Entries of one document in one index", Count(Private("document/index_key.rs", "MOST"))),
+        ("Stored length of a key; longer keys are truncated, and results stay exact", Bytes(size(crate::document::index_key::CUT))),
+        ("Concurrent index builds", Count(Reported("indexBuilds"))),
+        ("Wait for a new index before its build continues in the background", time(limits::INDEX_BUILD)),
+    ]),
+    ("Transactions", &[
+        ("Open transactions per node", Count(Reported("transactions"))),
+        ("Memory of all transactions of a node", Bytes(Private("transaction/mod.rs", "BYTES"))),
+        ("Idle time of a transaction", Time(Reported("transactionIdleSeconds"))),
+        ("Lifetime of a transaction", Time(Reported("transactionSeconds"))),
+        ("Documents written", Count(Reported("transactionWrites"))),
+        ("Size of the documents written", Bytes(Reported("transactionBytes"))),
+        ("Distinct documents and ranges read", Count(Reported("transactionReads"))),
+        ("Concurrent changes that a commit examines; more cause `conflict`", Count(Private("state/apply/commit.rs", "MOST_CHANGES"))),
+        ("Time for which a node remembers the result of a commit", time(crate::transaction::REMEMBERED)),
+        ("Results of commits that a node remembers", Count(Private("transaction/mod.rs", "MOST_REMEMBERED"))),
+    ]),
+    ("Change streams", &[
+        ("Watchers per node, and at most half of `MaxConnections`", Count(Reported("watchers"))),
+        ("Time that a watcher may read nothing", time(limits::WATCH_IDLE)),
+        ("Memory that all watchers of a node share for large events", Bytes(Private("service/watch/memory.rs", "HELD"))),
+        ("Time to read one event while others wait for that memory", Time(Private("service/watch/watcher.rs", "SLOW"))),
+        ("Readers of `/api/cluster/stream` (web UI tabs) per node", Count(Reported("pageStreams"))),
+    ]),
+    ("Import, export and backup", &[
+        ("Concurrent imports per node", Count(Reported("imports"))),
+        ("CSV columns", Count(Private("formats/table/mod.rs", "MAX_COLUMNS"))),
+        ("Total size of the CSV column names", Bytes(Private("formats/table/mod.rs", "MAX_HEADER_BYTES"))),
+        ("Concurrent backups per node", Count(Reported("backups"))),
+        ("Documents written since the target of a point-in-time restore", Count(Private("state/read/past.rs", "MOST"))),
+    ]),
+    ("Users and the cluster", &[
+        ("Idle time of a token", Time(Reported("tokenSeconds"))),
+        ("Lifetime of a token", Time(Constant(limits::TOKEN_LONGEST_MS / 1000))),
+        ("Characters in a user name", Count(Private("auth/users.rs", "LONGEST"))),
+        ("Databases in `allowed_dbs`", Count(Private("auth/users.rs", "MOST"))),
+        ("Entries retained in the audit log", Count(Private("state/model/audit.rs", "MOST"))),
+        ("Size of the audit log", Bytes(Private("state/model/audit.rs", "MOST_BYTES"))),
+        ("Cluster events in one response", Count(size(limits::EVENTS))),
+        ("Wait for a registration or promotion before it continues in the background", time(limits::JOIN)),
+        ("Graceful shutdown", time(limits::STOP_PROMISED)),
+    ]),
+];
+
+/// The value of a constant that is written as `N`, `N << M` or `Duration::from_secs(N)`.
+fn read_constant(path: &str, name: &str) -> u64 {
+    let text = source_of(path);
+    let pattern = format!(r"(?m)^(?:pub\S* )?const {name}: \w+ = (?:Duration::from_secs\()?([\d_]+)(?: << (\d+))?\)?;");
+    let matches: Vec<_> = Regex::new(&pattern).unwrap().captures_iter(&text).collect();
+    let [found] = &matches[..] else {
+        panic!("{path} must define {name} once: update SECTIONS in reference/limits.rs")
+    };
+    let shift: u32 = found.get(2).map_or(0, |shift| shift.as_str().parse().unwrap());
+    found[1].replace('_', "").parse::<u64>().unwrap() << shift
+}
+
+fn row(&(description, figure): &(&str, Figure)) -> [String; 3] {
+    let (Count(source) | Bytes(source) | Time(source)) = figure;
+    let (value, name) = match source {
+        Reported(name) => (TABLE.iter().find(|entry| entry.0 == name).expect(name).1, format!("`{name}`")),
+        Constant(value) => (value, String::new()),
+        Private(path, name) => (read_constant(path, name), String::new()),
+    };
+    let value = match figure {
+        Count(_) => count(value),
+        Bytes(_) => bytes(value),
+        Time(_) => millis(value * 1000),
+    };
+    [description.to_owned(), value, name]
+}
+
+#[test]
+fn the_page_lists_every_limit() {
+    let section = |&(title, limits): &(&str, &[(&str, Figure)])| {
+        format!("## {title}\n\n{}", table(["Limit", "Value", "Name in `/api/config`"], limits.iter().map(row)))
+    };
+    let content = SECTIONS.iter().map(section).collect::<Vec<_>>().join("\n");
+    for (name, _) in TABLE {
+        assert!(content.contains(&format!("| `{name}` |")), "describe {name} in SECTIONS");
+    }
+    check_region("limits.md", "limits", &content);
+}
