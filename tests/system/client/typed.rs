@@ -130,8 +130,8 @@ async fn a_batch_applies_all_operations_or_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn user_builders_set_roles_databases_and_passwords() {
-    let (node, client, _) = start().await;
-    client.update_user("admin", &UserUpdate::new().password("admin's secret")).await.unwrap();
+    let node = Node::standalone(json!({})).await;
+    node.post("/api/change-password", json!({"newPassword": "admin's secret"})).await.ok();
     let login = |name, password| JettraClient::builder().url(node.url()).credentials(name, password).build().unwrap();
     let admin = login("admin", "admin's secret");
 

@@ -1,0 +1,185 @@
+//! Renders the OpenAPI document as the reference page.
+
+use serde_json::{Value, json};
+
+use super::headers;
+
+const INTRODUCTION: &str = include_str!("introduction.md");
+
+/// The query parameters that follow from a route's kind. The page describes them once.
+const COMMON: [&str; 6] = ["consistency", "min_index", "max_lag", "timeout", "forward", "tx"];
+
+pub fn page(document: &Value) -> String {
+    let mut page = vec![INTRODUCTION.trim_end().to_owned(), common_parameters(), response_headers(document)];
+    for tag in items(&document["tags"]) {
+        page.push(format!("## {}\n\n{}", text(&tag["name"]), text(&tag["description"])));
+        let (aliases, own): (Vec<_>, Vec<_>) = operations(document)
+            .filter(|(_, operation)| operation["tags"][0] == tag["name"])
+            .partition(|(_, operation)| operation["x-jettra-alias-of"].is_string());
+        page.extend(own.iter().map(|(route, operation)| operation_section(route, operation)));
+        if !aliases.is_empty() {
+            let row = |(route, operation): &(String, &Value)| {
+                let original = text(&operation["x-jettra-alias-of"]);
+                vec![format!("`{route}`"), link(original), format!("`{}`", text(&operation["operationId"]))]
+            };
+            page.push(format!(
+                "### Aliases\n\n{}",
+                table(&["Route", "Same as", "Operation id"], aliases.iter().map(row))
+            ));
+        }
+    }
+    page.push(
+        "## Schemas\n\nA field marked with `?` may be absent. Later releases may add fields to responses.".to_owned(),
+    );
+    page.extend(members(&document["components"]["schemas"]).map(|(name, schema)| schema_section(name, schema)));
+    page.join("\n\n") + "\n"
+}
+
+fn operations(document: &Value) -> impl Iterator<Item = (String, &Value)> {
+    members(&document["paths"]).flat_map(|(path, methods)| {
+        members(methods).map(move |(method, operation)| (format!("{} {path}", method.to_uppercase()), operation))
+    })
+}
+
+/// The parameters and headers that operation sections only name.
+fn common() -> Vec<Value> {
+    let in_query = super::parameters::shared().into_iter().filter(|parameter| COMMON.contains(&parameter.name));
+    let in_headers = [headers::conditions(), headers::idempotency(), headers::general()].concat();
+    let in_headers = in_headers.iter().map(|header| header.to_json("header", false));
+    in_query.map(|parameter| parameter.to_json("query", false)).chain(in_headers).collect()
+}
+
+fn common_parameters() -> String {
+    format!(
+        "## Common parameters\n\nEvery route except the probes and the web UI accepts `timeout`, `forward`, `X-Request-Id` and \
+         `X-Jettra-Forward`. Each route lists which of the others it accepts; \"read options\" are `consistency`, `min_index` \
+         and `max_lag`. A name marked with `?` is optional.\n\n{}",
+        parameter_table(common().iter())
+    )
+}
+
+fn response_headers(document: &Value) -> String {
+    let row = |(name, header): (&String, &Value)| vec![format!("`{name}`"), text(&header["description"]).to_owned()];
+    let rows = members(&document["components"]["headers"]).map(row);
+    format!(
+        "## Response headers\n\nUnauthenticated clients do not get the `X-Jettra-*` headers.\n\n{}",
+        table(&["Header", "Value"], rows)
+    )
+}
+
+fn operation_section(route: &str, operation: &Value) -> String {
+    let about = format!("{}. {}", text(&operation["summary"]), operation["description"].as_str().unwrap_or_default());
+    let mut section = vec![format!("### {route}"), about.trim_end().to_owned()];
+    let common = common();
+    let (shared, own): (Vec<_>, Vec<_>) = items(&operation["parameters"]).partition(|one| common.contains(one));
+    if !own.is_empty() {
+        section.push(parameter_table(own.into_iter()));
+    }
+    let access = match operation["x-jettra-role"].as_str() {
+        Some(role) => format!("`{role}`"),
+        None if operation["security"] == json!([]) => "none".to_owned(),
+        None => "`admin`, or none for the node's own OS user on its host".to_owned(),
+    };
+    let mut facts = vec![format!("- Role: {access}. Operation id: `{}`.", text(&operation["operationId"]))];
+    let accepted = shared.iter().filter_map(|parameter| match text(&parameter["name"]) {
+        "consistency" => Some("read options".to_owned()),
+        "min_index" | "max_lag" | "timeout" | "forward" | "X-Request-Id" | "X-Jettra-Forward" => None,
+        name => Some(format!("`{name}`")),
+    });
+    let accepted: Vec<String> = accepted.collect();
+    if !accepted.is_empty() {
+        facts.push(format!("- Also accepts: {}.", accepted.join(", ")));
+    }
+    let label = if operation["requestBody"]["required"] == true { "Body" } else { "Optional body" };
+    facts.extend(bodies(label, &operation["requestBody"]["content"]));
+    facts.extend(bodies("Response", &operation["responses"]["200"]["content"]));
+    let names = members(&operation["responses"]["200"]["headers"]).map(|(name, _)| name.as_str());
+    let names: Vec<_> = names.filter(|name| !headers::COMMON.contains(name)).map(|name| format!("`{name}`")).collect();
+    if !names.is_empty() {
+        facts.push(format!("- Response headers: {}.", names.join(", ")));
+    }
+    section.push(facts.join("\n"));
+    section.join("\n\n")
+}
+
+fn bodies<'a>(label: &'a str, content: &'a Value) -> impl Iterator<Item = String> + 'a {
+    members(content).map(move |(media_type, body)| match (&body["example"], media_type.as_str()) {
+        (example, super::operation::JSON) => format!("- {label}: {}, such as `{example}`", type_name(&body["schema"])),
+        (Value::Null, _) => format!("- {label}: `{media_type}`"),
+        (example, _) => format!("- {label}: `{media_type}`, such as `{}`", text(example).replace('\n', "\\n")),
+    })
+}
+
+fn parameter_table<'a>(parameters: impl Iterator<Item = &'a Value>) -> String {
+    let row = |parameter: &Value| {
+        let name = field_name(text(&parameter["name"]), parameter["required"] == true);
+        let name = if parameter["in"] == "query" { name } else { format!("{name} ({})", text(&parameter["in"])) };
+        vec![name, type_name(&parameter["schema"]), text(&parameter["description"]).to_owned()]
+    };
+    table(&["Parameter", "Type", "Description"], parameters.map(row))
+}
+
+fn schema_section(name: &str, schema: &Value) -> String {
+    let head = format!("### {name}\n\n{}", text(&schema["description"]));
+    if schema["anyOf"].is_array() {
+        return format!("{head}\n\nType: {}.", type_name(schema));
+    }
+    if !schema["properties"].is_object() {
+        return head;
+    }
+    let row = |(field, property): (&String, &Value)| {
+        let is_required = items(&schema["required"]).any(|required| required == field);
+        vec![field_name(field, is_required), type_name(property), text(&property["description"]).to_owned()]
+    };
+    format!("{head}\n\n{}", table(&["Field", "Type", "Description"], members(&schema["properties"]).map(row)))
+}
+
+fn field_name(name: &str, is_required: bool) -> String {
+    format!("`{name}`{}", if is_required { "" } else { "?" })
+}
+
+fn type_name(schema: &Value) -> String {
+    let join = |names: &mut dyn Iterator<Item = String>, separator| names.collect::<Vec<_>>().join(separator);
+    match &schema["type"] {
+        _ if schema["$ref"].is_string() => link(text(&schema["$ref"]).rsplit('/').next().unwrap()),
+        _ if schema["anyOf"].is_array() => join(&mut items(&schema["anyOf"]).map(type_name), " or "),
+        _ if schema["enum"].is_array() => join(&mut items(&schema["enum"]).map(|one| format!("`{}`", text(one))), ", "),
+        _ if schema["prefixItems"].is_array() => {
+            format!("({})", join(&mut items(&schema["prefixItems"]).map(type_name), ", "))
+        }
+        _ if schema["items"]["anyOf"].is_array() => format!("array of ({})", type_name(&schema["items"])),
+        _ if schema["additionalProperties"].is_object() => {
+            format!("map of {}", type_name(&schema["additionalProperties"]))
+        }
+        Value::String(kind) if kind == "array" => format!("array of {}", type_name(&schema["items"])),
+        Value::String(kind) => kind.clone(),
+        Value::Array(kinds) => join(&mut kinds.iter().map(|kind| text(kind).to_owned()), " or "),
+        _ => "any".to_owned(),
+    }
+}
+
+/// A link to the heading with this text.
+fn link(heading: &str) -> String {
+    let anchor = heading.to_lowercase().replace(' ', "-").replace(['/', '{', '}', '.'], "");
+    format!("[{heading}](#{anchor})")
+}
+
+fn table(head: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+    let mut table = format!("| {} |\n|{}", head.join(" | "), "---|".repeat(head.len()));
+    for row in rows {
+        table += &format!("\n| {} |", row.iter().map(|cell| cell.replace('|', "\\|")).collect::<Vec<_>>().join(" | "));
+    }
+    table
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("expected a string, got {value}"))
+}
+
+fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
+}

@@ -1,0 +1,142 @@
+//! Documents, queries and transactions.
+
+use jettra_client::wire::{BatchWritten, BulkSaved, CountAnswer, Explanation, Saved, StatusAnswer};
+use serde_json::{Value, json};
+
+use crate::http::openapi::generate::operation::{Content, Operation, operation};
+use crate::http::openapi::generate::parameters::{POSITION, TRANSACTION, VERSION, flag, name, text};
+use crate::http::openapi::generate::requests::{BatchRequest, CommandRequest, QueryRequest, RestoreVersionRequest};
+use crate::http::openapi::generate::responses::{CommandResponse, Transaction};
+use crate::http::openapi::generate::schemas::{Document, Either, JsonObject};
+
+fn ada() -> Value {
+    json!({"_id": "ada", "name": "Ada", "city": "London"})
+}
+
+pub fn documents() -> Vec<Operation> {
+    const WRITTEN: &[&str] = &["ETag", "X-Jettra-Indexes"];
+    vec![
+        operation("POST /api/doc", "saveDocument", "Save a document")
+            .describe("Replaces the document with the same `_id`. A document without an `_id` gets a generated one.")
+            .body::<Document>(ada())
+            .returns::<Saved>(json!({"id": "ada", "rev": 812}))
+            .headers(WRITTEN)
+            .statuses(&[422]),
+        operation("GET /api/doc", "getDocument", "Get a document").returns::<Document>(ada()).headers(&["ETag"]),
+        operation("PUT /api/doc", "replaceDocument", "Replace or create a document")
+            .body::<Document>(json!({"name": "Ada Lovelace", "city": "London"}))
+            .returns::<StatusAnswer>(json!({"status": "ok", "rev": 813}))
+            .headers(WRITTEN)
+            .statuses(&[422]),
+        operation("PATCH /api/doc", "patchDocument", "Change fields of a document")
+            .describe("The body is a JSON merge patch (RFC 7396): `null` removes a field. The document must exist.")
+            .body::<Document>(json!({"born": 1815, "nickname": null}))
+            .returns::<StatusAnswer>(json!({"status": "ok", "rev": 814}))
+            .headers(WRITTEN)
+            .statuses(&[422]),
+        operation("DELETE /api/doc", "deleteDocument", "Delete a document")
+            .describe("Succeeds even if the document does not exist. Its previous versions remain available.")
+            .returns::<StatusAnswer>(json!({"status": "deleted"}))
+            .statuses(&[422]),
+        operation("POST /api/docs", "saveDocuments", "Save several documents atomically")
+            .describe("Accepts up to 10,000 documents, as an array or as NDJSON. If an `_id` occurs twice, the later document is stored.")
+            .body::<Vec<Document>>(json!([{"_id": "grace", "city": "New York"}, {"_id": "mary", "city": "London"}]))
+            .returns::<BulkSaved>(json!({"count": 2, "ids": ["grace", "mary"]}))
+            .headers(&["X-Jettra-Indexes"])
+            .statuses(&[422]),
+        operation("GET /api/versions", "listVersions", "List the previous versions of a document")
+            .describe("Each version has the form `<milliseconds since 1970>_<revision>`. The newest is first.")
+            .returns::<Vec<String>>(json!([VERSION])),
+        operation("GET /api/version", "getVersion", "Get a previous version of a document")
+            .parameter(text("version", VERSION, "A version from `GET /api/versions`.").pattern("^[0-9]+_[0-9]+$"))
+            .returns::<Document>(ada())
+            .headers(&["ETag"])
+            .statuses(&[404]),
+        operation("POST /api/restore-version", "restoreVersion", "Restore a previous version of a document")
+            .describe("This also restores a deleted document. The replaced state becomes a version.")
+            .body::<RestoreVersionRequest>(json!({"db": "shop", "col": "users", "id": "ada", "version": VERSION}))
+            .returns::<StatusAnswer>(json!({"status": "restored", "rev": 816}))
+            .statuses(&[404, 422]),
+    ]
+}
+
+pub fn queries() -> Vec<Operation> {
+    const PAGE: &[&str] = &["X-Jettra-Next", "X-Jettra-Rev"];
+    vec![
+        operation("GET /api/query", "findDocuments", "Find documents")
+            .describe("A collection that does not exist has no documents.")
+            .returns::<Either<Vec<Document>, Explanation>>(json!([ada()]))
+            .headers(PAGE),
+        operation("POST /api/query", "queryDocuments", "Find documents with the query in the body")
+            .describe("Use this form for filters that are too long for a URL.")
+            .body::<QueryRequest>(json!({"db": "shop", "col": "users", "filter": {"city": "London"}, "sort": {"name": 1}}))
+            .returns::<Either<Vec<Document>, Explanation>>(json!([ada()]))
+            .headers(PAGE),
+        operation("GET /api/explain", "explainQuery", "Run a query and return its plan and cost")
+            .parameter(flag("explain", true, "Has no effect on this route."))
+            .returns::<Explanation>(json!({
+                "plan": {"stage": "fetch", "input": {"stage": "index", "index": "city"}}, "candidates": [],
+                "keysExamined": 2, "documentsExamined": 2, "returned": 2, "sortInMemory": false, "ms": 0.2, "revision": 816,
+            }))
+            .headers(&["X-Jettra-Rev"]),
+        operation("GET /api/count", "countDocuments", "Count documents").returns::<CountAnswer>(json!({"count": 3})).headers(&["X-Jettra-Rev"]),
+        operation("POST /api/aggregate", "aggregate", "Run an aggregation pipeline")
+            .describe("The body is an array of MongoDB-style stages. Pipelines are read-only.")
+            .body::<Vec<JsonObject>>(json!([{"$group": {"_id": "$city", "users": {"$sum": 1}}}]))
+            .returns::<Vec<Document>>(json!([{"_id": "London", "users": 2}]))
+            .headers(&["X-Jettra-Rev"]),
+        operation("POST /api/command", "runCommand", "Run a SQL, JQL or mongosh statement")
+            .describe("Changing documents needs the role `writereader`; changing indexes or dropping a collection needs `owner`.")
+            .body::<CommandRequest>(json!({"command": "SELECT name FROM users WHERE city = ?", "params": ["London"]}))
+            .returns::<CommandResponse>(json!([{"name": "Ada"}]))
+            .headers(&["X-Jettra-Rev"]).idempotency_key(true)
+            .statuses(&[422]),
+        operation("GET /api/watch", "watchChanges", "Stream committed changes")
+            .describe(
+                "Sends Server-Sent Events in log order; an event's `id` is its position. An unnamed event is a change \
+                 (`ChangeData`). `progress` (`ProgressData`) is sent at the start and about every 5 s. `lagging` ends the \
+                 stream of a slow client, which can reconnect at its position. `compacted` (`CompactedData`) ends a stream \
+                 whose position is no longer retained. `timeout` applies only to the start of the stream.",
+            )
+            .parameter(name("col", "users", "Watch only this collection."))
+            .parameter(text("from", "812.0", "Start after this position, `<rev>` or `<rev>.<n>`. By default, start now.").pattern(POSITION))
+            .parameter(text("filter", r#"{"city":"London"}"#, "Omit saves whose document does not match this filter."))
+            .parameter(text("Last-Event-ID", "812.0", "The same as `from`, which it overrides.").pattern(POSITION).in_header())
+            .produces(Content::text(
+                "text/event-stream",
+                "id: 815.0\ndata: {\"op\":\"delete\",\"db\":\"shop\",\"col\":\"users\",\"id\":\"ada\",\"rev\":815}\n\n",
+            ))
+            .statuses(&[410]),
+    ]
+}
+
+pub fn transactions() -> Vec<Operation> {
+    vec![
+        operation("POST /api/batch", "writeBatch", "Apply a batch of writes atomically")
+            .describe("If an operation fails, the error's detail `operation` is its position, counted from 0.")
+            .body::<BatchRequest>(json!({"operations": [
+                {"op": "save", "db": "shop", "col": "orders", "doc": {"_id": "4711", "user": "ada"}, "if_absent": true},
+                {"op": "patch", "db": "shop", "col": "users", "id": "ada", "doc": {"lastOrder": "4711"}},
+            ]}))
+            .returns::<BatchWritten>(json!({"rev": 817, "results": [{"id": "4711", "rev": 817}, {"id": "ada", "rev": 817}]}))
+            .headers(&["X-Jettra-Indexes"])
+            .statuses(&[422]),
+        operation("POST /api/tx/begin", "beginTransaction", "Begin a serializable transaction")
+            .describe("Pass the id as `tx` to reads and writes on any node. The transaction expires after 5 idle minutes.")
+            .returns::<Transaction>(json!({"txID": TRANSACTION, "rev": 817, "expires": 1_767_226_500_000_u64}))
+            .idempotency_key(false),
+        operation("POST /api/tx/commit", "commitTransaction", "Commit a transaction")
+            .describe(
+                "Fails with `conflict` and the detail `lost_to` if another write changed something that the transaction \
+                 read; retry in a new transaction. Repeating a commit is safe.",
+            )
+            .returns::<StatusAnswer>(json!({"status": "committed", "rev": 818}))
+            .idempotency_key(false)
+            .statuses(&[404, 409, 410, 422, 507]),
+        operation("POST /api/tx/rollback", "rollBackTransaction", "Roll back a transaction")
+            .describe("Fails with `conflict` and the detail `rev` if the transaction was committed.")
+            .returns::<StatusAnswer>(json!({"status": "rolledback"}))
+            .idempotency_key(false)
+            .statuses(&[404, 409]),
+    ]
+}

@@ -1,0 +1,182 @@
+//! The response bodies that have no wire type, or more fields than their wire type. `tests/system/api/openapi.rs` checks
+//! them against a node.
+
+#![expect(dead_code, reason = "only the schemas of these types are used")]
+
+use std::collections::BTreeMap;
+
+use jettra_client::wire;
+use schemars::JsonSchema;
+use serde_json::{Map, Value};
+
+use super::schemas::{Document, Either};
+
+/// The result of a statement: rows, a summary, a plan, or the document of `findOne`, which is null if none matches.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+pub enum CommandResponse {
+    Rows(Vec<Value>),
+    Summary(CommandSummary),
+    Plan(wire::Explanation),
+    Document(Document),
+    NoDocument,
+}
+
+/// The result of a statement that returns no rows.
+#[derive(JsonSchema)]
+pub struct CommandSummary {
+    #[serde(flatten)]
+    summary: wire::CommandAnswer,
+    /// The `_id` of the document that an upsert inserted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    upserted: Option<String>,
+    /// The effect of a new TTL index on the existing documents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ttl: Option<wire::TtlReport>,
+}
+
+/// A new transaction.
+#[derive(JsonSchema)]
+pub struct Transaction {
+    #[serde(flatten)]
+    start: wire::Begun,
+    /// When the transaction expires at the latest, in milliseconds since 1970.
+    expires: u64,
+}
+
+/// A backup file on a node.
+#[derive(JsonSchema)]
+pub struct BackupDetails {
+    #[serde(flatten)]
+    file: wire::BackupFile,
+    /// `being written` while the backup is in progress.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    state: Option<String>,
+}
+
+/// The outcome of a restore. A retry with the same idempotency key returns only `status`.
+#[derive(JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(extend("required" = ["status"]))]
+pub struct RestoreResponse {
+    #[serde(flatten)]
+    outcome: wire::Restored,
+    /// The name under which an uploaded backup was stored.
+    file: String,
+    /// `left out`: previous versions of documents are not restored.
+    versions: String,
+    /// The TTL indexes that were omitted on request, as `collection.index`.
+    ttl_left_out: Vec<String>,
+}
+
+/// A restore in progress.
+#[derive(JsonSchema)]
+pub struct RestoreProgress {
+    /// The number of documents written so far.
+    documents: u64,
+}
+
+/// A user.
+#[derive(JsonSchema)]
+pub struct User {
+    /// The same as `username`.
+    #[serde(rename = "_id")]
+    id: String,
+    #[serde(flatten)]
+    user: wire::UserInfo,
+}
+
+/// The outcome of a membership change.
+#[derive(JsonSchema)]
+pub struct MembershipResponse {
+    /// The outcome, such as `registered`, `promoted` or `stop_sent`. `joining` means that the node is still catching up.
+    status: String,
+    /// The member that was registered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<wire::NodeView>,
+    /// An explanation of the status `joining`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<String>,
+}
+
+/// The confirmation that a member can stop without the loss of the majority.
+#[derive(JsonSchema)]
+pub struct SafeToStop {
+    /// Always true; otherwise the request fails.
+    safe: bool,
+    #[serde(flatten)]
+    plan: wire::ChangePlan,
+}
+
+/// The outcome of raising the feature level.
+#[derive(JsonSchema)]
+pub struct UpgradeResult {
+    #[serde(flatten)]
+    outcome: wire::UpgradeAnswer,
+    /// What each member supports.
+    nodes: Vec<MemberVersion>,
+}
+
+/// The predicted effect of an upgrade.
+#[derive(JsonSchema)]
+pub struct UpgradePlan {
+    /// Whether the upgrade would be accepted.
+    allowed: bool,
+    /// The current level.
+    before: FeatureLevel,
+    /// The level after the upgrade.
+    after: FeatureLevel,
+    /// The reason for the decision.
+    reason: String,
+    /// What each member supports.
+    nodes: Vec<MemberVersion>,
+}
+
+/// A feature level.
+#[derive(JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct FeatureLevel {
+    /// The number of the level.
+    feature_level: u64,
+}
+
+/// The version of a member, or the reason why it is unknown.
+#[derive(JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(extend("required" = ["id"]))]
+struct MemberVersion {
+    /// The member's `NodeID`.
+    id: String,
+    /// The member's version.
+    version: String,
+    /// The highest feature level that the member supports.
+    feature_level: u64,
+    /// Why the member could not be queried.
+    error: String,
+}
+
+/// The federated view, with the Raft role of each reachable peer in `raftPeerStates`.
+#[derive(JsonSchema)]
+#[schemars(transform = with_raft_states)]
+pub struct FederatedStatus {
+    #[serde(flatten)]
+    view: wire::FederatedView,
+    /// The Raft role of each other member, or `INACTIVE`, by URL.
+    peer_states: BTreeMap<String, Either<wire::Role, wire::Status>>,
+}
+
+/// Puts `peer_states` in the place of the flattened view's `raftPeerStates`.
+fn with_raft_states(schema: &mut schemars::Schema) {
+    let properties = schema.get_mut("properties").and_then(Value::as_object_mut).unwrap();
+    properties["raftPeerStates"] = properties.shift_remove("peer_states").unwrap();
+    schema.get_mut("required").and_then(Value::as_array_mut).unwrap().retain(|name| name != "peer_states");
+}
+
+/// The effective configuration: one member per key of `config.json`, with secrets masked.
+#[derive(JsonSchema)]
+pub struct NodeConfig {
+    /// The built-in limits, by name.
+    limits: BTreeMap<String, u64>,
+    #[serde(flatten)]
+    keys: Map<String, Value>,
+}
