@@ -4,21 +4,19 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::AmazonS3;
 use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
 use object_store::path::Path as Key;
-use object_store::{ClientConfigKey, ObjectStore, ObjectStoreExt};
+use object_store::{ObjectStore, ObjectStoreExt};
 use tokio::fs::File;
 use tokio::io::AsyncReadExt as _;
 
-/// What addresses of buckets begin with.
-const SCHEME: &str = "s3://";
+use crate::sys::s3;
+
 /// Bytes that are sent at once, where that makes no more than [`PARTS`].
 const PART: u64 = 8 << 20;
 /// Parts that a file may have there, a little less.
 const PARTS: u64 = 9_000;
-/// How long one of them may take.
-const PATIENCE: &str = "10m";
 
 /// A folder in a bucket.
 pub struct Bucket {
@@ -34,16 +32,7 @@ impl Bucket {
     /// # Errors
     /// What is wrong with the address, or the environment.
     pub fn open(url: &str) -> Result<Bucket, String> {
-        let (bucket, folder) = url
-            .strip_prefix(SCHEME)
-            .map(|rest| rest.split_once('/').unwrap_or((rest, "")))
-            .filter(|(bucket, _)| !bucket.is_empty())
-            .ok_or_else(|| "it is no s3://bucket/folder".to_owned())?;
-        let folder = Key::parse(folder.trim_end_matches('/')).map_err(|e| e.to_string())?;
-        // One by one: not every store knows how to remove many at once.
-        let store = AmazonS3Builder::from_env().with_bucket_name(bucket).with_disable_bulk_delete(true);
-        let store = store.with_config(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout), PATIENCE);
-        let store = store.build().map_err(|e| e.to_string())?;
+        let (store, folder) = s3::open(url)?;
         Ok(Bucket { store: Arc::new(store), folder, url: url.to_owned() })
     }
 

@@ -7,17 +7,10 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use age::pq::{Identity, Recipient};
+use age::pq::Identity;
 use age::secrecy::ExposeSecret as _;
 
-/// Whom users are sealed for.
-///
-/// # Errors
-/// What is no public key.
-pub fn recipient(text: &str) -> Result<Recipient, String> {
-    text.parse()
-        .map_err(|e| format!("{e}; jettra-server backup key FILE makes a key, and FILE.pub is what belongs here"))
-}
+use crate::sys::age_key::recipient;
 
 /// Seals `users` for the holder of `key`.
 ///

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::io::BufRead as _;
 
-use super::documents::{Entry, Limits, invalid_at};
 use super::encoding::Text;
+use super::entry::{Entry, Limits, invalid_at};
 use super::{Format, extended};
 use crate::document::json::compact;
 use crate::document::names::shown;

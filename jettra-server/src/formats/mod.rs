@@ -1,6 +1,7 @@
 //! Import and export formats: JSON, NDJSON and CSV, streamed in both directions.
 //!
 //! - `documents`: reads the documents of a file, and reports what it detected
+//! - `entry`: the entries that readers yield, and their memory limits
 //! - `options`: the settings that override detection
 //! - `encoding`: detects the character encoding and converts to UTF-8
 //! - `json`: splits JSON and NDJSON into documents
@@ -11,6 +12,7 @@
 pub mod compressed;
 pub mod documents;
 pub mod encoding;
+mod entry;
 pub mod extended;
 pub mod json;
 pub mod options;

@@ -3,44 +3,25 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use jettra_client::tls_failure::{self, Caller};
+use bytes::Bytes;
 use jettra_client::wire::{ErrorBody, ErrorCode};
 use reqwest::Upgraded;
 use serde::de::DeserializeOwned;
 use tokio::io::{ReadHalf, WriteHalf};
 
-use super::directory::{Peers, Target};
-use super::handshake::{HANDSHAKE, Session, Slot};
+use super::directory::Peer;
+use super::slot::Session;
+use super::unauthenticated::{HANDSHAKE, STRANGER_BYTES, read_bounded};
 use super::{LINE, Line, NOT_LET_IN, NodeInfo, PEER_HEADER, PeerError, Receiver, SEALED, Sender, StreamKey};
 use crate::error::Error;
 
-/// Bytes that a stranger may answer.
-const STRANGER_BYTES: usize = 4 << 10;
 /// Bytes that a proved node may answer.
 const ANSWER_BYTES: usize = 64 << 20;
 
 /// A line that this node has opened.
 pub type OwnLine = Line<ReadHalf<Upgraded>, WriteHalf<Upgraded>>;
 
-/// The client of one other node.
-#[derive(Clone)]
-pub struct Peer {
-    pub(super) peers: Arc<Peers>,
-    pub(super) target: Target,
-    pub(super) slot: Arc<Slot>,
-}
-
 impl Peer {
-    pub(super) fn new(peers: Arc<Peers>, target: Target) -> Self {
-        Peer { peers, target, slot: Arc::default() }
-    }
-
-    /// Whom this client calls.
-    pub fn target(&self) -> &Target {
-        &self.target
-    }
-
     /// Calls `path` with a JSON body and returns the JSON answer.
     ///
     /// # Errors
@@ -257,67 +238,8 @@ impl Peer {
     pub fn is_proved(&self) -> bool {
         self.slot.is_open()
     }
-
-    /// A call without a session: to strangers, and to nodes that have no secret yet. Whatever is answered proves nothing.
-    ///
-    /// # Errors
-    /// See [`PeerError`].
-    pub async fn ask<T: DeserializeOwned>(&self, path: &str, body: &impl serde::Serialize) -> Result<T, PeerError> {
-        let body = serde_json::to_vec(body).map_err(|e| self.no_answer(e.to_string()))?;
-        let request = self.peers.http().client.post(format!("{}{path}", self.target.url));
-        let request = request.header("content-type", "application/json").timeout(HANDSHAKE).body(body);
-        let response = request.send().await.map_err(|e| match e.is_timeout() && !e.is_connect() {
-            true => self.no_answer(format!("nothing within {} s", HANDSHAKE.as_secs())),
-            false => self.transport(&e),
-        })?;
-        let status = response.status().as_u16();
-        let answer = read_bounded(response, STRANGER_BYTES).await.map_err(|e| self.no_answer(e))?;
-        strangers_answer(&self.target.url, status, &answer)
-    }
-
-    pub(super) fn transport(&self, e: &reqwest::Error) -> PeerError {
-        let mut why = e.to_string();
-        let mut source = std::error::Error::source(e);
-        while let Some(cause) = source {
-            why = cause.to_string();
-            source = cause.source();
-        }
-        let why = tls_failure::explain(&why, Caller::Node).unwrap_or(why);
-        let url = self.target.url.clone();
-        if e.is_connect() { PeerError::Unreachable { url, why } } else { PeerError::NoAnswer { url, why } }
-    }
-
-    pub(super) fn no_answer(&self, why: String) -> PeerError {
-        PeerError::NoAnswer { url: self.target.url.clone(), why }
-    }
 }
 
 fn is_unknown_session(error: &Error) -> bool {
     error.detail(NOT_LET_IN).and_then(serde_json::Value::as_str) == Some("unknown_session")
-}
-
-/// What a node answered at `url` that has not proved anything.
-pub(super) fn strangers_answer<T: DeserializeOwned>(url: &str, status: u16, answer: &[u8]) -> Result<T, PeerError> {
-    if status != 200 {
-        return Err(match serde_json::from_slice::<ErrorBody>(answer).map(Error::from) {
-            Ok(error) if error.detail(NOT_LET_IN).is_some() => PeerError::NotLetIn(error),
-            Ok(error) => PeerError::Refused(error),
-            Err(_) => PeerError::Unproved(format!("{url} is no JettraDB node: HTTP status {status}")),
-        });
-    }
-    serde_json::from_slice(answer).map_err(|_| PeerError::Unproved(format!("{url} is no JettraDB node")))
-}
-
-async fn read_bounded(mut response: reqwest::Response, limit: usize) -> Result<Bytes, String> {
-    let mut whole = BytesMut::new();
-    while let Some(chunk) = response.chunk().await.map_err(|e| e.to_string())? {
-        if whole.len() + chunk.len() > limit {
-            return Err(format!("an answer of more than {limit} bytes"));
-        }
-        if whole.is_empty() && response.content_length() == Some(chunk.len() as u64) {
-            return Ok(chunk);
-        }
-        whole.extend_from_slice(&chunk);
-    }
-    Ok(whole.freeze())
 }

@@ -8,11 +8,11 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use rustls::ClientConfig;
 
-use super::client::Peer;
 use super::clocks::Clocks;
 use super::hearing::Hearing;
 use super::round_trips::RoundTrips;
 use super::secret::Secrets;
+use super::slot::Slot;
 
 /// Who is called.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -46,6 +46,25 @@ pub struct Peers {
     pub clocks: Clocks,
     /// The round-trip time to each.
     pub(crate) round_trips: RoundTrips,
+}
+
+/// The client of one other node.
+#[derive(Clone)]
+pub struct Peer {
+    pub(super) peers: Arc<Peers>,
+    pub(super) target: Target,
+    pub(super) slot: Arc<Slot>,
+}
+
+impl Peer {
+    fn new(peers: Arc<Peers>, target: Target) -> Self {
+        Peer { peers, target, slot: Arc::default() }
+    }
+
+    /// Whom this client calls.
+    pub fn target(&self) -> &Target {
+        &self.target
+    }
 }
 
 /// Where a member is.

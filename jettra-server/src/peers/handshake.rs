@@ -1,74 +1,24 @@
 //! How the calling side opens a session.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, Shared};
 use jettra_client::wire::ErrorCode;
-use parking_lot::Mutex;
 
-use super::client::Peer;
+use super::directory::Peer;
 use super::own_process::OwnProcess;
 use super::proof::{Handshake, Nonce, same};
 use super::secret::Secrets;
+use super::slot::Session;
+use super::unauthenticated::{HANDSHAKE, OTHER_RPC_VERSION, checked_nonce};
 use super::{
-    IdentityAnswer, IdentityRequest, Key, NOT_LET_IN, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest,
-    RPC_VERSION, SPEAKS_TLS,
+    IdentityAnswer, IdentityRequest, NOT_LET_IN, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest, SPEAKS_TLS,
 };
 use crate::error::Error;
 
-/// How long a node has to say who it is.
-pub(super) const HANDSHAKE: Duration = Duration::from_secs(2);
 /// Between two tries at a node that has too many strangers to hear us at once.
 const AGAIN: Duration = Duration::from_millis(50);
-
-/// An open session with one other node.
-pub(super) struct Session {
-    pub(super) name: String,
-    pub(super) key: Key,
-    sequence: AtomicU64,
-}
-
-impl Session {
-    /// The number of the next call.
-    pub(super) fn next(&self) -> u64 {
-        self.sequence.fetch_add(1, Ordering::Relaxed)
-    }
-}
-
-type Opening = Shared<BoxFuture<'static, Result<Arc<Session>, PeerError>>>;
-
-/// The session with one other node, or that one is being opened.
-#[derive(Default)]
-pub(super) struct Slot {
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
-    session: Option<Arc<Session>>,
-    opening: Option<Opening>,
-}
-
-impl Slot {
-    pub(super) fn set(&self, session: Option<Arc<Session>>) {
-        self.state.lock().session = session;
-    }
-
-    pub(super) fn is_open(&self) -> bool {
-        self.state.lock().session.is_some()
-    }
-
-    /// Lets `session` go, if it is still the one.
-    pub(super) fn forget(&self, session: &Arc<Session>) {
-        let mut state = self.state.lock();
-        if state.session.as_ref().is_some_and(|now| Arc::ptr_eq(now, session)) {
-            state.session = None;
-        }
-    }
-}
 
 impl Peer {
     /// The session, opened where there is none. A task of its own opens it: a call that has little time must not break
@@ -212,21 +162,6 @@ impl Peer {
         let node =
             serde_json::from_str(node).map_err(|e| PeerError::Unproved(format!("{url} tells of itself: {e}")))?;
         let (name, key) = (request.called.clone(), handshake.key(secret));
-        Ok((Some(Arc::new(Session { name, key, sequence: AtomicU64::new(1) })), node))
+        Ok((Some(Arc::new(Session::new(name, key))), node))
     }
-}
-
-/// The [`NOT_LET_IN`] detail for a node with another [`RPC_VERSION`].
-const OTHER_RPC_VERSION: &str = "rpc_version";
-
-/// The nonce of a node whose calls are of this version.
-pub(super) fn checked_nonce(url: &str, identity: &IdentityAnswer) -> Result<Nonce, PeerError> {
-    if identity.rpc_version != RPC_VERSION {
-        let error = Error::conflict(format!(
-            "{url} runs version {} whose calls between nodes differ from this node's: run the same version on both",
-            identity.version
-        ));
-        return Err(PeerError::NotLetIn(error.with(NOT_LET_IN, OTHER_RPC_VERSION)));
-    }
-    Nonce::parse(&identity.nonce).ok_or_else(|| PeerError::Unproved(format!("{url} is no JettraDB node")))
 }

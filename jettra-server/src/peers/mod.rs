@@ -14,7 +14,8 @@
 //!
 //! The called node keeps nothing before the proof: its nonce tells it what it has to know.
 //!
-//! - [`Peers`], [`Peer`]: the calling side; `handshake`: how it opens a session
+//! - [`Peers`], [`Peer`]: the calling side; `handshake`: how it opens a session; `slot`: where it keeps the session
+//! - `unauthenticated`: calls without a session
 //! - `own_process`: the way to a node that has no secret yet, over which it is given one
 //! - [`Sessions`]: the called side; [`Pace`]: how fast strangers may try
 //! - [`Handshake`], [`Key`]: the proofs, and what seals the calls
@@ -38,11 +39,13 @@ mod round_trips;
 mod seal;
 mod secret;
 mod sessions;
+mod slot;
 mod socket_owner;
 mod socket_table;
+mod unauthenticated;
 
-pub use client::{OwnLine, Peer};
-pub use directory::{Peers, Target};
+pub use client::OwnLine;
+pub use directory::{Peer, Peers, Target};
 pub use failure::PeerError;
 pub use hearing::{Hearing, Other};
 pub use line::{Line, Receiver, Sender};

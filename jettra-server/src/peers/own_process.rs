@@ -19,9 +19,8 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
 
-use super::client::strangers_answer;
-use super::handshake::{HANDSHAKE, checked_nonce};
 use super::proof::Nonce;
+use super::unauthenticated::{HANDSHAKE, checked_nonce, strangers_answer};
 use super::{IdentityAnswer, IdentityRequest, NodeInfo, PeerError, ProveAnswer, ProveRequest, far_end_is_ours};
 
 /// How long connecting may take.

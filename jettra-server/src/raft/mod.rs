@@ -14,7 +14,7 @@
 //! - `commits`: how many there were, and how long they took
 //! - `consensus`: what the rest of the node sees
 //! - `contact`: why this node was elected
-//! - `succession`: what follows when a leader's process has ended
+//! - `succession`: what follows when a leader's process has ended; `lease`: the duration of the read lease
 
 mod append_stream;
 mod appends;
@@ -28,6 +28,7 @@ mod followers;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzed;
 pub mod incoming;
+mod lease;
 mod log;
 mod log_storage;
 mod machine;

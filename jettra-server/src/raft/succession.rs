@@ -4,10 +4,10 @@
 //! A voter that hears a leader elects nobody else for a while, and reads by lease rest on that. Two promises are kept apart:
 //!
 //! - to a leader that is merely silent: an election time-out, openraft's own rule;
-//! - to one that has hung up and whose port refuses: [`lease`] since it was last heard, and an eighth for clocks that run
+//! - to one that has hung up and whose port refuses: [`lease`](super::lease::lease) since it was last heard, and an eighth for clocks that run
 //!   at different rates.
 //!
-//! A leader serves reads by lease for [`lease`] since it *sent* what a majority has answered, which was before anybody
+//! A leader serves reads by lease for [`lease`](super::lease::lease) since it *sent* what a majority has answered, which was before anybody
 //! heard it. So they end before the first voter is free, also where the leader lives on behind something that has broken
 //! its connections and refuses new ones. What it sends while a voter takes back its promise is not heard: nothing that the
 //! leader could count on comes between the last look at the time and the end of the promise.
@@ -27,14 +27,6 @@ const TURN: Duration = Duration::from_millis(30);
 
 /// How long a connection attempt may take to be refused. It covers a name lookup and a long round trip.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The longest lease, whatever a node's timings: while they are being raised, others may still promise no more.
-const LONGEST: Duration = Duration::from_millis(100);
-
-/// How long a leader serves reads by lease after it sent what a majority has answered.
-pub(super) fn lease(heartbeat: Duration, election_min: Duration) -> Duration {
-    (2 * heartbeat).min(election_min).min(LONGEST)
-}
 
 impl Consensus {
     /// `leader` has ended a connection to this node. Where its port refuses too, this node is free to vote as soon as the
@@ -154,13 +146,5 @@ mod tests {
         drop(listener);
         assert!(refuses(&url).await);
         assert!(!refuses("no url").await);
-    }
-
-    #[test]
-    fn a_lease_is_two_heartbeats_and_no_longer_than_the_shortest_silence_that_starts_an_election() {
-        let ms = Duration::from_millis;
-        assert_eq!(lease(ms(50), ms(200)), ms(100));
-        assert_eq!(lease(ms(30), ms(50)), ms(50));
-        assert_eq!(lease(ms(500), ms(1_000)), ms(100), "others may still have shorter ones");
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::apply::{AllRules, RULES};
 use super::model::{
-    CLUSTER_DOC, Catalog, ClusterDoc, ClusterIdentity, Envelope, FEATURE_DOC, FeatureDoc, Halt, Horizon, META_APPLIED,
-    MemberDoc, Meta, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc, parse_id, system,
+    AllRules, CLUSTER_DOC, Catalog, ClusterDoc, ClusterIdentity, Envelope, FEATURE_DOC, FeatureDoc, Halt, Horizon,
+    META_APPLIED, MemberDoc, Meta, RULES, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc,
+    parse_id, system,
 };
 use crate::document::rule::Rules;
 use crate::feature;

@@ -1,5 +1,6 @@
 //! Operating system services and small utilities with no knowledge of the database.
 
+pub mod age_key;
 pub mod checksummed;
 pub mod clock;
 pub mod fatal;
@@ -9,6 +10,7 @@ pub mod host_metrics;
 pub mod log_limiter;
 pub mod permissions;
 pub mod random;
+pub mod s3;
 pub mod signals;
 pub mod stdio;
 pub mod supervise;

@@ -7,18 +7,16 @@ use bytes::Bytes;
 use tokio::sync::OwnedMutexGuard;
 
 use super::Entered;
-use super::source::Within;
-use super::work::{Place, Read, Work};
+use super::work::{Read, Work};
+use super::writes::Place;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
-use crate::query::Pinned;
-use crate::query::source::Source;
 use crate::state::{Action, Halt, Pin, RequestKey, State, Write, WriteResult};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
     pub(super) state: State,
-    pin: Pin,
+    pub(super) pin: Pin,
     pub(super) work: RefCell<OwnedMutexGuard<Work>>,
 }
 
@@ -33,16 +31,6 @@ impl Entered {
 }
 
 impl Session {
-    /// A collection as it is for the transaction; what is read of it is noted.
-    pub fn source(self: &Rc<Self>, place: &Place) -> Rc<dyn Source> {
-        let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
-        // What the system keeps of itself changes all the time, and cannot be written here.
-        if place.0.is_system() {
-            return Rc::new(Pinned::new(view));
-        }
-        Rc::new(Within::new(Rc::clone(self), place.clone(), view))
-    }
-
     /// A document.
     ///
     /// # Errors

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::session::{Session, failed};
-use super::work::{Place, Read};
-use super::writes::Documents;
+use super::work::Read;
+use super::writes::{Documents, Place};
 use crate::error::Result;
 use crate::feature;
 use crate::query::Pinned;
@@ -19,8 +19,20 @@ use crate::state::CollectionView;
 use crate::storage::Order;
 use crate::sys::random::to_hex;
 
+impl Session {
+    /// A collection as it is for the transaction; what is read of it is noted.
+    pub fn source(self: &Rc<Self>, place: &Place) -> Rc<dyn Source> {
+        let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
+        // What the system keeps of itself changes all the time, and cannot be written here.
+        if place.0.is_system() {
+            return Rc::new(Pinned::new(view));
+        }
+        Rc::new(Within::new(Rc::clone(self), place.clone(), view))
+    }
+}
+
 /// A collection within a transaction.
-pub(super) struct Within {
+struct Within {
     noting: Rc<Noting>,
     stored: Pinned,
     own: Arc<Documents>,

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
-use super::writes::{Entries, Writes};
-use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument};
+use super::writes::{Entries, Place, Writes};
+use crate::document::{DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::query::source::Index;
 use crate::state::{Action, By, Command, Op, Range, Reads, RequestKey, Seen, Write, WriteResult};
@@ -23,9 +23,6 @@ const READ_BYTES: usize = 32 << 20;
 
 /// What it takes to know a document, beside its bytes.
 const ENTRY: usize = 200;
-
-/// A collection.
-pub(super) type Place = (DatabaseName, CollectionName);
 
 /// How many documents a write was about, and what became of those that were written.
 type Answered = (u64, Vec<WriteResult>);

@@ -8,8 +8,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::work::Place;
+use crate::document::{CollectionName, DatabaseName};
 use crate::query::source::Index;
+
+/// A collection.
+pub(super) type Place = (DatabaseName, CollectionName);
 
 /// The documents that a transaction wrote to one collection, by id; `None` is a deletion.
 pub(super) type Documents = BTreeMap<String, Option<Bytes>>;

@@ -7,8 +7,8 @@ use super::header;
 use super::records::{Record, Records};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
-use crate::formats::documents::Limits;
 use crate::formats::encoding::Text;
+use crate::formats::entry::Limits;
 use crate::formats::json::is_array_of_objects;
 use crate::formats::options::{Header, ImportOptions};
 

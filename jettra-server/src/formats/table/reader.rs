@@ -13,8 +13,8 @@ use super::records::{Record, Records};
 use crate::document::json::push_string;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
-use crate::formats::documents::{Entry, Limits, UNBUDGETED_BYTES};
 use crate::formats::encoding::{NOT_TEXT, Text};
+use crate::formats::entry::{Entry, Limits, UNBUDGETED_BYTES};
 use crate::formats::options::{ImportOptions, Key};
 
 /// Column types are detected from this many rows, or from as many as fit into [`SAMPLE_BYTES`].

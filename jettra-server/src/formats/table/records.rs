@@ -4,8 +4,8 @@ use csv_core::ReadRecordResult;
 
 use super::MAX_COLUMNS;
 use crate::error::{Error, Result};
-use crate::formats::documents::{Limits, invalid_at};
 use crate::formats::encoding::Text;
+use crate::formats::entry::{Limits, invalid_at};
 
 /// The size of the cell buffer between large rows.
 const BUFFER_BYTES: usize = 64 << 10;

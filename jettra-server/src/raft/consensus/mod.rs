@@ -28,6 +28,7 @@ use super::candidates::Candidates;
 use super::commits::Commits;
 use super::contact::Contact;
 use super::followers::Followers;
+use super::lease::lease;
 use super::log::{LogStore, Member};
 use super::log_storage::LogStorage;
 use super::machine::{Machine, Start};
@@ -35,7 +36,6 @@ use super::network::Network;
 use super::pace::Sending;
 use super::snapshot_sender::SnapshotSender;
 use super::store::StateStore;
-use super::succession;
 use super::types::TypeConfig;
 use crate::peers::Peers;
 use crate::planted::{self, Bug};
@@ -72,7 +72,7 @@ pub struct Consensus {
     commits: Arc<Commits>,
     election_min: Duration,
     election_max: Duration,
-    /// See [`succession::lease`].
+    /// See [`lease`].
     lease: Duration,
     contact: Contact,
     peers: Arc<Peers>,
@@ -160,7 +160,7 @@ impl Consensus {
             candidates,
             election_min: settings.election_min,
             election_max: settings.election_max,
-            lease: succession::lease(settings.heartbeat, settings.election_min),
+            lease: lease(settings.heartbeat, settings.election_min),
             contact: Contact::default(),
             quiet_until: Instant::now() + quiet,
         });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use serde_json::{Map, Value};
 
-use super::{journal, json, rules, users};
+use super::{journal, json, rule_changes, users};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
@@ -78,10 +78,10 @@ fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, AnswerOr
     stage.save(system::SETTINGS, FEATURE_DOC, json(&doc)?)?;
     let before = std::mem::replace(&mut stage.core.feature_level, level);
     if before < feature::RULES && level >= feature::RULES {
-        rules::take_up(stage)?;
+        rule_changes::take_up(stage)?;
     }
     if before < feature::RULE_INDEXES && level >= feature::RULE_INDEXES {
-        rules::create_missing_indexes(stage)?;
+        rule_changes::create_missing_indexes(stage)?;
     }
     Ok(true)
 }

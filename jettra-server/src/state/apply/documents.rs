@@ -5,16 +5,17 @@ use std::borrow::Borrow;
 use bytes::Bytes;
 
 use super::LOOKUP_STEPS;
-use super::catalog::collection_for_writing;
 use super::indexes::{self, Claims};
-use super::rules::{self, RULES, References};
+use super::namespaces::collection_for_writing;
+use super::rule_changes;
+use super::rules::{self, References};
 use crate::document::names::shown;
 use crate::document::steps::Shape;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, too_large};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
-use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope, Halt, WriteResult};
+use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope, Halt, RULES, WriteResult};
 use crate::state::stage::Stage;
 use crate::storage::keys::{self, CollectionId};
 
@@ -100,7 +101,7 @@ fn one(
         && !stage.core.rules.is_empty()
         && stage.stats(collection).count == 0
     {
-        rules::index(stage, &write.db, &write.col)?;
+        rule_changes::index(stage, &write.db, &write.col)?;
     }
     let old = match collection {
         Some(collection) => stage.envelope(collection, id.as_str())?,
@@ -155,7 +156,7 @@ fn one(
             let place = (write.db.as_str(), write.col.as_str());
             rules::keep(stage, (place.0, place.1, id.as_str()), (live.map(|(_, old)| &old[..]), None), n, references)?;
             if write.col.as_str() == RULES {
-                rules::change(stage, &write.db, collection, id.as_str(), None)?;
+                rule_changes::change(stage, &write.db, collection, id.as_str(), None)?;
             }
             delete(stage, (place.0, place.1, collection), id.as_str(), false, claims)?;
             return Ok(written);
@@ -175,7 +176,7 @@ fn one(
     let place = (write.db.as_str(), write.col.as_str());
     rules::keep(stage, (place.0, place.1, id.as_str()), (live.map(|(_, old)| &old[..]), Some(&body)), n, references)?;
     if write.col.as_str() == RULES {
-        rules::change(stage, &write.db, collection, id.as_str(), Some(&body))?;
+        rule_changes::change(stage, &write.db, collection, id.as_str(), Some(&body))?;
     }
     indexes::keep(stage, collection, id.as_str(), (live.map(|(_, old)| &old[..]), Some(&body)), n, claims)?;
     stage.replace(collection, id.as_str(), old.as_ref(), body)?;

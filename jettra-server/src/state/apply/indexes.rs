@@ -1,13 +1,12 @@
-//! Indexes: made, built in steps, kept with each write, dropped; and documents whose time is over.
+//! Indexes: made, built in steps, kept with each write, dropped.
 
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::catalog::{collection_for_writing, next_id, save_doc};
-use super::documents::delete;
-use super::rules::{self, RULES};
+use super::namespaces::{collection_for_writing, next_id, save_doc};
+use super::rules;
 use crate::document::names::shown;
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition};
@@ -15,7 +14,7 @@ use crate::error::Error;
 use crate::feature;
 use crate::state::command::IndexBy;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Envelope, Halt, Index, IndexState, Lives, Note, Stats, id_text, system,
+    Answer, AnswerOrHalt, Envelope, Halt, Index, IndexState, Lives, Note, RULES, Stats, id_text, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
@@ -25,12 +24,8 @@ type Result<T> = std::result::Result<T, AnswerOrHalt>;
 
 /// What one step of a build looks at: all else waits meanwhile.
 const STEP: ChunkLimit = ChunkLimit { pairs: 4_000, bytes: 2 << 20 };
-/// Documents that one command deletes since their time is over.
-const EXPIRED: usize = 1_000;
-/// And their bytes, after which no further one is.
-const EXPIRED_BYTES: usize = 16 << 20;
 /// Steps after which a build step or an expiry takes no further document.
-const BACKGROUND_STEPS: u64 = MAX_STEPS / 32;
+pub(super) const BACKGROUND_STEPS: u64 = MAX_STEPS / 32;
 /// Steps to add or remove one index entry.
 const ENTRY_STEPS: u64 = 1_000;
 /// Documents that a failed index names.
@@ -150,7 +145,7 @@ const ENTRY_BYTES: usize = 144;
 pub(super) struct Claims {
     all: Vec<Claim>,
     /// Bytes of the entries that the command has made or taken away so far.
-    entry_bytes: usize,
+    pub entry_bytes: usize,
 }
 
 struct Claim {
@@ -234,7 +229,12 @@ fn keep_due(
 
 /// Corrects an overdue entry that was written before [`feature::DATES`] for a number that no longer counts as a date.
 /// Returns the size of the document if it stays.
-fn reprieve(stage: &mut Stage<'_>, collection: CollectionId, due: CollectionId, id: &str) -> Result<Option<usize>> {
+pub(super) fn reprieve(
+    stage: &mut Stage<'_>,
+    collection: CollectionId,
+    due: CollectionId,
+    id: &str,
+) -> Result<Option<usize>> {
     let level = stage.core.feature_level;
     if level < feature::DATES {
         return Ok(None);
@@ -429,56 +429,4 @@ fn next_documents(stage: &Stage<'_>, collection: CollectionId, after: &str) -> R
             }
         }
     }
-}
-
-/// `expire`: deletes documents whose time is over by cluster time, the longest overdue first.
-pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer> {
-    let (mut deleted, mut bytes) = (0, 0);
-    // A rejection would stop expiry for good, so the steps only decide how many documents this command takes.
-    stage.budget = StepBudget::new(u64::MAX);
-    let mut all = stage.core.catalog.with_due(stage.core.feature_level);
-    stage.dues.retain(|known, _| all.iter().any(|(_, _, _, due)| due == known));
-    let is_fair = stage.core.feature_level >= feature::DELETES;
-    if is_fair && !all.is_empty() {
-        // One that never gets level does not keep the others from it.
-        let first = stage.rev as usize % all.len();
-        all.rotate_left(first);
-    }
-    for (db, col, collection, due) in all {
-        let mut reached = stage.dues.get(&due).cloned().unwrap_or_else(|| keys::entry(due, &[], ""));
-        let end = keys::entry(due, &(stage.now_ms() + 1).to_be_bytes(), "");
-        let mut from = Bound::Included(reached.clone());
-        while deleted < EXPIRED && bytes < EXPIRED_BYTES {
-            let chunk = stage.chunk(from, &end, ChunkLimit { pairs: EXPIRED, bytes: 1 << 20 })?;
-            let Some((last, _)) = chunk.last() else { break };
-            from = Bound::Excluded(last.clone());
-            for (place, value) in &chunk {
-                let lives = Lives::decode(value)?;
-                reached.clone_from(place);
-                // What is over is there only where a view still needs it: it does not count.
-                if !lives.is_alive() {
-                    continue;
-                }
-                let id = keys::entry_id(place, lives.id_length);
-                let id = id.ok_or_else(|| Halt::damage("the id of an index entry"))?;
-                let mut claims = Claims::default();
-                // A corrected entry counts as a deletion, so that the work of one command stays limited.
-                let size = match reprieve(stage, collection, due, id)? {
-                    Some(size) => Some(size),
-                    None => delete(stage, (db.as_str(), col.as_str(), collection), id, true, &mut claims)?,
-                };
-                bytes += if stage.core.feature_level >= feature::FAN_OUT { claims.entry_bytes } else { 0 };
-                deleted += usize::from(size.is_some());
-                bytes += size.filter(|_| is_fair).unwrap_or(0);
-                if stage.core.feature_level >= feature::APPLY_BUDGET && stage.budget.used() >= BACKGROUND_STEPS {
-                    bytes = EXPIRED_BYTES;
-                }
-                if deleted == EXPIRED || bytes >= EXPIRED_BYTES {
-                    break;
-                }
-            }
-        }
-        stage.dues.insert(due, reached);
-    }
-    Ok(Answer::Done { changed: deleted > 0 })
 }

@@ -8,10 +8,13 @@ mod catalog;
 mod cluster;
 mod commit;
 mod documents;
+mod expiry;
 mod indexes;
 mod journal;
 mod membership;
+mod namespaces;
 mod requests;
+mod rule_changes;
 mod rules;
 mod users;
 
@@ -26,8 +29,6 @@ pub use documents::TOUCHED;
 pub(super) use documents::version_of;
 pub(super) use membership::only_members;
 pub(super) use requests::outcome_of;
-pub(super) use rules::AllRules;
-pub use rules::RULES;
 pub(super) use users::{may, take_users};
 
 /// Steps to look up one key in the store.
@@ -114,7 +115,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::CreateIndex { db, col, definition } => indexes::create(stage, db, col, definition),
         Op::DeleteIndex { db, col, name, by } => indexes::delete_index(stage, db, col, name, *by),
         Op::BuildIndex { collection, index } => indexes::build(stage, *collection, *index),
-        Op::Expire => indexes::expire(stage),
+        Op::Expire => expiry::expire(stage),
         Op::ClusterInit { cluster_id, token_key, settings, feature_level } => {
             cluster::initialize(stage, cluster_id, token_key, settings, *feature_level)
         }

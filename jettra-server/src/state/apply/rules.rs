@@ -1,190 +1,29 @@
 //! The rules of a database, kept with each write of its documents.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::Bound;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use jettra_client::wire::ErrorCode;
 
-use super::{LOOKUP_STEPS, charge_read, indexes};
+use super::{LOOKUP_STEPS, charge_read};
 use crate::document::names::shown;
 use crate::document::order_key;
 use crate::document::path::Path;
-use crate::document::rule::{Needed, Rules, SIMPLE, Work, document_with};
+use crate::document::rule::{Rules, SIMPLE, Work, document_with};
 use crate::document::steps::{Shape, charge_path};
 use crate::document::value::{self, Kind};
-use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, Envelope, Halt, Index, RESTORING, made_at};
+use crate::state::model::{AnswerOrHalt, RESTORING, RULES};
 use crate::state::stage::Stage;
-use crate::storage::ChunkLimit;
-use crate::storage::keys::{self, CollectionId};
+use crate::storage::keys::CollectionId;
 
 type Result<T> = std::result::Result<T, AnswerOrHalt>;
 
-/// The collection of each database that has its rules.
-pub const RULES: &str = "_rules";
-
-/// The rules of all databases: by the number of their collection `_rules`, then by document.
-pub type AllRules = BTreeMap<CollectionId, BTreeMap<String, Arc<Rules>>>;
-
-const STEP: ChunkLimit = ChunkLimit { pairs: 1_000, bytes: 1 << 20 };
-
-/// Steps to pass over one rule that does not apply to a write, to list the indexes of one rule, and to compare one referenced value.
+/// Steps to pass over one rule that does not apply to a write, and to compare one referenced value.
 const RULE_STEPS: u64 = 8;
-const NEEDED_STEPS: u64 = 400;
 const VALUE_STEPS: u64 = 200;
-
-/// A document of `_rules` is written, or deleted. Refuses what is no rule, and one that needs an index that is not ready.
-pub(super) fn change(
-    stage: &mut Stage<'_>,
-    db: &DatabaseName,
-    collection: CollectionId,
-    id: &str,
-    body: Option<&[u8]>,
-) -> Result<()> {
-    if stage.core.feature_level < feature::RULES {
-        return Ok(());
-    }
-    let rules = body.map(|body| Rules::parse_within(body, &stage.budget)).transpose()?;
-    let holds = stage.core.feature_level >= feature::RULES_HOLD;
-    for needed in rules.iter().flat_map(if holds { Rules::needed_in_turn } else { Rules::needed }) {
-        let col = CollectionName::parse(&needed.collection)?;
-        let known = |stage: &Stage<'_>| {
-            let id = stage.core.catalog.collection(db.as_str(), col.as_str());
-            let indexes = id.map(|id| stage.core.catalog.indexes(id));
-            indexes.is_some_and(|indexes| {
-                indexes.iter().any(|index| index.is_ready() && needed.is_served_by(&index.definition))
-            })
-        };
-        if known(stage) {
-            continue;
-        }
-        // Where there are no documents yet, it is ready at once.
-        let there = stage.core.catalog.collection(db.as_str(), col.as_str());
-        let there = there.map(|id| stage.core.catalog.indexes(id)).unwrap_or_default();
-        let others = there.iter().map(|index| &*index.definition).filter(|_| holds);
-        indexes::create(stage, db, &col, &needed.definition_beside(others)?)?;
-        if !known(stage) {
-            let field = needed.definition()?.field();
-            let message = format!(
-                "a rule needs an index on {} of {db}/{col}, which has documents already: make it first (POST /api/index)",
-                shown(&field)
-            );
-            return Err(Error::conflict(message).with("collection", col.as_str()).with("field", field).into());
-        }
-    }
-    // What is restored has what it had.
-    let is_restored = db.as_str().starts_with(RESTORING);
-    if stage.core.feature_level >= feature::RULES_HOLD && !is_restored {
-        let before = stage.core.rules.get(&collection).and_then(|own| own.get(id)).cloned();
-        let targets = |rules: &Rules| -> BTreeSet<String> {
-            rules.all().filter_map(|(_, rule)| Some(rule.target()?.0.to_owned())).collect()
-        };
-        let before = before.map(|before| targets(&before)).unwrap_or_default();
-        for target in rules.iter().flat_map(targets).filter(|target| !before.contains(target)) {
-            let target_id = stage.core.catalog.collection(db.as_str(), &target);
-            let indexes = target_id.map(|id| stage.core.catalog.indexes(id));
-            if indexes.is_some_and(|indexes| indexes.iter().any(|index| index.definition.expire_after.is_some())) {
-                return Err(ends_by_itself(db.as_str(), &target));
-            }
-        }
-    }
-    let all = Arc::make_mut(&mut stage.core.rules);
-    let own = all.entry(collection).or_default();
-    match rules {
-        Some(rules) => own.insert(id.to_owned(), Arc::new(rules)),
-        None => own.remove(id),
-    };
-    all.retain(|_, own| !own.is_empty());
-    Ok(())
-}
-
-/// Takes up the rules that documents had before they were kept.
-pub(super) fn take_up(stage: &mut Stage<'_>) -> Result<()> {
-    let databases = stage.core.catalog.databases();
-    let collections: Vec<_> = databases.filter_map(|(_, db)| db.collections.get(RULES).copied()).collect();
-    let mut all = AllRules::new();
-    for collection in collections {
-        let mut from = Bound::Included(keys::current_prefix(collection));
-        loop {
-            let chunk = stage.chunk(from, &keys::current_end(collection), STEP)?;
-            let Some((last, _)) = chunk.last() else { break };
-            from = Bound::Excluded(last.clone());
-            for (key, value) in &chunk {
-                let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document's key"))?;
-                if let Some(rules) = Envelope::decode(value)?.body().and_then(|body| Rules::parse(body).ok()) {
-                    all.entry(collection).or_default().insert(id.to_owned(), Arc::new(rules));
-                }
-            }
-        }
-    }
-    stage.core.rules = Arc::new(all);
-    Ok(())
-}
-
-/// Creates the indexes that stored rules lack because they were written before rules were enforced.
-///
-/// The first build steps run here, so that small collections are protected when the upgrade returns. The leader builds the rest.
-pub(super) fn create_missing_indexes(stage: &mut Stage<'_>) -> Result<()> {
-    const BUILD_STEPS: usize = 16;
-    let databases: Vec<DatabaseName> = stage.core.catalog.databases().map(|(name, _)| name.clone()).collect();
-    for db in databases {
-        let mut all: Vec<_> = rules_of(stage, db.as_str()).iter().flat_map(|rules| rules.needed()).collect();
-        all.sort_by_key(|needed| !needed.is_unique());
-        for needed in all {
-            // An index that cannot be created must not block the upgrade; the doctor reports its rule.
-            if let Err(AnswerOrHalt::Halt(halt)) = create_missing_index(stage, &db, &needed) {
-                return Err(halt.into());
-            }
-        }
-    }
-    for _ in 0..BUILD_STEPS {
-        let mut builds = stage.core.catalog.builds().into_iter();
-        let Some((collection, index)) = builds.find(|(_, index)| made_at(index.0) == stage.rev) else { break };
-        indexes::build(stage, collection, index)?;
-    }
-    Ok(())
-}
-
-fn create_missing_index(stage: &mut Stage<'_>, db: &DatabaseName, needed: &Needed) -> Result<()> {
-    let col = CollectionName::parse(&needed.collection)?;
-    // A collection that does not exist yet gets the index with its first document.
-    let Some(collection) = stage.core.catalog.collection(db.as_str(), col.as_str()) else { return Ok(()) };
-    let existing = stage.core.catalog.indexes(collection);
-    // A unique index that is being built may still fail, so it does not count for a reference on the same path.
-    let serves = |index: &Arc<Index>| {
-        needed.is_served_by(&index.definition)
-            && (index.is_ready() || (index.is_kept() && index.definition.unique == needed.is_unique()))
-    };
-    if !existing.iter().any(serves) {
-        let definition = needed.definition_beside(existing.iter().map(|index| &*index.definition))?;
-        indexes::create(stage, db, &col, &definition)?;
-    }
-    Ok(())
-}
-
-/// Makes the indexes that rules need of a collection which has no documents: it may have been made anew.
-pub(super) fn index(stage: &mut Stage<'_>, db: &DatabaseName, col: &CollectionName) -> Result<()> {
-    if stage.core.feature_level < feature::RULES_HOLD || col.as_str().starts_with('_') {
-        return Ok(());
-    }
-    let all = rules_of(stage, db.as_str());
-    stage.budget.charge(all.iter().map(|rules| rules.size() * NEEDED_STEPS).sum())?;
-    for needed in all.iter().flat_map(|rules| rules.needed_by(col.as_str())) {
-        let collection = stage.core.catalog.collection(db.as_str(), col.as_str());
-        let indexes = collection.map(|collection| stage.core.catalog.indexes(collection));
-        let is_served = |index: &Arc<Index>| index.is_ready() && needed.is_served_by(&index.definition);
-        let indexes = indexes.unwrap_or_default();
-        if !indexes.iter().any(is_served) {
-            let definition = needed.definition_beside(indexes.iter().map(|index| &*index.definition))?;
-            indexes::create(stage, db, col, &definition)?;
-        }
-    }
-    Ok(())
-}
 
 /// Refuses to give a collection another name where rules would no longer hold: those for the old name, or the new one.
 pub(super) fn check_rename(
@@ -227,7 +66,7 @@ pub(super) fn check_lasting(stage: &Stage<'_>, db: &str, col: &str, ends: bool) 
     Ok(())
 }
 
-fn ends_by_itself(db: &str, col: &str) -> AnswerOrHalt {
+pub(super) fn ends_by_itself(db: &str, col: &str) -> AnswerOrHalt {
     let message = format!(
         "by a rule of {db} others refer to documents of {col}, which therefore cannot end by themselves: an index there has no expireAfterSeconds"
     );
@@ -235,7 +74,7 @@ fn ends_by_itself(db: &str, col: &str) -> AnswerOrHalt {
 }
 
 /// The rules of a database.
-fn rules_of(stage: &Stage<'_>, db: &str) -> Vec<Arc<Rules>> {
+pub(super) fn rules_of(stage: &Stage<'_>, db: &str) -> Vec<Arc<Rules>> {
     if stage.core.rules.is_empty() {
         return Vec::new();
     }

@@ -1,8 +1,10 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::document::Document;
-use jettra_client::wire::EventKind;
+use crate::document::{DatabaseName, Document, DocumentId, Filter, IndexDefinition, MergePatch, NodeName};
+use crate::state::model::{Audit, NewEvent, Settings, Staging, UserRole};
+use crate::storage::keys::CollectionId;
+use jettra_client::wire::{EventKind, Role, Status};
 
 const GOLDEN: &str = include_str!("../../../tests/golden/commands.ndjson");
 const TIME: u64 = 1_700_000_000_123;

@@ -7,6 +7,7 @@
 //! - `meta`: up to where the log has been applied
 //! - `envelope`, `change`, `garbage`: a document's state, that it has changed, and what of it may be deleted
 //! - `index`: an index, and when each of its entries was there
+//! - `rules`: the compiled validation rules
 //! - `stats`, `digest`: what a collection holds, and whether replicas agree on it
 //! - [`system`]: the system's own collections. Their documents: `catalog`, `member`, `user` with its `role`, `event`, `audit`,
 //!   and `cluster` with the `settings`
@@ -28,6 +29,7 @@ mod meta;
 mod outcome;
 mod progress;
 mod role;
+mod rules;
 mod settings;
 mod staging;
 mod stats;
@@ -50,6 +52,7 @@ pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use outcome::{Answer, Outcome, WriteResult};
 pub use progress::{Scrub, Swept, Tracker};
 pub use role::UserRole;
+pub use rules::{AllRules, RULES};
 pub use settings::{BACKUP_TO, Settings};
 pub use staging::{RESTORING, Staging, StagingContents, staging_name};
 pub use stats::{Stats, StatsMap};

@@ -3,10 +3,9 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::backup::bucket::Bucket;
-use crate::backup::users;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
+use crate::sys::{age_key, s3};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 const MIB: u64 = 1 << 20;
@@ -200,7 +199,7 @@ impl Settings {
 
 /// Where backups are copied to: a bucket, or none.
 fn check_place(place: &Value) -> Result<()> {
-    let fits = |place: &str| place.len() <= LONGEST_PLACE && (place.is_empty() || Bucket::open(place).is_ok());
+    let fits = |place: &str| place.len() <= LONGEST_PLACE && (place.is_empty() || s3::open(place).is_ok());
     if place.as_str().is_some_and(fits) {
         return Ok(());
     }
@@ -212,7 +211,7 @@ fn check_place(place: &Value) -> Result<()> {
 fn check_key(key: &Value) -> Result<()> {
     let why = match key.as_str() {
         Some("") => return Ok(()),
-        Some(key) => users::recipient(key).err(),
+        Some(key) => age_key::recipient(key).err(),
         None => Some("a public key, or \"\": backups have no users".to_owned()),
     };
     why.map_or(Ok(()), |why| Err(Error::bad_request(format!("{BACKUP_USERS}: {}: {why}", shown(&key.to_string())))))

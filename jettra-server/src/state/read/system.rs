@@ -9,11 +9,11 @@ use crate::document::names::shown;
 use crate::document::rule::Work;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
-use crate::state::apply::{RULES, may, outcome_of};
+use crate::state::apply::{may, outcome_of};
 use crate::state::command::{By, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
-    ClusterIdentity, Database, Envelope, Halt, IndexState, MemberDoc, Outcome, SETTINGS_DOC, Settings, Staging,
+    ClusterIdentity, Database, Envelope, Halt, IndexState, MemberDoc, Outcome, RULES, SETTINGS_DOC, Settings, Staging,
     StagingContents, User, UserRole, staging_name, system,
 };
 use crate::state::pins::Pin;

@@ -1,0 +1,123 @@
+//! Validates one document against a rule, within the work budget.
+
+use jettra_client::wire::ErrorCode;
+
+use super::{Rule, Test};
+use crate::document::filter::quoted;
+use crate::document::names::shown;
+use crate::document::number::Number;
+use crate::document::order_key;
+use crate::document::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
+use crate::document::value::{self, Kind};
+use crate::document::work::Work;
+use crate::error::{Error, Result};
+use crate::feature;
+
+/// The cost of a byte for a simple rule. That of a regular expression is its own length once it is compiled, up to a bound: most
+/// take far less than they could.
+pub const SIMPLE: u64 = 64;
+const EXPRESSION: u64 = 128 << 10;
+/// The same for one test of a schema.
+const TEST: u64 = 256;
+
+impl Rule {
+    /// Charges for reading the values that the rule is about.
+    fn charge(&self, document: &[u8], shape: Shape, budget: &StepBudget) -> Result<()> {
+        let per_value = match &self.test {
+            Test::Schema(_) | Test::Unique => return Ok(()),
+            Test::NotNull | Test::NotEmpty => return budget.charge(2 * shape.walk(&self.path)),
+            Test::Within(min, max) => VALUE_STEPS + min.iter().chain(max).map(|bound| bound.len() as u64).sum::<u64>(),
+            _ => VALUE_STEPS,
+        };
+        charge_path(budget, &self.path, (document, shape), per_value)
+    }
+
+    /// Looks at a document alone (checked, compact JSON).
+    ///
+    /// # Errors
+    /// `validation_failed` with the sentence of the old product; `too_large` where that would take too much `work`.
+    pub fn check(&self, document: &[u8], work: &mut Work) -> Result<()> {
+        self.check_measured(document, Shape::of(document), work)
+    }
+
+    /// [`Rule::check`] for a document whose shape is known.
+    ///
+    /// # Errors
+    /// As [`Rule::check`].
+    pub fn check_measured(&self, document: &[u8], shape: Shape, work: &mut Work) -> Result<()> {
+        work.take(document.len(), SIMPLE)?;
+        self.charge(document, shape, &work.steps)?;
+        let wrong = |what: String| {
+            let message = format!("Validation Error: Field '{}' {what}", self.field);
+            Err(Error::new(ErrorCode::ValidationFailed, message).with("field", self.field.clone()))
+        };
+        let values = || self.path.values(document).into_iter().filter(|value| *value != b"null");
+        let numbers = || values().filter(|value| value::kind(value) == Kind::Number);
+        match &self.test {
+            Test::NotNull => {
+                let found = self.path.values(document);
+                // Of several places each counts.
+                let lacks_one = work.has(feature::RULES_HOLD) && self.path.is_missing_somewhere(document);
+                if lacks_one || found.is_empty() || found.iter().any(|value| *value == b"null") {
+                    return wrong("cannot be null".to_owned());
+                }
+            }
+            Test::NotEmpty => {
+                for value in values() {
+                    match value::kind(value) {
+                        Kind::String if value::text(value).is_empty() => return wrong("cannot be empty".to_owned()),
+                        Kind::Array if value::elements(value).next().is_none() => {
+                            return wrong("cannot be empty list".to_owned());
+                        }
+                        Kind::Object if value::members(value).next().is_none() => {
+                            return wrong("cannot be empty map".to_owned());
+                        }
+                        _ => {}
+                    }
+                }
+            }
+            Test::NotNegative => {
+                if numbers().any(|number| Number::of(number).is_negative()) {
+                    return wrong("cannot be negative".to_owned());
+                }
+            }
+            Test::Within(min, max) => {
+                let digits: usize = min.iter().chain(max).map(|bound| bound.len()).sum();
+                work.take_too(document.len(), digits as u64 * SIMPLE)?;
+                let is_outside = |number: &[u8]| {
+                    min.as_ref().is_some_and(|min| value::compare(number, min.as_bytes()).is_lt())
+                        || max.as_ref().is_some_and(|max| value::compare(number, max.as_bytes()).is_gt())
+                };
+                if numbers().any(is_outside) {
+                    return wrong(match (min, max) {
+                        (Some(min), Some(max)) => format!("must be between {min} and {max}"),
+                        (Some(min), None) => format!("must be >= {min}"),
+                        (None, max) => format!("must be <= {}", max.as_deref().unwrap_or_default()),
+                    });
+                }
+            }
+            Test::Matches(pattern, cost) => {
+                for value in values() {
+                    work.steps.charge(cost.steps(value.len()))?;
+                    work.take(value.len(), (pattern.bytes as u64).min(EXPRESSION))?;
+                    if value::kind(value) != Kind::String || !pattern.finds(&value::text(value))? {
+                        return wrong(format!("must be a text that fits {}", shown(&pattern.text)));
+                    }
+                }
+            }
+            Test::OneOf(list, sorted) => {
+                if let Some(other) = values().find(|value| !sorted.contains(&order_key::of(value))) {
+                    return wrong(format!("must be one of {} and is {}", quoted(list), quoted(other)));
+                }
+            }
+            Test::Schema(schema) => {
+                work.take(document.len(), schema.tests.saturating_mul(TEST))?;
+                // Less than for a rule of its own: few bytes of a document are looked through, and the largest one is to pass.
+                work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION / 4))?;
+                return schema.check(document, shape, work);
+            }
+            Test::Exists(..) | Test::Unique => {}
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,103 @@
+//! The indexes that unique and reference rules depend on.
+
+use super::{Rules, Test};
+use crate::document::IndexDefinition;
+use crate::document::json::push_string;
+use crate::error::Result;
+
+/// An index that a rule needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Needed {
+    /// The collection's name.
+    pub collection: String,
+    field: String,
+    is_unique: bool,
+}
+
+impl Rules {
+    /// The indexes without which they cannot be kept.
+    pub fn needed(&self) -> Vec<Needed> {
+        let mut needed = Vec::new();
+        for (collection, rule) in self.all() {
+            let index = |collection: &str, field: String, is_unique| Needed {
+                collection: collection.to_owned(),
+                field,
+                is_unique,
+            };
+            match &rule.test {
+                Test::Exists(target, path) => {
+                    needed.push(index(collection, rule.field.clone(), false));
+                    needed.push(index(collection, format!("{}.{}", rule.field, path.text()), false));
+                    needed.push(index(target, path.text().to_owned(), false));
+                }
+                Test::Unique => needed.push(index(collection, rule.field.clone(), true)),
+                _ => {}
+            }
+        }
+        needed.retain(|index| index.field != "_id");
+        needed
+    }
+
+    /// All needed indexes, the unique ones first: those serve for others on their paths, too.
+    pub fn needed_in_turn(&self) -> Vec<Needed> {
+        let mut needed = self.needed();
+        needed.sort_by_key(|index| !index.is_unique);
+        needed
+    }
+
+    /// The fewest indexes that a collection needs: a unique one serves for all on its path.
+    pub fn needed_by(&self, collection: &str) -> Vec<Needed> {
+        let mut needed = self.needed();
+        needed.retain(|index| index.collection == collection);
+        needed.sort_by(|a, b| a.field.cmp(&b.field).then(b.is_unique.cmp(&a.is_unique)));
+        needed.dedup_by(|a, b| a.field == b.field);
+        needed
+    }
+}
+
+impl Needed {
+    /// The same index as [`Needed::definition`], by another name where one of the `others` has that and is another index.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn definition_beside<'a>(
+        &self,
+        others: impl Iterator<Item = &'a IndexDefinition> + Clone,
+    ) -> Result<IndexDefinition> {
+        let mut definition = self.definition()?;
+        let mut number = 0;
+        while others.clone().any(|other| other.name == definition.name && *other != definition) {
+            number += 1;
+            definition.name = format!("rule_{number}");
+        }
+        Ok(definition)
+    }
+
+    /// The index as it is made where there is none that serves.
+    ///
+    /// # Errors
+    /// `bad_request` where there can be none on this path.
+    pub fn definition(&self) -> Result<IndexDefinition> {
+        let mut json = b"{\"keys\":[[".to_vec();
+        push_string(&mut json, &self.field);
+        json.extend_from_slice(b",1]]");
+        json.extend_from_slice(if self.is_unique { b",\"unique\":true,\"sparse\":true}" } else { b"}" });
+        IndexDefinition::parse(&json)
+    }
+
+    /// The indexed path.
+    pub fn field(&self) -> &str {
+        &self.field
+    }
+
+    /// Whether the index has to be unique.
+    pub fn is_unique(&self) -> bool {
+        self.is_unique
+    }
+
+    /// Whether an index can be asked for it: it has every value at the path.
+    pub fn is_served_by(&self, index: &IndexDefinition) -> bool {
+        let is_on_path = matches!(&index.keys[..], [part] if part.path.text() == self.field);
+        is_on_path && index.filter.is_none() && (!self.is_unique || index.unique)
+    }
+}

@@ -1,0 +1,120 @@
+//! Rules that a database keeps of its documents, as a document of `_rules` has them:
+//! `{"person":[{"name":{"type":"validation","value":"notnull"}},{"age":{"type":"min_value","value":18}}]}`.
+//!
+//! - `parse`: compiles such a document
+//! - `check`: validates a document against a rule
+//! - `indexes`: the indexes that rules depend on
+
+mod check;
+mod indexes;
+mod parse;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::filter::Pattern;
+use super::json::push_string;
+use super::path::Path;
+use super::regex_cost::RegexCost;
+use super::schema::Schema;
+use super::value::{self, Kind};
+
+pub use super::work::Work;
+pub use check::SIMPLE;
+pub use indexes::Needed;
+
+/// The rules of one document of `_rules`, by collection.
+#[derive(Debug, Clone, Default)]
+pub struct Rules(BTreeMap<String, Vec<Rule>>);
+
+/// One rule: of one field of the documents of a collection.
+#[derive(Debug, Clone)]
+pub struct Rule {
+    /// The path as it was written.
+    field: String,
+    path: Path,
+    test: Test,
+}
+
+#[derive(Debug, Clone)]
+enum Test {
+    NotNull,
+    NotEmpty,
+    NotNegative,
+    /// Bounds of numbers, as written.
+    Within(Option<Box<str>>, Option<Box<str>>),
+    Matches(Pattern, RegexCost),
+    /// The list as it was written, and what sorts as its values do.
+    OneOf(Box<[u8]>, Arc<BTreeSet<Vec<u8>>>),
+    Schema(Schema),
+    /// A document of this collection has the value there.
+    Exists(String, Path),
+    /// Its index sees to that.
+    Unique,
+}
+
+impl Rules {
+    /// The rules of a collection.
+    pub fn of(&self, collection: &str) -> &[Rule] {
+        self.0.get(collection).map_or(&[], |rules| rules)
+    }
+
+    /// The number of collections and rules.
+    pub fn size(&self) -> u64 {
+        self.0.values().map(|rules| 1 + rules.len() as u64).sum()
+    }
+
+    /// The collections that have rules, with them.
+    pub fn all(&self) -> impl Iterator<Item = (&str, &Rule)> {
+        self.0.iter().flat_map(|(collection, rules)| rules.iter().map(|rule| (collection.as_str(), rule)))
+    }
+}
+
+impl Rule {
+    /// The collection and the path where each of these values has to be found: those by which the document refers to others.
+    pub fn refers<'a>(&self, document: &'a [u8]) -> Option<(&str, &Path, Vec<&'a [u8]>)> {
+        let Test::Exists(target, path) = &self.test else { return None };
+        let mut values = Vec::new();
+        for value in self.path.values(document) {
+            let elements =
+                if value::kind(value) == Kind::Array { value::elements(value).collect() } else { vec![value] };
+            for one in elements {
+                let one = if value::kind(one) == Kind::Object { path.value(one) } else { Some(one) };
+                values.extend(one.filter(|value| *value != b"null"));
+            }
+        }
+        Some((target, path, values))
+    }
+
+    /// The path at which no two documents may have the same value, where it says so.
+    pub fn unique(&self) -> Option<&Path> {
+        matches!(self.test, Test::Unique).then_some(&self.path)
+    }
+
+    /// What it refers to, where it does: a collection and a path there.
+    pub fn target(&self) -> Option<(&str, &Path)> {
+        if let Test::Exists(target, path) = &self.test { Some((target, path)) } else { None }
+    }
+
+    /// The paths at which documents refer to others.
+    pub fn sources(&self) -> Vec<String> {
+        let Test::Exists(_, path) = &self.test else { return Vec::new() };
+        vec![self.field.clone(), format!("{}.{}", self.field, path.text())]
+    }
+}
+
+/// A document that has nothing but `value` at `path`.
+pub fn document_with(path: &str, value: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    for name in path.split('.') {
+        out.push(b'{');
+        push_string(&mut out, name);
+        out.push(b':');
+    }
+    out.extend_from_slice(value);
+    out.extend(path.split('.').map(|_| b'}'));
+    out
+}

@@ -1,0 +1,217 @@
+//! Parses and compiles a document of `_rules`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Rule, Rules, Test};
+use crate::document::filter::{Place, quoted, regex};
+use crate::document::names::shown;
+use crate::document::path::Path;
+use crate::document::regex_cost::RegexCost;
+use crate::document::schema::{Schema, check_keywords};
+use crate::document::steps::StepBudget;
+use crate::document::value::{self, Kind};
+use crate::document::{CollectionName, json, order_key};
+use crate::error::{Error, Result};
+
+/// Rules of one document, at most.
+const MOST: usize = 1_000;
+/// Steps to parse one byte of a rule, to compile one byte of a schema, and to produce one byte of a compiled expression.
+const RULE_BYTE_STEPS: u64 = 64;
+const SCHEMA_BYTE_STEPS: u64 = 1_024;
+const COMPILED_BYTE_STEPS: u64 = 32;
+/// What `type` may be.
+const TYPES: [&str; 15] = [
+    "validation",
+    "notnull",
+    "not_null",
+    "notempty",
+    "not_empty",
+    "non_negative",
+    "min_value",
+    "max_value",
+    "range",
+    "referenced",
+    "regex",
+    "enum",
+    "unique",
+    "jsonschema",
+    "schema",
+];
+
+impl Rules {
+    /// Refuses what was taken before, and no document is to say any more: `validation` with the value of another type, and a
+    /// bound with blanks around it, which counts as another number.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn check_new(document: &[u8]) -> Result<()> {
+        Rules::check_schemas(document)?;
+        for (field, rule) in unparsed(document) {
+            let text = |name: &str| value::member(rule, name).map(|value| value::text(value).into_owned());
+            let is_bound = matches!(text("type").as_deref(), Some("min_value" | "max_value"));
+            if let Some(bound) = text("value").filter(|bound| is_bound && bound.trim() != bound) {
+                let message = format!("{}: {} is no number: leave the blanks out", shown(&field), shown(&bound));
+                return Err(Error::bad_request(message));
+            }
+            let value = text("value").filter(|_| text("type").as_deref() == Some("validation"));
+            let known = ["notnull", "not_null", "notempty", "not_empty", "non_negative"];
+            if let Some(other) = value.filter(|value| !known.contains(&value.as_str())) {
+                let message = format!(
+                    "{}: validation is notnull, notempty or non_negative, and not {}",
+                    shown(&field),
+                    shown(&other)
+                );
+                return Err(Error::bad_request(message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rejects a schema in MongoDB's dialect or with a misspelled keyword, which would check nothing.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn check_schemas(document: &[u8]) -> Result<()> {
+        unparsed(document).filter(|(field, _)| field == ".").try_for_each(|(_, rule)| {
+            ["schema", "value"].into_iter().filter_map(|name| value::member(rule, name)).try_for_each(check_keywords)
+        })
+    }
+
+    /// Reads a checked document of `_rules`.
+    ///
+    /// # Errors
+    /// `bad_request` with what is wrong and where: a rule that is not understood is none that is kept.
+    pub fn parse(document: &[u8]) -> Result<Rules> {
+        Rules::parse_within(document, &StepBudget::new(u64::MAX))
+    }
+
+    /// [`Rules::parse`], charging the compilation to `budget`.
+    ///
+    /// # Errors
+    /// As [`Rules::parse`]; `too_large` if the budget runs out.
+    pub fn parse_within(document: &[u8], budget: &StepBudget) -> Result<Rules> {
+        let mut rules = BTreeMap::new();
+        let (mut count, place) = (0, Place::default());
+        for (collection, list) in value::members(document).filter(|(name, _)| name != "_id") {
+            let at = |text: &str| Error::bad_request(format!("the rules of {}: {text}", shown(&collection)));
+            if value::kind(list) != Kind::Array {
+                return Err(at("they are a list such as [{\"name\":{\"type\":\"notnull\"}}]"));
+            }
+            let mut own = Vec::new();
+            for one in value::elements(list) {
+                let mut fields = value::members(one);
+                let (Some((field, rule)), None) = (fields.next(), fields.next()) else {
+                    return Err(at(&format!("{} is no object with one field", quoted(one))));
+                };
+                budget.charge(rule.len() as u64 * if field == "." { SCHEMA_BYTE_STEPS } else { RULE_BYTE_STEPS })?;
+                let rule = Rule::parse(&field, rule, &place);
+                let rule = rule.map_err(|e| at(&format!("{}: {}", shown(&field), e.message())))?;
+                budget.charge(rule.compiled_bytes() * COMPILED_BYTE_STEPS)?;
+                own.push(rule);
+                count += 1;
+                if count > MOST {
+                    return Err(Error::too_large(format!("a document of _rules has {MOST} rules at most")));
+                }
+            }
+            rules.insert(collection.into_owned(), own);
+        }
+        Ok(Rules(rules))
+    }
+}
+
+impl Rule {
+    /// `place` counts what the expressions of all rules take.
+    fn parse(field: &str, rule: &[u8], place: &Place) -> Result<Rule> {
+        if value::kind(rule) != Kind::Object {
+            return Err(Error::bad_request("a rule is an object such as {\"type\":\"notnull\"}"));
+        }
+        let given = |name: &str| value::member(rule, name).filter(|value| *value != b"null");
+        let text = |name: &str| given(name).map(|value| value::text(value).into_owned());
+        let known = ["type", "value", "collectionreferenced", "externalfield", "options", "schema"];
+        if let Some((unknown, _)) = value::members(rule).find(|(name, _)| !known.contains(&&**name)) {
+            return Err(Error::bad_request(format!("a rule has no {}", shown(&unknown))));
+        }
+        let kind = text("type").ok_or_else(|| Error::bad_request("type is missing"))?;
+        let kind = if kind == "validation" {
+            text("value").ok_or_else(|| Error::bad_request("value is missing: notnull, notempty or non_negative"))?
+        } else {
+            kind
+        };
+        let test = match kind.as_str() {
+            "notnull" | "not_null" => Test::NotNull,
+            "notempty" | "not_empty" => Test::NotEmpty,
+            "non_negative" => Test::NotNegative,
+            "min_value" => Test::Within(Some(number(given("value"))?), None),
+            "max_value" => Test::Within(None, Some(number(given("value"))?)),
+            "range" => {
+                let range = text("value").unwrap_or_default();
+                let bounds = range.split_once(',').map(|(min, max)| (min.trim().to_owned(), max.trim().to_owned()));
+                let (min, max) = bounds.ok_or_else(|| Error::bad_request("value is two numbers such as \"1,10\""))?;
+                Test::Within(Some(number(Some(min.as_bytes()))?), Some(number(Some(max.as_bytes()))?))
+            }
+            "referenced" => {
+                let target = text("collectionreferenced");
+                let target = target.ok_or_else(|| Error::bad_request("collectionreferenced is missing"))?;
+                CollectionName::parse(&target)?;
+                Test::Exists(target, Path::parse(&text("externalfield").unwrap_or_else(|| "_id".to_owned()))?)
+            }
+            "regex" => {
+                let pattern = text("value").ok_or_else(|| Error::bad_request("value is missing: an expression"))?;
+                let options = text("options").unwrap_or_default();
+                Test::Matches(regex(&pattern, &options, place)?, RegexCost::of(&pattern, &options))
+            }
+            "enum" => match given("value").filter(|value| value::kind(value) == Kind::Array) {
+                Some(values) => {
+                    Test::OneOf(values.into(), Arc::new(value::elements(values).map(order_key::of).collect()))
+                }
+                None => return Err(Error::bad_request("value is a list of what may stand there")),
+            },
+            "unique" => Test::Unique,
+            "jsonschema" | "schema" if field != "." => {
+                return Err(Error::bad_request("a schema is of whole documents: write it under the field \".\""));
+            }
+            "jsonschema" | "schema" => {
+                let json = given("schema").or_else(|| given("value"));
+                Test::Schema(Schema::parse(json.ok_or_else(|| Error::bad_request("schema is missing"))?, place)?)
+            }
+            other => {
+                let nearest = jettra_client::nearest(other, TYPES.into_iter());
+                let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
+                return Err(Error::bad_request(format!("there is no rule of type {}{nearest}", shown(other))));
+            }
+        };
+        let is_whole = matches!(test, Test::Schema(_));
+        let path = Path::parse(if is_whole { "_id" } else { field })?;
+        Ok(Rule { field: field.to_owned(), path, test })
+    }
+
+    /// The size of its compiled regular expressions, in bytes.
+    fn compiled_bytes(&self) -> u64 {
+        match &self.test {
+            Test::Matches(pattern, _) => pattern.bytes as u64,
+            // The validator compiles each a second time.
+            Test::Schema(schema) => 2 * schema.compiled_bytes,
+            _ => 0,
+        }
+    }
+}
+
+/// The rules in a document of `_rules`, each with its field, as JSON.
+fn unparsed(document: &[u8]) -> impl Iterator<Item = (std::borrow::Cow<'_, str>, &[u8])> {
+    value::members(document).flat_map(|(_, list)| value::elements(list)).flat_map(value::members)
+}
+
+/// A number; old rules have some as text.
+fn number(value: Option<&[u8]>) -> Result<Box<str>> {
+    let text = value.map(|value| {
+        if value::kind(value) == Kind::String {
+            value::text(value).into_owned()
+        } else {
+            String::from_utf8_lossy(value).into_owned()
+        }
+    });
+    let text = text.unwrap_or_default();
+    let is_number = json::compact(text.as_bytes()).is_ok() && value::kind(text.as_bytes()) == Kind::Number;
+    if is_number { Ok(text.into()) } else { Err(Error::bad_request(format!("value: {} is no number", shown(&text)))) }
+}

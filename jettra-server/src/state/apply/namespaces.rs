@@ -1,0 +1,93 @@
+//! Adds databases and collections to the catalog, on request or for their first document or index.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::json;
+use crate::document::names::STANDARD_COLLECTIONS;
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::Error;
+use crate::state::model::{AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, id_text, system};
+use crate::state::stage::Stage;
+use crate::storage::keys::CollectionId;
+
+type Result<T> = std::result::Result<T, AnswerOrHalt>;
+
+/// The id of a collection; it and its database come into being where they are not there.
+pub(super) fn collection_for_writing(
+    stage: &mut Stage<'_>,
+    db: &DatabaseName,
+    name: &CollectionName,
+) -> Result<CollectionId> {
+    if let Some(collection) = stage.core.catalog.collection(db.as_str(), name.as_str()) {
+        return Ok(collection);
+    }
+    db.check_creatable()?;
+    name.check_creatable()?;
+    let database = match stage.core.catalog.database(db.as_str()) {
+        Some(database) => database.id,
+        None if !stage.makes_databases => {
+            let message = format!("there is no database {db}, and administrators make them: POST /api/dbs");
+            return Err(Error::not_found(message).into());
+        }
+        None => new_database(stage, db, None)?,
+    };
+    match stage.core.catalog.collection(db.as_str(), name.as_str()) {
+        // One of those that every new database has.
+        Some(collection) => Ok(collection),
+        None => new_collection(stage, db, database, name),
+    }
+}
+
+pub(super) fn new_database(stage: &mut Stage<'_>, name: &DatabaseName, engine: Option<&str>) -> Result<u64> {
+    let limit = stage.core.settings.max_databases;
+    if stage.core.catalog.database_count() >= limit as usize {
+        let message = format!("there are {limit} databases and that is the limit; delete one first");
+        return Err(Error::too_large(message).with("limit", limit).into());
+    }
+    let id = next_id(stage)?;
+    let engine = engine.unwrap_or(DEFAULT_ENGINE).to_owned();
+    save_doc(stage, id, &database_doc(name, &engine))?;
+    let database = Database { id, engine, collections: BTreeMap::new() };
+    Arc::make_mut(&mut stage.core.catalog).insert_database(name.clone(), database);
+    for standard in STANDARD_COLLECTIONS {
+        new_collection(stage, name, id, &CollectionName::parse(standard)?)?;
+    }
+    Ok(id)
+}
+
+fn new_collection(
+    stage: &mut Stage<'_>,
+    db: &DatabaseName,
+    database: u64,
+    name: &CollectionName,
+) -> Result<CollectionId> {
+    let limit = stage.core.settings.max_collections;
+    if stage.core.catalog.collection_count() >= limit as usize {
+        let message = format!("there are {limit} collections and that is the limit; delete one first");
+        return Err(Error::too_large(message).with("limit", limit).into());
+    }
+    let id = CollectionId(next_id(stage)?);
+    stage.begin_collection(id);
+    save_doc(stage, id.0, &collection_doc(database, name))?;
+    Arc::make_mut(&mut stage.core.catalog).insert_collection(db.as_str(), name.clone(), id);
+    Ok(id)
+}
+
+pub(super) fn next_id(stage: &mut Stage<'_>) -> Result<u64> {
+    let too_many = || Error::too_large("one request creates too many databases and collections; split it");
+    Ok(stage.next_id().ok_or_else(too_many)?)
+}
+
+pub(super) fn database_doc(name: &DatabaseName, engine: &str) -> CatalogDoc {
+    CatalogDoc::Database { name: name.to_string(), engine: engine.to_owned() }
+}
+
+pub(super) fn collection_doc(database: u64, name: &CollectionName) -> CatalogDoc {
+    CatalogDoc::Collection { database: id_text(database), name: name.to_string() }
+}
+
+pub(super) fn save_doc(stage: &mut Stage<'_>, id: u64, doc: &CatalogDoc) -> Result<()> {
+    stage.save(system::CATALOG, &id_text(id), json(doc)?)?;
+    Ok(())
+}

@@ -1,0 +1,119 @@
+//! Properties of an operation that decide whether it may be proposed: its effect on disk space and on restores, and its
+//! feature level.
+
+use jettra_client::wire::EventKind;
+
+use super::op::Op;
+use super::write::{Action, Write};
+use crate::document::{CollectionName, DatabaseName, Filter};
+use crate::feature;
+use crate::state::model::staging_name;
+
+impl Op {
+    /// Whether it brings documents or collections in. What does not takes them away, or is the little that people and the
+    /// cluster need so that they can: it goes on while a disk is nearly full.
+    pub fn brings_in(&self) -> bool {
+        match self {
+            Op::Write(write) => write.brings_in(),
+            Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+                writes.iter().any(Write::brings_in)
+            }
+            Op::Load { .. }
+            | Op::CreateDatabase { .. }
+            | Op::RenameDatabase { .. }
+            | Op::FinishRestore { .. }
+            | Op::CreateCollection { .. }
+            | Op::RenameCollection { .. }
+            | Op::CreateIndex { .. }
+            | Op::BuildIndex { .. } => true,
+            Op::DeleteDatabase { .. }
+            | Op::DeleteCollection { .. }
+            | Op::DeleteIndex { .. }
+            | Op::Expire
+            | Op::ClusterInit { .. }
+            | Op::ClusterRegister { .. }
+            | Op::ClusterDeregister { .. }
+            | Op::ClusterStop { .. }
+            | Op::ClusterUpdateNode { .. }
+            | Op::SetUser { .. }
+            | Op::DeleteUser { .. }
+            | Op::TokenIssue { .. }
+            | Op::TokenRenew { .. }
+            | Op::TokenEnd { .. }
+            | Op::RotateTokenKey { .. }
+            | Op::Audit(_)
+            | Op::ClusterEvent(_)
+            | Op::DigestCheck
+            | Op::SetSettings(_)
+            | Op::RaiseFeatureLevel { .. } => false,
+        }
+    }
+
+    /// Whether it modifies the staging area of a restore other than by dropping all of it.
+    pub fn modifies_staging(&self) -> bool {
+        let is_staging = |name: &str| staging_name(name).is_some();
+        let inside = |db: &DatabaseName, col: &CollectionName| is_staging(db.as_str()) || is_staging(col.as_str());
+        match self {
+            Op::Write(write) => inside(&write.db, &write.col),
+            Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+                writes.iter().any(|write| inside(&write.db, &write.col))
+            }
+            Op::Load { db, col, .. }
+            | Op::CreateCollection { db, name: col }
+            | Op::CreateIndex { db, col, .. }
+            | Op::DeleteIndex { db, col, .. } => inside(db, col),
+            Op::RenameCollection { db, from, to } => inside(db, from) || inside(db, to),
+            Op::CreateDatabase { name: db, .. } | Op::DeleteCollection { db, .. } => is_staging(db.as_str()),
+            Op::RenameDatabase { from, to, .. } => is_staging(from.as_str()) || is_staging(to.as_str()),
+            _ => false,
+        }
+    }
+
+    /// The feature level from which on it may be in the log: a version of a lower one could not read it.
+    pub fn feature_level(&self) -> u64 {
+        let plain = |db: &DatabaseName, col: &CollectionName| db.is_plain() && col.is_plain();
+        let is_plain = match self {
+            Op::CreateIndex { definition, .. } if definition.filter.as_ref().is_some_and(Filter::has_date) => {
+                return feature::DATES;
+            }
+            Op::DeleteIndex { by: Some(_), .. } => return feature::INDEX_NAMES,
+            Op::Amend { .. } | Op::CreateIndex { .. } | Op::DeleteIndex { .. } | Op::BuildIndex { .. } | Op::Expire => {
+                return feature::INDEXES;
+            }
+            Op::SetUser { expected: Some(_), .. } | Op::DeleteUser { .. } => return feature::USERS,
+            Op::Commit { .. } => return feature::TRANSACTIONS,
+            Op::Batch(writes) if writes.iter().any(|write| matches!(write.action, Action::Check { .. })) => {
+                return feature::TRANSACTIONS;
+            }
+            Op::SetSettings(changes) if changes.keys().any(|name| name.starts_with("backup")) => {
+                return feature::SCHEDULE;
+            }
+            Op::ClusterEvent(event) if event.kind == EventKind::Backup => return feature::SCHEDULE,
+            Op::Load { .. } => return feature::BULK,
+            Op::FinishRestore { .. } => return feature::VERIFIED_RESTORES,
+            Op::Audit(_) => return feature::AUDIT,
+            Op::RotateTokenKey { .. } => return feature::TOKEN_KEY,
+            Op::TokenEnd { .. } => return feature::RIGHTS,
+            Op::TokenIssue { .. } => return feature::LOGINS,
+            Op::ClusterRegister { replica: true, .. } => return feature::REPLICAS,
+            Op::ClusterUpdateNode { nodes } if nodes.iter().any(|node| node.replica.is_some()) => {
+                return feature::REPLICAS;
+            }
+            Op::Write(write) => plain(&write.db, &write.col),
+            Op::Batch(writes) => writes.iter().all(|write| plain(&write.db, &write.col)),
+            Op::CreateDatabase { name, .. } | Op::DeleteDatabase { name } => name.is_plain(),
+            Op::RenameDatabase { replaces: true, .. } => return feature::TRANSACTIONS,
+            Op::RenameDatabase { from, to, .. } => from.is_plain() && to.is_plain(),
+            Op::CreateCollection { db, name } | Op::DeleteCollection { db, name } => plain(db, name),
+            Op::RenameCollection { db, from, to } => plain(db, from) && to.is_plain(),
+            _ => true,
+        };
+        if is_plain { 1 } else { feature::UNICODE_NAMES }
+    }
+}
+
+impl Write {
+    fn brings_in(&self) -> bool {
+        !matches!(self.action, Action::Delete { .. } | Action::Check { .. })
+    }
+}

@@ -1,0 +1,125 @@
+//! A write to one document: its action and its precondition.
+
+use crate::document::json::parse_u64;
+use crate::document::names::shown;
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, MergePatch};
+use crate::error::Error;
+
+/// One write to one document.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Write {
+    /// The database.
+    pub db: DatabaseName,
+    /// The collection.
+    pub col: CollectionName,
+    /// What to do.
+    pub action: Action,
+    /// What must be so before.
+    pub condition: Option<Condition>,
+}
+
+/// What a write does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// Replace or create.
+    Save(IdentifiedDocument),
+    /// Merge a patch into a document that is there.
+    Update {
+        /// The document.
+        id: DocumentId,
+        /// The change.
+        patch: MergePatch,
+    },
+    /// Delete; fine where it is absent.
+    Delete {
+        /// The document.
+        id: DocumentId,
+    },
+    /// Only see to it that the condition holds.
+    Check {
+        /// The document.
+        id: DocumentId,
+    },
+    /// Make a superseded state the newest one again.
+    RestoreVersion {
+        /// The document.
+        id: DocumentId,
+        /// Which state.
+        version: Version,
+    },
+}
+
+impl Action {
+    /// The document it is about.
+    pub fn id(&self) -> &DocumentId {
+        match self {
+            Action::Save(document) => &document.id,
+            Action::Update { id, .. }
+            | Action::Delete { id }
+            | Action::Check { id }
+            | Action::RestoreVersion { id, .. } => id,
+        }
+    }
+}
+
+/// What must be so for a write to be carried out; else it answers `conflict` with the actual `rev`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Condition {
+    /// The document is there and has this revision (`If-Match`).
+    Rev(u64),
+    /// The document is not there (`If-None-Match: *`).
+    Absent,
+}
+
+impl Condition {
+    /// Refuses a document that is at `rev`, or not there, where it should not be so.
+    ///
+    /// # Errors
+    /// `conflict` with the actual `rev`; 0 where there is none.
+    pub fn check(self, rev: Option<u64>, id: &DocumentId) -> Result<(), Error> {
+        let id = shown(id.as_str());
+        match (self, rev) {
+            (Condition::Absent, None) => Ok(()),
+            (Condition::Rev(wanted), Some(rev)) if wanted == rev => Ok(()),
+            (Condition::Rev(wanted), Some(rev)) => Err(Error::conflict(format!(
+                "document {id} has revision {rev}, not {wanted}; read it again and repeat the change"
+            ))
+            .with("rev", rev)),
+            (Condition::Rev(wanted), None) => Err(Error::conflict(format!(
+                "document {id} does not exist and revision {wanted} was expected; read it again"
+            ))
+            .with("rev", 0)),
+            (Condition::Absent, Some(rev)) => {
+                Err(Error::conflict(format!("document {id} exists already, at revision {rev}")).with("rev", rev))
+            }
+        }
+    }
+}
+
+/// A superseded state of a document. As text it is `<time>_<rev>`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version {
+    /// Cluster time of the write, in milliseconds since 1970.
+    pub time_ms: u64,
+    /// The revision of the write.
+    pub rev: u64,
+}
+
+impl std::fmt::Display for Version {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}_{}", self.time_ms, self.rev)
+    }
+}
+
+impl std::str::FromStr for Version {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let number = |text: &str| parse_u64(text.as_bytes());
+        let parts = text.split_once('_').and_then(|(time, rev)| Some((number(time)?, number(rev)?)));
+        let (time_ms, rev) = parts.ok_or_else(|| {
+            Error::not_found(format!("{} is no version; take one of those that GET /api/versions lists", shown(text)))
+        })?;
+        Ok(Version { time_ms, rev })
+    }
+}

@@ -1,0 +1,13 @@
+//! Where validation rules are stored, and their compiled form in memory.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::document::rule::Rules;
+use crate::storage::keys::CollectionId;
+
+/// The collection of each database that has its rules.
+pub const RULES: &str = "_rules";
+
+/// The rules of all databases: by the number of their collection `_rules`, then by document.
+pub type AllRules = BTreeMap<CollectionId, BTreeMap<String, Arc<Rules>>>;

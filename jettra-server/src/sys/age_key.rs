@@ -1,0 +1,12 @@
+//! Parses public keys in the format of age.
+
+use age::pq::Recipient;
+
+/// The public key that `text` encodes.
+///
+/// # Errors
+/// `text` is not a public key; the message says how to create one.
+pub fn recipient(text: &str) -> Result<Recipient, String> {
+    text.parse()
+        .map_err(|e| format!("{e}; jettra-server backup key FILE makes a key, and FILE.pub is what belongs here"))
+}
