@@ -98,7 +98,8 @@ pub fn check(level: u64, whose: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "{whose} is at feature level {level} and this version ({}) supports {} at most: start a version that supports it",
+        "{whose} is at feature level {level}, but this version ({}) supports at most level {}: start a version that \
+         supports it",
         env!("CARGO_PKG_VERSION"),
         supported()
     ))

@@ -107,7 +107,7 @@ mod chosen {
     use super::Bug;
 
     #[cfg(not(debug_assertions))]
-    compile_error!("planted bugs are for tests: a release build has none");
+    compile_error!("injected bugs are for tests only and cannot be part of a release build");
 
     const VARIABLE: &str = "JETTRA_PLANTED_BUG";
 
@@ -126,8 +126,8 @@ mod chosen {
     /// What a person is to know of it.
     pub fn warning() -> Option<String> {
         named().map(|name| match Bug::ALL.iter().find(|bug| bug.name() == name) {
-            Some(bug) => format!("this node has the planted bug {name} ({bug:?}): it is for tests only"),
-            None => format!("{VARIABLE}: there is no planted bug {name:?}"),
+            Some(bug) => format!("this node runs with the injected bug {name} ({bug:?}): use it for tests only"),
+            None => format!("{VARIABLE}: unknown injected bug {name:?}"),
         })
     }
 

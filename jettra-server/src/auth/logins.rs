@@ -20,8 +20,8 @@ pub(super) fn of_user(user: &str, limit: Duration) -> Call {
 
 fn too_many() -> Error {
     Error::busy(
-        "there are too many logins: send name and password with each request, or try again when some have ended, which \
-         takes 15 minutes where nobody ends them: DELETE /api/tokens?id=…",
+        "too many active logins: send the user name and password with each request, revoke tokens with DELETE \
+         /api/tokens?id=…, or retry when unused tokens have expired (15 minutes)",
     )
 }
 
@@ -37,7 +37,7 @@ impl Auth {
         }
         let consensus = self.cluster.consensus()?;
         if consensus.standing().1.is_none() {
-            tracing::info!("a login is not listed yet: there is no leader");
+            tracing::info!("login not recorded yet: there is no leader");
             return Ok(());
         }
         match self.cluster.write(&of_user(user, KEPT), &Command::new(record)).await {
@@ -47,7 +47,7 @@ impl Auth {
                 }
                 consensus.wait_applied(done.index, KEPT).await;
             }
-            Err(e) => tracing::info!(error = %e, "a login is not listed yet"),
+            Err(e) => tracing::info!(error = %e, "login not recorded yet"),
         }
         Ok(())
     }
@@ -88,7 +88,7 @@ impl Auth {
         let known = self.cluster.state()?.token(id).map_err(|e| Error::internal(e.to_string()))?;
         let token = known.ok_or_else(|| {
             Error::not_found(format!(
-                "nobody is logged in by the token {}: GET /api/tokens lists the ids",
+                "no active login has the token id {}: GET /api/tokens lists the ids",
                 crate::document::names::shown(id)
             ))
         })?;

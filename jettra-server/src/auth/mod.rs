@@ -86,7 +86,7 @@ impl Principal {
             return Ok(());
         }
         Err(Error::forbidden(format!(
-            "user {:?} has role {}, this needs {}: ask an administrator",
+            "user {:?} has role {}, but this request requires {}: ask an administrator",
             self.name,
             self.role.as_str(),
             role.as_str()
@@ -126,11 +126,11 @@ impl Auth {
     pub fn new(cluster: Arc<Cluster>, configured: Option<String>) -> Arc<Self> {
         let verifier = Verifier::new(cluster.wrong_passwords.clone());
         let logins = Often::new(
-            "this user logs in too often: keep the token, which is good for 15 min and renewed while it is used",
+            "too many logins for this user: reuse the token, which is valid for 15 min and is renewed while in use",
             1_000.0,
             10.0,
         );
-        let ends = Often::new("this user has ended all logins too often: try again later", 20.0, 0.2);
+        let ends = Often::new("this user has revoked all tokens too often: try again later", 20.0, 0.2);
         Arc::new(Auth { cluster, configured, verifier, renewals: Renewals::default(), logins, ends })
     }
 
@@ -155,7 +155,7 @@ impl Auth {
             if tokio::time::Instant::now() >= deadline {
                 let is_empty = self.cluster.running().is_some_and(|consensus| consensus.applied_index() == 0);
                 return Err(Error::unavailable(if is_empty {
-                    "this node has joined and has not received the cluster's data yet: ask another node, or try again"
+                    "this node has joined but has not received the cluster's data yet: use another node, or try again"
                 } else {
                     "the administrator's password is being set: try again in a moment"
                 }));
@@ -204,7 +204,7 @@ impl Auth {
                     let caught_up = self.cluster.catch_up_once(&Call::internal(Duration::from_secs(5))).await;
                     caught_up.map_err(|e| match e.code() {
                         ErrorCode::NoLeader => Error::no_leader(format!(
-                            "since its start this node has not learned whether there is a password: {}",
+                            "this node has not been able to check since it started whether a password is set: {}",
                             e.message()
                         )),
                         _ => e,
@@ -297,7 +297,7 @@ impl Auth {
         }
         let user = users.get(name);
         let role = user.map(|user| user.role);
-        let role = role.ok_or_else(|| Error::forbidden(format!("user {name:?} was removed meanwhile")))?;
+        let role = role.ok_or_else(|| Error::forbidden(format!("user {name:?} was removed during the request")))?;
         let databases = user.and_then(self::users::databases_of);
         Ok(Principal { name: name.to_owned(), role, rev: user.map_or(0, |u| u.rev), token: None, databases })
     }
@@ -313,7 +313,7 @@ impl Auth {
             users = self.state().map_or(users, |state| state.users());
         }
         let user = users.get(&valid.user).filter(|user| user.rev == valid.user_rev);
-        let user = user.ok_or_else(|| Error::unauthorized("the token has ended: log in again"))?;
+        let user = user.ok_or_else(|| Error::unauthorized("the token has expired or was revoked: log in again"))?;
         let (role, databases) = (user.role, self::users::databases_of(user));
         let renewal = valid.renewal(now).map(|expires_ms| Op::TokenRenew {
             id: valid.id.clone(),
@@ -330,7 +330,7 @@ impl Auth {
             let cluster = self.cluster.clone();
             tokio::spawn(async move {
                 if let Err(e) = cluster.write(&call, &Command::new(op)).await {
-                    tracing::info!(error = %e, "a login could not be renewed or listed yet: its next use tries again");
+                    tracing::info!(error = %e, "failed to renew or record a login; retrying at its next use");
                 }
             });
         }
@@ -374,7 +374,7 @@ impl Auth {
     pub async fn logout(&self, caller: &Principal, call: &Call) -> Result<()> {
         let Some(id) = caller.token.clone() else {
             return Err(Error::bad_request(
-                "only a token can be ended: send the one that should be as the Authorization header",
+                "logout requires a token: send the token to revoke in the Authorization header",
             ));
         };
         let until_ms = token::remembered_until(self.cluster.time_ms());
@@ -392,12 +392,14 @@ impl Auth {
     pub async fn logout_everywhere(&self, caller: &Principal, call: &Call) -> Result<()> {
         let state = self.cluster.state()?;
         let Some(user) = state.user(&caller.name) else {
-            return Err(Error::conflict("until a password is set there are no tokens that could be ended"));
+            return Err(Error::conflict("there are no tokens to revoke until a password is set"));
         };
         self.ends.note(&caller.name)?;
         // Only the right in the entry keeps a password that is changed at the same time from being taken back.
         if state.feature_level() < crate::feature::RIGHTS {
-            return Err(Error::conflict("the cluster is at a feature level that does not know this: upgrade it first"));
+            return Err(Error::conflict(
+                "the cluster's feature level does not support revoking all tokens: upgrade the cluster first",
+            ));
         }
         let User { role, password_hash, databases, .. } = user;
         let user = NewUser { name: caller.name.clone(), role, password_hash, databases };
@@ -466,7 +468,7 @@ impl Auth {
                 match self.change_password(&Principal::admin(), &call, None, None, &password, &Origin::internal()).await
                 {
                     Ok(()) => return,
-                    Err(e) => tracing::info!(error = %e, "AdminPassword is not set yet, trying again"),
+                    Err(e) => tracing::info!(error = %e, "failed to set AdminPassword; retrying"),
                 }
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -476,8 +478,9 @@ impl Auth {
 
 fn protected_mode() -> Error {
     Error::forbidden(
-        "this cluster has no administrator password yet, so only the user that runs this node may use it, on the same \
-         machine and without a proxy: set one there with curl -X POST http://localhost:<port>/api/change-password -d '{\"newPassword\":\"…\"}', or with AdminPassword in \
+        "this cluster has no administrator password yet, so it accepts only direct local connections from the user \
+         that runs this node: set a password on that machine with curl -X POST \
+         http://localhost:<port>/api/change-password -d '{\"newPassword\":\"…\"}', or with AdminPassword in \
          config.json, or with JETTRA_ADMIN_PASSWORD",
     )
 }
@@ -491,7 +494,8 @@ enum Credentials<'a> {
 fn parse_credentials(authorization: Option<&str>) -> Result<Credentials<'_>> {
     let Some(header) = authorization.filter(|header| !header.trim().is_empty()) else {
         return Err(Error::unauthorized(
-            "credentials are missing: send HTTP Basic, or the token of POST /api/login, as the Authorization header",
+            "credentials are missing: send HTTP Basic credentials, or a token from POST /api/login, in the \
+             Authorization header",
         ));
     };
     match header.split_once(' ') {
@@ -504,7 +508,8 @@ fn parse_credentials(authorization: Option<&str>) -> Result<Credentials<'_>> {
 }
 
 fn parse_basic(text: &str) -> Result<(String, String)> {
-    let wrong = || Error::unauthorized("the Authorization header is no valid HTTP Basic");
+    let wrong =
+        || Error::unauthorized("the Authorization header is not valid HTTP Basic: send user:password in base64");
     let bytes = base64::engine::general_purpose::STANDARD.decode(text).map_err(|_| wrong())?;
     let text = String::from_utf8(bytes).map_err(|_| wrong())?;
     let (name, password) = text.split_once(':').ok_or_else(wrong)?;

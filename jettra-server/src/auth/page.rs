@@ -28,7 +28,7 @@ pub fn check_one_host(headers: &HeaderMap) -> Result<()> {
 pub fn check_page(headers: &HeaderMap, authority: Option<&str>) -> Result<()> {
     let site = headers.get("sec-fetch-site");
     if site.is_some_and(|site| site.as_bytes().eq_ignore_ascii_case(b"cross-site")) {
-        return Err(Error::forbidden("a page of another site may not use this node"));
+        return Err(Error::forbidden("cross-site requests are not allowed"));
     }
     let Some(origin) = headers.get(ORIGIN) else { return Ok(()) };
     let origin = origin.to_str().unwrap_or("?");
@@ -36,7 +36,7 @@ pub fn check_page(headers: &HeaderMap, authority: Option<&str>) -> Result<()> {
     if origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://")).is_some_and(|o| o == host) {
         return Ok(());
     }
-    Err(Error::forbidden(format!("a page from {} may not use this node", shown(origin))))
+    Err(Error::forbidden(format!("cross-origin requests from {} are not allowed", shown(origin))))
 }
 
 /// Refuses a request that reached this node under a name that is not its own. `local` is the connection's address here;
@@ -62,8 +62,8 @@ pub fn check_host(
         return Ok(());
     }
     Err(Error::forbidden(format!(
-        "Host {} is not this node's address: until a password is set it must be; set one, or set AdvertiseUrl or \
-         AllowedHosts in config.json",
+        "Host {} is not this node's address, which is required until a password is set: set a password, or set \
+         AdvertiseUrl or AllowedHosts in config.json",
         shown(host)
     )))
 }
@@ -71,7 +71,7 @@ pub fn check_host(
 /// The `Host` that was called.
 fn called<'a>(headers: &'a HeaderMap, authority: Option<&'a str>) -> Result<&'a str> {
     match headers.get(HOST) {
-        Some(value) => value.to_str().map_err(|_| Error::forbidden("the Host header is not readable")),
+        Some(value) => value.to_str().map_err(|_| Error::forbidden("the Host header is not valid ASCII")),
         None => Ok(authority.unwrap_or_default()),
     }
 }

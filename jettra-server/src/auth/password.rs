@@ -53,7 +53,7 @@ pub fn check_fitness(field: &str, password: &str) -> Result<()> {
     if PASSWORD_BYTES.contains(&password.len()) {
         return Ok(());
     }
-    Err(Error::bad_request(format!("{field}: a password has 8 to 1024 bytes: choose another one")))
+    Err(Error::bad_request(format!("{field}: a password must be 8 to 1024 bytes long")))
 }
 
 /// The hash of a password as a PHC string.
@@ -228,7 +228,7 @@ impl Verifier {
         count("slowed");
         self.note_wrong(from);
         let seconds = wait.as_secs() + 1;
-        let message = format!("too many wrong passwords came from {from}: the next one is looked at in {seconds} s");
+        let message = format!("too many wrong passwords from {from}: retry in {seconds} s");
         Err(Error::busy(message).with("retryAfter", seconds))
     }
 
@@ -241,7 +241,7 @@ impl Verifier {
     fn note_wrong(&self, from: Network) {
         self.wrong.count();
         // The name is not told: many a password is typed in its place.
-        self.told.tell(move |times| tracing::warn!(times, last_from = %from, "wrong passwords"));
+        self.told.tell(move |times| tracing::warn!(times, last_from = %from, "requests with wrong passwords"));
     }
 
     fn was_right(&self, keyed: &Keyed, within: Duration) -> bool {

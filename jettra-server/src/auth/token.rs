@@ -104,14 +104,14 @@ pub fn check(state: &State, token: &str, now: u64) -> Result<Valid> {
     let (renewed, ended) = known.as_ref().map_or((0, false), |token| (token.expires_ms, token.ended));
     if content.issued > now.saturating_add(CLOCKS_MS) {
         return Err(Error::unauthorized(
-            "the token was issued at a time that has not come yet here: set the clocks of the nodes, and log in again",
+            "the token's issue time is in the future on this node: synchronize the nodes' clocks, and log in again",
         ));
     }
     let ends = renewed
         .max(content.issued.saturating_add(limits::TOKEN_MS))
         .min(content.issued.saturating_add(limits::TOKEN_LONGEST_MS));
     if ended || ends <= now {
-        return Err(Error::unauthorized("the token has ended: log in again"));
+        return Err(Error::unauthorized("the token has expired or was revoked: log in again"));
     }
     let listed = known.is_some_and(|token| token.issued.is_some());
     Ok(Valid { id: content.id, user: content.user, user_rev: content.rev, listed, issued: content.issued, ends })

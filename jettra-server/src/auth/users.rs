@@ -39,7 +39,8 @@ impl UserChange {
             && !name.contains(|c: char| c.is_control() || c == ':');
         if !is_fine || name.starts_with('_') {
             return Err(Error::bad_request(format!(
-                "username: {} is none: 1 to {LONGEST} characters, {LONGEST_BYTES} bytes, without a colon, not beginning with _",
+                "username: {} is invalid: use 1 to {LONGEST} characters and at most {LONGEST_BYTES} bytes, without \
+                 a colon or a leading _",
                 shown(name)
             )));
         }
@@ -52,13 +53,13 @@ impl UserChange {
 
 fn role_of(text: &str) -> Result<Role> {
     Role::parse(text).ok_or_else(|| {
-        Error::bad_request(format!("role: {} is none of reader, writereader, owner, admin", shown(text)))
+        Error::bad_request(format!("role: {} is not one of reader, writereader, owner, admin", shown(text)))
     })
 }
 
 fn check_databases(databases: &[String]) -> Result<()> {
     if databases.len() > MOST {
-        return Err(Error::too_large(format!("allowed_dbs names {MOST} databases at most; \"*\" is all")));
+        return Err(Error::too_large(format!("allowed_dbs can list at most {MOST} databases; use \"*\" for all")));
     }
     databases.iter().filter(|name| *name != "*").try_for_each(|name| DatabaseName::parse(name).map(drop))
 }
@@ -73,7 +74,8 @@ impl Auth {
         let (secret, databases) = (change.password.unwrap_or_default(), change.databases.unwrap_or_default());
         if name == ADMIN && role != Role::Admin && self.is_protected_mode() {
             return Err(Error::bad_request(format!(
-                "role: until there is an administrator {ADMIN} is whoever sets up this cluster: make it \"admin\", or set a password with POST /api/change-password"
+                "role: {ADMIN} must be an administrator until the cluster has one: use the role \"admin\", or set a \
+                 password with POST /api/change-password"
             )));
         }
         let user = NewUser { name: name.to_owned(), role, password_hash: hash(&secret).await?, databases };

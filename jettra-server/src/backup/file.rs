@@ -83,7 +83,7 @@ fn failed(path: &Path) -> impl Fn(std::io::Error) -> String + '_ {
 }
 
 fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> String + '_ {
-    move |e| format!("{} is no whole ZIP file: {e}", path.display())
+    move |e| format!("{} is not a complete ZIP file: {e}", path.display())
 }
 
 /// Writes a backup of the database `db`, or of all, to `path`; on disk when it returns. `go_on` is asked now and then, with the
@@ -206,7 +206,7 @@ pub struct Backup {
 }
 
 /// A file that is a ZIP, but no backup of this product.
-pub const NOT_OURS: &str = "is no backup of JettraDB";
+pub const NOT_OURS: &str = "is not a JettraDB backup";
 
 impl Backup {
     /// Opens the file at `path` once its hash is right. Blocks.
@@ -224,7 +224,7 @@ impl Backup {
         let found = hash(&mut file).map_err(failed(path))?;
         if told != found {
             return Err(format!(
-                "{} is damaged: its hash is {found} and should be {told}: take another copy",
+                "{} is corrupt: its hash is {found}, expected {told}: use another copy",
                 path.display()
             ));
         }
@@ -235,7 +235,7 @@ impl Backup {
             serde_json::from_slice(&json).map_err(|e| format!("{}: {MANIFEST}: {e}", path.display()))?;
         if manifest.format != FORMAT {
             let format = manifest.format;
-            return Err(format!("{} has format {format}, and this version reads {FORMAT}", path.display()));
+            return Err(format!("{} has format {format}, but this version reads format {FORMAT}", path.display()));
         }
         crate::feature::check(manifest.feature_level, &path.display().to_string())?;
         Ok(Backup { manifest, zip, path: path.to_owned() })
@@ -261,7 +261,7 @@ impl Backup {
         let failed = failed(&path);
         let records = self.zip.by_name(RECORDS).map_err(zip_failed(&path))?;
         let mut records = zstd::Decoder::new(records).map_err(&failed)?;
-        let damaged = |what: &str| format!("{} is damaged: {what}", path.display());
+        let damaged = |what: &str| format!("{} is corrupt: {what}", path.display());
         let mut count = 0u64;
         loop {
             let length = number(&mut records).map_err(&failed)? as usize;
@@ -269,25 +269,29 @@ impl Backup {
                 let mut told = [0; 8];
                 records.read_exact(&mut told).map_err(&failed)?;
                 let told = u64::from_be_bytes(told);
-                return if told == count { Ok(()) } else { Err(damaged(&format!("{count} records of {told}"))) };
+                return if told == count {
+                    Ok(())
+                } else {
+                    Err(damaged(&format!("found {count} records, expected {told}")))
+                };
             }
             if length > CHUNK_LIMIT {
-                return Err(damaged(&format!("a chunk of {length} bytes")));
+                return Err(damaged(&format!("a chunk of {length} bytes exceeds the limit")));
             }
             let crc = number(&mut records).map_err(&failed)?;
             let mut chunk = vec![0; length];
             records.read_exact(&mut chunk).map_err(&failed)?;
             if crc32fast::hash(&chunk) != crc {
-                return Err(damaged(&format!("the checksum of the records after {count}")));
+                return Err(damaged(&format!("checksum mismatch after record {count}")));
             }
             let mut chunk = Bytes::from(chunk);
             while chunk.has_remaining() {
                 if chunk.len() < 8 {
-                    return Err(damaged("a record cut short"));
+                    return Err(damaged("a record is truncated"));
                 }
                 let (key, value) = (chunk.get_u32() as usize, chunk.get_u32() as usize);
                 if chunk.len() < key.saturating_add(value) {
-                    return Err(damaged("a record cut short"));
+                    return Err(damaged("a record is truncated"));
                 }
                 let (key, value) = (chunk.split_to(key), chunk.split_to(value));
                 take(key, value)?;
@@ -337,10 +341,15 @@ impl Backup {
         };
         let why = match since {
             _ if is_later => {
-                format!("it shows revision {rev}, of {}: take one that was made after the moment", moment(*time))
+                format!(
+                    "the backup ends at revision {rev} ({}): use a backup created after the restore point",
+                    moment(*time)
+                )
             }
-            None if database.is_some() => "it holds no earlier states: take a backup of all databases".to_owned(),
-            None => "it holds no earlier states".to_owned(),
+            None if database.is_some() => {
+                "the backup contains no previous versions: use a backup of all databases".to_owned()
+            }
+            None => "the backup contains no previous versions".to_owned(),
             Some(since) if matches!(when, When::Time(ms) if ms < *since) => self.forgotten(*since),
             Some(_) => return Ok(()),
         };
@@ -354,8 +363,9 @@ impl Backup {
     pub fn reached(&self, when: When, past: &mut Past) -> Result<u64> {
         let why = match past.end() {
             Err(id) => format!(
-                "how the document {id:?} was then is not kept any more, since it was written too often: take an earlier backup that was \
-                 made after the moment, or restore the other collections one by one: col"
+                "the version of document {id:?} at the restore point is no longer retained, because the document \
+                 was written too often: use an earlier backup created after the restore point, or restore the other \
+                 collections one by one with col"
             ),
             Ok((rev, ms)) => match (when, self.manifest.since) {
                 (When::Rev(at), Some(since)) if at < self.manifest.rev && ms < since => self.forgotten(since),
@@ -367,8 +377,8 @@ impl Backup {
 
     fn forgotten(&self, since: u64) -> String {
         format!(
-            "it knows of deleted documents since {}, and the moment may be before that: take an earlier backup that was made after the \
-             moment, or say a time instead of a revision",
+            "the backup records deletions only since {}, and the restore point may be earlier: use an earlier \
+             backup created after the restore point, or give a time instead of a revision",
             moment(since)
         )
     }

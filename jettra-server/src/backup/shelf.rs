@@ -71,7 +71,8 @@ impl Shelf {
             && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
         if !is_fine {
             return Err(Error::bad_request(format!(
-                "file: {} is no name of a backup: letters, digits, _, - and dots, see GET /api/backups",
+                "file: {} is not a valid backup name: use letters, digits, _, - and dots; GET /api/backups lists \
+                 the backups",
                 shown(name)
             )));
         }
@@ -133,7 +134,8 @@ impl Shelf {
         now_ms: u64,
     ) -> Result<BackupMade> {
         let turn = self.turn.clone().try_acquire_owned();
-        let turn = turn.map_err(|_| Error::busy("this node is writing a backup already: wait until it is there"))?;
+        let turn =
+            turn.map_err(|_| Error::busy("this node is already writing a backup: wait until it has finished"))?;
         self.open()?;
         let stem = format!("{what}_{}", stamp(now_ms));
         let stem: String =
@@ -157,7 +159,7 @@ impl Shelf {
                 std::thread::sleep(courtesy.rest(rested.elapsed(), state.applied().rev, 0));
                 rested = Instant::now();
                 if is_given_up.load(Ordering::Relaxed) {
-                    Err("nobody waits for it any more".to_owned())
+                    Err("the backup was cancelled by its caller".to_owned())
                 } else {
                     Ok(())
                 }
@@ -179,9 +181,9 @@ impl Shelf {
         let thread = std::thread::Builder::new().name("backup".to_owned()).spawn(write);
         if let Err(e) = thread {
             *self.under_way.lock() = None;
-            return Err(Error::internal(format!("no thread for the backup: {e}")));
+            return Err(Error::internal(format!("cannot start a thread for the backup: {e}")));
         }
-        let made = result.await.map_err(|_| Error::internal("the backup broke off"))?;
+        let made = result.await.map_err(|_| Error::internal("the backup was aborted: see the node's log"))?;
         drop(waiting);
         made
     }

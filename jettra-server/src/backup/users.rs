@@ -28,12 +28,9 @@ pub fn open(sealed: &[u8], path: &Path) -> Result<Vec<u8>, String> {
     let shown = path.display();
     let text = std::fs::read_to_string(path).map_err(|e| format!("{shown}: {e}"))?;
     let mut keys = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let key: Identity = keys
-        .next()
-        .unwrap_or_default()
-        .parse()
-        .map_err(|e| format!("{shown} holds no key of a backup's users: {e}"))?;
-    age::decrypt(&key, sealed).map_err(|e| format!("{shown} does not open the users of this backup: {e}"))
+    let key: Identity =
+        keys.next().unwrap_or_default().parse().map_err(|e| format!("{shown} does not contain a backup key: {e}"))?;
+    age::decrypt(&key, sealed).map_err(|e| format!("the key in {shown} does not decrypt the users of this backup: {e}"))
 }
 
 /// Makes a key in a new file at `path`, and its public half, which is returned, in one beside it.
@@ -64,9 +61,9 @@ mod tests {
         assert!(make_key(&own).is_err(), "it would replace a key");
         let sealed = seal(b"[]", key).unwrap();
         assert_eq!(open(&sealed, &own).unwrap(), b"[]");
-        assert!(open(&sealed, &other).unwrap_err().contains("does not open"));
+        assert!(open(&sealed, &other).unwrap_err().contains("does not decrypt"));
         std::fs::write(&other, "# nothing").unwrap();
-        assert!(open(&sealed, &other).unwrap_err().contains("holds no key"));
+        assert!(open(&sealed, &other).unwrap_err().contains("does not contain a backup key"));
         assert!(seal(b"", "age1").unwrap_err().contains("backup key"));
     }
 }

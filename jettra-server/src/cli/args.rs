@@ -20,7 +20,7 @@ static VERSION: LazyLock<String> =
 #[derive(Debug, Parser)]
 #[command(name = "jettra-server", version = VERSION.as_str(), args_conflicts_with_subcommands = true)]
 pub struct Cli {
-    /// What to do; nothing said means running a node.
+    /// The subcommand; the default is `run`.
     #[command(subcommand)]
     pub task: Option<Task>,
     #[command(flatten)]
@@ -39,28 +39,28 @@ impl Cli {
 pub enum Task {
     /// Run a node (the default)
     Run(RunArgs),
-    /// Start a cluster on this machine to try things out; Ctrl-C stops it
+    /// Start a local cluster for evaluation; Ctrl-C stops it
     Demo(DemoArgs),
-    /// Check the data directory of a node that does not run, and mend what can be
+    /// Check the data directory of a stopped node and repair it where that is safe
     Repair(RepairArgs),
-    /// Check a backup, or show what it holds
+    /// Verify or inspect a backup, or create a key for the users in backups
     #[command(subcommand)]
     Backup(BackupTask),
-    /// Make a new cluster with one node of a backup
+    /// Create a new single-node cluster from a backup
     Restore(RestoreArgs),
-    /// Bring the data of JettraDBVM over into a running cluster
+    /// Import JettraDBVM data into a running cluster or an empty data directory
     #[command(name = "import-jettradbvm")]
     ImportOld(ImportArgs),
-    /// Make certificates for the nodes of a cluster, and the authority that signs them
+    /// Create TLS certificates for nodes, and a certificate authority (CA) that signs them
     Certs(CertsArgs),
-    /// Print the completions of a shell, to be read by it
+    /// Print a shell completion script
     Completions {
-        /// Which one
+        /// The shell to generate the script for
         shell: clap_complete::Shell,
     },
     /// Print the manual page
     Man,
-    /// Go on with what is left of a cluster that has lost its majority for good
+    /// Recover a cluster that has permanently lost its majority
     Recover(RecoverArgs),
 }
 
@@ -70,10 +70,10 @@ pub struct RunArgs {
     /// The configuration file [default: config.json in the working directory, then in the data directory]
     #[arg(long, value_name = "PATH")]
     pub config: Option<PathBuf>,
-    /// The configuration file, as --config
+    /// The configuration file (same as --config)
     #[arg(value_name = "CONFIG", value_parser = path_of_a_file, conflicts_with = "config")]
     pub config_file: Option<PathBuf>,
-    /// Begin an empty database also where the data directory holds data of JettraDBVM
+    /// Create an empty database even if the data directory contains JettraDBVM data
     #[arg(long)]
     pub new: bool,
     /// Print the effective configuration as JSON, secrets masked, and exit
@@ -90,16 +90,16 @@ pub struct RunArgs {
 /// How to start a cluster to try.
 #[derive(Debug, Clone, Args)]
 pub struct DemoArgs {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub nodes: u16,
-    /// Where data, configuration and logs stay [default: a temporary folder, removed at the end]
+    /// Directory for data, configuration and logs [default: a temporary directory, removed on exit]
     #[arg(long)]
     pub dir: Option<PathBuf>,
-    /// The first node's port; the others take the ports after it
+    /// Port of the first node; the other nodes use the following ports
     #[arg(long, default_value_t = 8080, value_parser = clap::value_parser!(u16).range(1..=65_500))]
     pub port: u16,
-    /// Speak TLS with the certificate in this folder, such as certs/localhost (made by: jettra-server certs localhost)
+    /// Use TLS with the certificate in this directory, such as certs/localhost (from: jettra-server certs localhost)
     #[arg(long, value_name = "DIR")]
     pub tls: Option<PathBuf>,
 }
@@ -109,9 +109,7 @@ fn path_of_a_file(text: &str) -> Result<PathBuf, String> {
     if text.contains(['/', '\\', '.']) {
         return Ok(PathBuf::from(text));
     }
-    Err(format!(
-        "neither run, demo, certs, backup, restore, import-jettradbvm, repair nor recover, nor the path of a file such as ./{text} or {text}.json"
-    ))
+    Err(format!("expected a command (see --help) or the path of a configuration file, such as ./{text} or {text}.json"))
 }
 
 /// One flag a key, from the table of keys.
@@ -198,7 +196,7 @@ mod tests {
         assert_eq!(run(&["data1/config.json"]).unwrap().config_file, Some("data1/config.json".into()));
         assert_eq!(run(&["run", "./c", "--port", "1"]).unwrap().config_file, Some("./c".into()));
         let wrong = |line: &[&str]| run(line).map(|_: RunArgs| ()).unwrap_err().to_string();
-        assert!(wrong(&["demmo"]).contains("neither run, demo"), "{}", wrong(&["demmo"]));
+        assert!(wrong(&["demmo"]).contains("expected a command"), "{}", wrong(&["demmo"]));
         assert!(wrong(&["a.json", "--config", "b.json"]).contains("cannot be used with"));
     }
 

@@ -28,22 +28,22 @@ const USER_FIELDS: [&str; 3] = ["password", "role", "allowed_dbs"];
 /// What to bring over, and where to.
 #[derive(Debug, Clone, Args)]
 pub struct ImportArgs {
-    /// The old product's data directory; its server does not run
+    /// JettraDBVM's data directory; stop its server first
     #[arg(value_name = "OLD_DATA_DIR")]
     pub dir: PathBuf,
-    /// A node of the cluster that takes it
+    /// URL of a node of the target cluster
     #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
     pub url: String,
-    /// Write it into this empty directory instead, as the data of a node that is started with it later
+    /// Import into this empty data directory instead of a running cluster
     #[arg(long, value_name = "DIR", conflicts_with = "url")]
     pub data_dir: Option<PathBuf>,
-    /// PEM file of the authority of its certificate, where that is none of the system's
+    /// CA certificate (PEM) that verifies the node, if the system does not trust its CA
     #[arg(long, value_name = "FILE")]
     pub cacert: Option<PathBuf>,
-    /// The administrator's name; the password is in the environment: JETTRA_PASSWORD
+    /// Name of an administrator; the password is read from JETTRA_PASSWORD
     #[arg(long, value_name = "NAME", default_value = "admin")]
     pub user: String,
-    /// Only read it all and say what would come over
+    /// Read all data and report what would be imported, without writing
     #[arg(long)]
     pub dry_run: bool,
 }
@@ -87,7 +87,7 @@ async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
     if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
         let dir = dir.display();
         return Err(format!(
-            "{dir} is not empty: name another directory; or start the node that has it, and give its --url"
+            "{dir} is not empty: choose another directory, or start the node that uses it and pass its --url"
         ));
     }
     databases(&args)?;
@@ -113,7 +113,7 @@ async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
         bring_over(args).await
     };
     let code = tokio::select! {
-        ended = &mut node => return Err(ended.err().map_or_else(|| "the node ended".to_owned(), |e| e.to_string())),
+        ended = &mut node => return Err(ended.err().map_or_else(|| "the node stopped".to_owned(), |e| e.to_string())),
         code = importing => code,
     };
     drop(stop);
@@ -121,7 +121,7 @@ async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
     if is_dry {
         std::fs::remove_dir_all(&tried).ok();
     } else if code < 2 {
-        crate::sys::stdio::say!("start the node with it: jettra-server --data-dir {}", dir.display());
+        crate::sys::stdio::say!("next: start the node: jettra-server --data-dir {}", dir.display());
     }
     Ok(code)
 }
@@ -130,7 +130,7 @@ async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
 fn databases(args: &ImportArgs) -> Result<BTreeMap<String, BTreeMap<String, OldCollection>>, String> {
     let databases = walk::databases(&args.dir).map_err(|e| format!("{}: {e}", args.dir.display()))?;
     if databases.is_empty() {
-        return Err(format!("{} holds no data of JettraDBVM: name its DataDir", args.dir.display()));
+        return Err(format!("{} contains no JettraDBVM data: pass JettraDBVM's DataDir", args.dir.display()));
     }
     Ok(databases)
 }
@@ -170,9 +170,9 @@ async fn bring_over(args: ImportArgs) -> u8 {
 }
 
 fn tell(args: &ImportArgs, report: &Report) -> u8 {
-    let verb = if args.dry_run { "would come over" } else { "came over" };
+    let verb = if args.dry_run { "would import" } else { "imported" };
     crate::sys::stdio::say!(
-        "{verb}: {} documents ({} were there already), {} older states, {} indexes, {} users",
+        "{verb}: {} documents ({} already present), {} previous versions, {} indexes, {} users",
         report.documents,
         report.unchanged,
         report.versions,
@@ -182,7 +182,7 @@ fn tell(args: &ImportArgs, report: &Report) -> u8 {
     if report.problems.is_empty() {
         return 0;
     }
-    crate::sys::stdio::say!("{} things did not:", report.problems.len());
+    crate::sys::stdio::say!("{} items were not imported:", report.problems.len());
     report.problems.iter().for_each(|problem| crate::sys::stdio::say!("  {problem}"));
     1
 }
@@ -202,7 +202,7 @@ impl Importer<'_> {
         let is_fine = answer.status().is_success();
         let body = answer.bytes().await.map_err(|e| e.to_string())?;
         let told: Value =
-            serde_json::from_slice(&body).map_err(|e| format!("{} is no JettraDB: {e}", self.args.url))?;
+            serde_json::from_slice(&body).map_err(|e| format!("{} is not a JettraDB node: {e}", self.args.url))?;
         if is_fine {
             return Ok(told);
         }
@@ -250,7 +250,7 @@ impl Importer<'_> {
         collection.unknown.iter().for_each(|path| self.report.problem(path.display(), walk::UNKNOWN));
         let deleted = collection.versions.keys().filter(|id| !collection.documents.contains_key(*id)).count();
         if deleted > 0 {
-            let why = format!("the older states of {deleted} documents that were deleted stay behind");
+            let why = format!("the previous versions of {deleted} deleted documents are not imported");
             self.report.problem(format!("{db}/{col}/_versions"), why);
         }
     }
@@ -263,10 +263,12 @@ impl Importer<'_> {
         };
         for broken in told["violations"].as_array().into_iter().flatten() {
             let [col, id, why] = ["col", "id", "message"].map(|name| broken[name].as_str().unwrap_or_default());
-            crate::sys::stdio::say!("  {col}/{id} breaks a rule, and its next write has to mend that: {why}");
+            crate::sys::stdio::say!("  {col}/{id} violates a rule, which its next write must satisfy: {why}");
         }
         if told["more"] == true {
-            crate::sys::stdio::say!("  and more do: when these are mended, `check rules` in the shell lists the next");
+            crate::sys::stdio::say!(
+                "  more documents violate rules: fix these, then run `check rules` in the shell to list the rest"
+            );
         }
     }
 
@@ -331,7 +333,7 @@ impl Importer<'_> {
                         let Some(place) = same.iter().find(|place| **place >= written).or(same.last()) else {
                             self.report.problem(
                                 format!("{db}/{col}/{id}"),
-                                "is there already and is another one: it stays as it is",
+                                "already exists with different content and was left unchanged",
                             );
                             continue;
                         };

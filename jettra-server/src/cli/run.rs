@@ -29,10 +29,10 @@ pub fn main() -> ExitCode {
     stdio::tell_of_panics();
     // Huge pages make 34 MiB more of an idle node and nothing faster.
     if let Err(error) = nix::sys::prctl::set_thp_disable(true) {
-        stdio::complain(format_args!("jettra-server: warning: huge pages stay on: {error}"));
+        stdio::complain(format_args!("jettra-server: warning: cannot disable transparent huge pages: {error}"));
     }
     if let Err(error) = fd_limit::raise() {
-        stdio::complain(format_args!("jettra-server: warning: the limit of open files stays as it is: {error}"));
+        stdio::complain(format_args!("jettra-server: warning: cannot raise the open file limit: {error}"));
     }
     let task = Cli::parse().into_task();
     // Where a command writes for a node that does not run.
@@ -103,15 +103,15 @@ fn run(args: RunArgs) -> u8 {
         && !identity::path(&config.data_dir).exists()
     {
         return refuse(&format!(
-            "{0} holds data of JettraDBVM ({1}), which is not read in place; nothing was touched: see \
-             docs/from-jettradbvm.md for the way to bring it over; choose another directory with --data-dir, or begin an \
-             empty database in this one, beside that data, with --new",
+            "{0} contains JettraDBVM data ({1}), which cannot be opened in place; nothing was changed: migrate it \
+             with jettra-server import-jettradbvm, choose another directory with --data-dir, or pass --new to create \
+             an empty database alongside that data",
             config.data_dir.display(),
             document.display()
         ));
     }
     if let Err(error) = telemetry::start(config.log_format, &config.log_level) {
-        return refuse(&ConfigError::Surroundings(format!("cannot write log lines: {error}")));
+        return refuse(&ConfigError::Surroundings(format!("cannot set up logging: {error}")));
     }
     match file {
         Some(path) => tracing::info!(path = %path.display(), "configuration read"),
@@ -141,8 +141,8 @@ async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
 
     tokio::select! {
         outcome = &mut node => return exit_code(outcome),
-        signal = signals.next() => tracing::info!(signal, "stopping; a second signal stops at once"),
-        () = forever_unless(stdin_ended) => tracing::info!("stopping: standard input has ended"),
+        signal = signals.next() => tracing::info!(signal, "stopping; a second signal forces an immediate exit"),
+        () = forever_unless(stdin_ended) => tracing::info!("stopping: standard input was closed"),
     }
     drop(stop);
     tokio::select! {
@@ -153,7 +153,7 @@ async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
             exit_now(0)
         }
         signal = signals.next() => {
-            tracing::warn!(signal, "stopped at once by a second signal");
+            tracing::warn!(signal, "stopped immediately by a second signal");
             exit_now(INTERRUPTED)
         }
     }
@@ -183,7 +183,8 @@ fn refuse(error: &dyn std::fmt::Display) -> u8 {
 
 fn on_runtime(task: impl Future<Output = u8>) -> Result<u8, u8> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| refuse(&format!("cannot start threads: {error}: raise the limits")))?;
+    let runtime = runtime
+        .map_err(|error| refuse(&format!("cannot start threads: {error}: raise the process limit (ulimit -u)")))?;
     let code = runtime.block_on(task);
     // What still runs has had its time.
     runtime.shutdown_background();

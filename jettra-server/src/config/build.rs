@@ -145,7 +145,7 @@ fn host(values: &Values) -> Result<Option<String>, ConfigError> {
     let plausible = bare.parse::<std::net::IpAddr>().is_ok() || (!bare.is_empty() && bare.bytes().all(name));
     match plausible {
         true => Ok(Some(bare.to_owned())),
-        false => Err(values.wrong(keys::HOST, "an address or host name to listen on, such as 0.0.0.0, without port")),
+        false => Err(values.wrong(keys::HOST, "an address or host name to listen on, such as 0.0.0.0, without a port")),
     }
 }
 
@@ -161,7 +161,8 @@ fn path(values: &Values, key: &Key, wanted: &str) -> Result<Option<PathBuf>, Con
 fn advertise_url(values: &Values, host: &str, port: u16, speaks_tls: bool) -> Result<NodeUrl, ConfigError> {
     if let Some(url) = parsed::<NodeUrl>(values, keys::ADVERTISE_URL)? {
         return match speaks_tls && !url.is_by_tls() {
-            true => Err(values.wrong(keys::ADVERTISE_URL, "an https URL, since TlsCert makes the port speak TLS only")),
+            true => Err(values
+                .wrong(keys::ADVERTISE_URL, "an https URL, because the port accepts only TLS when TlsCert is set")),
             false => Ok(url),
         };
     }
@@ -175,14 +176,14 @@ fn advertise_url(values: &Values, host: &str, port: u16, speaks_tls: bool) -> Re
     format!("http://{authority}:{port}")
         .parse()
         .map(by)
-        .map_err(|_| values.wrong(keys::HOST, "a host name that can stand in a URL; else set AdvertiseUrl"))
+        .map_err(|_| values.wrong(keys::HOST, "a host name that is valid in a URL; otherwise set AdvertiseUrl"))
 }
 
 /// Whether the node is to vote: one that begins a cluster does, and one that is alone.
 fn voter(values: &Values) -> Result<bool, ConfigError> {
     let voter = values.switch(keys::VOTER)?.unwrap_or(true);
     if !voter && values.switch(keys::BOOTSTRAP)? == Some(true) {
-        return Err(values.wrong(keys::VOTER, "true where Bootstrap is true: a node that begins a cluster votes"));
+        return Err(values.wrong(keys::VOTER, "true if Bootstrap is true: the node that creates a cluster is a voter"));
     }
     Ok(voter)
 }
@@ -204,7 +205,7 @@ fn peers(values: &Values, own: &NodeUrl) -> Result<Vec<NodeUrl>, ConfigError> {
 
 fn tls_client_auth(values: &Values, speaks_tls: bool) -> Result<bool, ConfigError> {
     match values.switch(keys::TLS_CLIENT_AUTH)? {
-        Some(true) if !speaks_tls => Err(values.wrong(keys::TLS_CLIENT_AUTH, "false without TlsCert: set that too")),
+        Some(true) if !speaks_tls => Err(values.wrong(keys::TLS_CLIENT_AUTH, "false unless TlsCert is set")),
         switch => Ok(switch.unwrap_or_default()),
     }
 }
@@ -231,7 +232,7 @@ fn trusted_proxies(values: &Values) -> Result<Vec<IpAddr>, ConfigError> {
 fn secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigError> {
     match values.secret(key)? {
         Some(secret) if secret.expose().is_empty() => {
-            Err(values.wrong(key, "a string that is not empty: leave the key out for none"))
+            Err(values.wrong(key, "a non-empty string: omit the key to leave it unset"))
         }
         Some(secret) if secret.expose() == Secret::MASK => {
             Err(values.wrong(key, "the secret itself, not the mask that --print-config shows"))
@@ -247,7 +248,8 @@ fn cluster_secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigEr
     match secret(values, key)? {
         Some(secret) if secret.expose().trim().len() < CLUSTER_SECRET_BYTES => Err(values.wrong(
             key,
-            "16 bytes or more, since a shorter one can be guessed: make one with openssl rand -hex 32, the same on every node",
+            "at least 16 bytes, because a shorter secret can be guessed: generate one with openssl rand -hex 32 and \
+             use it on every node",
         )),
         secret => Ok(secret),
     }
@@ -257,10 +259,10 @@ fn cluster_secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigEr
 fn cluster_secret_before(values: &Values) -> Result<Option<Secret>, ConfigError> {
     let Some(before) = cluster_secret(values, keys::CLUSTER_SECRET_BEFORE)? else { return Ok(None) };
     match secret(values, keys::CLUSTER_SECRET)? {
-        None => Err(values.wrong(keys::CLUSTER_SECRET_BEFORE, "beside ClusterSecret, the new one: set that too")),
+        None => Err(values.wrong(keys::CLUSTER_SECRET_BEFORE, "accompanied by the new secret in ClusterSecret")),
         Some(now) if now == before => Err(values.wrong(
             keys::CLUSTER_SECRET_BEFORE,
-            "another one than ClusterSecret: the one that it was until now, or leave the key out",
+            "different from ClusterSecret: set it to the previous secret, or omit the key",
         )),
         Some(_) => Ok(Some(before)),
     }
@@ -272,7 +274,7 @@ fn max_in_flight_bytes(values: &Values, max_body_bytes: usize, default: usize) -
         true => Ok(bytes),
         false => Err(values.wrong(
             keys::MAX_IN_FLIGHT_BYTES,
-            format!("at least MaxBodyBytes, here {max_body_bytes}: a body of that size could never be written"),
+            format!("at least MaxBodyBytes ({max_body_bytes}): otherwise a body of that size could never be written"),
         )),
     }
 }
@@ -283,7 +285,9 @@ fn max_answer_bytes(values: &Values, max_body_bytes: usize, default: usize) -> R
         true => Ok(bytes),
         false => Err(values.wrong(
             keys::MAX_ANSWER_BYTES,
-            format!("at least MaxBodyBytes, here {max_body_bytes}: a document of that size takes as much"),
+            format!(
+                "at least MaxBodyBytes ({max_body_bytes}): otherwise a document of that size could never be returned"
+            ),
         )),
     }
 }
@@ -339,8 +343,8 @@ fn without_effect(config: &Config) -> Vec<String> {
     }
     if !config.voter && (!config.distributed || config.peers.is_empty()) {
         warnings.push(
-            "Voter is false and has no effect without distributed and Peers: name nodes to ask, or register this one \
-             with \"voter\": false"
+            "Voter is false but has no effect without distributed and Peers: set both, or register this node with \
+             \"voter\": false"
                 .to_owned(),
         );
     }
@@ -355,7 +359,8 @@ fn without_effect(config: &Config) -> Vec<String> {
     }
     if config.cluster_secret_before.is_some() {
         warnings.push(
-            "ClusterSecretBefore is taken as well as ClusterSecret: take ClusterSecretBefore out once every node has the new one"
+            "ClusterSecretBefore is still accepted in addition to ClusterSecret: remove it once every node has the \
+             new secret"
                 .to_owned(),
         );
     }

@@ -87,7 +87,9 @@ fn decode(bytes: Vec<u8>) -> Result<String, String> {
 
 fn absolute(path: &Path) -> Result<PathBuf, ConfigError> {
     std::path::absolute(path).map_err(|error| {
-        ConfigError::Surroundings(format!("cannot tell the working directory ({error}): start in one that exists"))
+        ConfigError::Surroundings(format!(
+            "cannot determine the working directory ({error}): start in a directory that exists"
+        ))
     })
 }
 
@@ -104,7 +106,7 @@ fn environment() -> Result<BTreeMap<String, String>, ConfigError> {
             }
             Err(std::env::VarError::NotPresent) => {}
             Err(std::env::VarError::NotUnicode(_)) => {
-                return Err(ConfigError::Surroundings(format!("{name} is not UTF-8: set it anew or unset it")));
+                return Err(ConfigError::Surroundings(format!("{name} is not UTF-8: correct or unset it")));
             }
         }
     }

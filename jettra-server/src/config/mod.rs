@@ -188,7 +188,8 @@ pub enum ConfigError {
     },
     /// A name that is not known, and most likely is meant to be a secret's.
     #[error(
-        "{name:?} ({origin}) is not known and looks like {meant}: without it this node would be open: write it as {meant}, or take it out"
+        "{name:?} ({origin}) is unknown but resembles {meant}, without which this node would be unprotected: rename \
+         it to {meant}, or remove it"
     )]
     Misspelt {
         /// The name that was given.
@@ -199,7 +200,7 @@ pub enum ConfigError {
         meant: &'static str,
     },
     /// A key of the product that this one replaces, without which a node would do something else than was meant.
-    #[error("{name:?} ({origin}) is not what makes a cluster any more: replace it by {instead}, and take it out")]
+    #[error("{name:?} ({origin}) no longer configures a cluster: remove it and set {instead}")]
     Replaced {
         /// The key that was given.
         name: String,

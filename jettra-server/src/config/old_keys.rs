@@ -19,8 +19,8 @@ pub(super) fn needs_another_cluster(name: &str, value: &Value) -> Option<&'stati
         _ => false,
     };
     (name.eq_ignore_ascii_case(FEDERATED_SERVERS) && !is_empty).then_some(
-        "\"distributed\": true on every node, \"Bootstrap\": true on the first one only, and \"Peers\": the URLs of the \
-         others (see docs/from-jettradbvm.md)",
+        "\"distributed\": true on every node, \"Bootstrap\": true on the first node only, and \"Peers\" to the URLs \
+         of the other nodes",
     )
 }
 

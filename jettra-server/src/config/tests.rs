@@ -129,7 +129,7 @@ fn what_is_meant_to_be_a_secret_and_is_not_known_stops_the_start() {
     ] {
         let refused = refusal(&format!(r#"{{"{name}": "correct horse battery"}}"#));
         assert!(
-            refused.contains(&format!("{name:?}")) && refused.contains(&format!("write it as {meant},")),
+            refused.contains(&format!("{name:?}")) && refused.contains(&format!("rename it to {meant},")),
             "{refused}"
         );
         assert!(!refused.contains("horse"), "{refused}");
@@ -141,7 +141,7 @@ fn what_is_meant_to_be_a_secret_and_is_not_known_stops_the_start() {
     ] {
         let resolved = Config::resolve(None, &env(&[(name, "correct horse battery")]), &Flags::default());
         let refused = resolved.unwrap_err().to_string();
-        assert!(refused.contains(&format!("write it as {meant},")), "{refused}");
+        assert!(refused.contains(&format!("rename it to {meant},")), "{refused}");
         assert!(Config::resolve(None, &env(&[(name, "")]), &Flags::default()).is_ok());
     }
     for other in ["Password", "AdminPasswordHash", "ClusterID", "Secret", "admin"] {
@@ -170,14 +170,14 @@ fn secrets_show_nowhere() {
     assert!(!refusal(r#"{"AdminPassword": 4711}"#).contains("4711"));
     assert!(refusal(r#"{"AdminPassword": "********"}"#).contains("not the mask"));
     assert!(from_file(r#"{"AdminPassword": "password"}"#).is_ok());
-    assert!(refusal(r#"{"ClusterSecret": ""}"#).contains("leave the key out"));
+    assert!(refusal(r#"{"ClusterSecret": ""}"#).contains("omit the key"));
     for key in ["ClusterSecret", "ClusterSecretBefore"] {
         let short = refusal(&format!(r#"{{"ClusterSecret": "long enough, this one", "{key}": "fifteen bytes.."}}"#));
         assert!(short.contains("16 bytes") && short.contains("openssl rand") && !short.contains("fifteen"), "{short}");
     }
-    assert!(refusal(r#"{"ClusterSecretBefore": "long enough, this one"}"#).contains("beside ClusterSecret"));
+    assert!(refusal(r#"{"ClusterSecretBefore": "long enough, this one"}"#).contains("the new secret in ClusterSecret"));
     let same = r#"{"ClusterSecret": "long enough, this one", "ClusterSecretBefore": "long enough, this one"}"#;
-    assert!(refusal(same).contains("another one than ClusterSecret"));
+    assert!(refusal(same).contains("different from ClusterSecret"));
 }
 
 #[test]
@@ -205,14 +205,14 @@ fn wrong_values_are_refused() {
         (r#"{"Peers": ["http://u:p@a:1"]}"#, "without path, user"),
         (r#"{"AdvertiseUrl": "http://a:1/ui"}"#, "without path"),
         (r#"{"AdvertiseUrl": "ftp://a:1"}"#, "http://host:8080"),
-        (r#"{"Host": "http://0.0.0.0"}"#, "without port"),
+        (r#"{"Host": "http://0.0.0.0"}"#, "without a port"),
         (r#"{"Host": ""}"#, "host name to listen on"),
         (r#"{"DataDir": ""}"#, "a directory"),
         (r#"{"AllowedHosts": ["http://x"]}"#, "db.example.com"),
         (r#"{"TrustedProxies": ["10.0.0.0/8"]}"#, "such as 10.0.0.5"),
-        (r#"{"HeartbeatMs": 150, "ElectionMinMs": 200}"#, "at least twice HeartbeatMs, here 300"),
-        (r#"{"ElectionMinMs": 400, "ElectionMaxMs": 400}"#, "more than ElectionMinMs, here 400"),
-        (r#"{"MaxInFlightBytes": 2048}"#, "at least MaxBodyBytes, here 16777216"),
+        (r#"{"HeartbeatMs": 150, "ElectionMinMs": 200}"#, "at least twice HeartbeatMs (300)"),
+        (r#"{"ElectionMinMs": 400, "ElectionMaxMs": 400}"#, "more than ElectionMinMs (400)"),
+        (r#"{"MaxInFlightBytes": 2048}"#, "at least MaxBodyBytes (16777216)"),
         (r#"{"LogFormat": "xml"}"#, r#""human" or "json""#),
         (r#"{"LogLevel": "inof"}"#, "off, error, warn"),
         (r#"{"Port": 8080"#, "EOF while parsing"),
@@ -242,7 +242,7 @@ fn settings_without_effect_are_pointed_out() {
     assert!(warnings(r#"{"Bootstrap": true}"#).contains("distributed is false"));
     assert!(warnings(r#"{"distributed": true, "Peers": ["http://db2:8080"]}"#).contains("set it to this machine's"));
     let changing = r#"{"ClusterSecret": "the new one, at length", "ClusterSecretBefore": "the one until now"}"#;
-    assert!(warnings(changing).contains("take ClusterSecretBefore out"));
+    assert!(warnings(changing).contains("ClusterSecretBefore is still accepted"));
     assert_eq!(warnings(r#"{"distributed": true, "Peers": ["http://localhost:8081"]}"#), "");
 }
 

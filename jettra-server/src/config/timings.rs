@@ -63,13 +63,12 @@ impl Timings {
         let invalid =
             |key: &Key, value, expected: String| values.wrong_beside(key, Duration::from_millis(value), expected);
         let two_heartbeats =
-            || format!("at least twice HeartbeatMs, here {}: raise it or lower HeartbeatMs", 2 * ms.heartbeat);
+            || format!("at least twice HeartbeatMs ({}): raise it or lower HeartbeatMs", 2 * ms.heartbeat);
         if ms.election_min < 2 * ms.heartbeat {
             return Err(invalid(keys::ELECTION_MIN_MS, ms.election_min, two_heartbeats()));
         }
         if ms.election_max <= ms.election_min {
-            let expected =
-                format!("more than ElectionMinMs, here {}: raise it or lower ElectionMinMs", ms.election_min);
+            let expected = format!("more than ElectionMinMs ({}): raise it or lower ElectionMinMs", ms.election_min);
             return Err(invalid(keys::ELECTION_MAX_MS, ms.election_max, expected));
         }
         if ms.inactive_after < 2 * ms.heartbeat {

@@ -102,8 +102,9 @@ impl Values {
                 }
             }
         }
-        let note = (!old.is_empty())
-            .then(|| format!("{} of {} have no meaning any more, and may go", old.join(", "), file.path.display()));
+        let note = (!old.is_empty()).then(|| {
+            format!("obsolete keys {} in {} are ignored and can be removed", old.join(", "), file.path.display())
+        });
         Ok((warnings, note))
     }
 

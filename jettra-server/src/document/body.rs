@@ -86,7 +86,7 @@ impl Document {
         match self.own_id()? {
             Some(own) if own == id => Ok(IdentifiedDocument { id, json: self.json }),
             Some(own) => Err(Error::bad_request(format!(
-                "the document's _id is {} and the request says {}; leave one of them out",
+                "the document's _id is {}, but the request specifies {}; omit one of them",
                 shown(own.as_str()),
                 shown(id.as_str())
             ))),
@@ -103,7 +103,7 @@ impl Document {
             Some(text) => DocumentId::parse(&text).map(Some),
             None if value == b"null" => Ok(None),
             None => Err(Error::bad_request(format!(
-                "the document's _id is {}, and an id is a string: write it as one, or leave it out for a fresh one",
+                "the document's _id is {}, but an id must be a string: quote it, or omit it to have one generated",
                 shown(&String::from_utf8_lossy(value))
             ))),
         }
@@ -139,7 +139,7 @@ impl Document {
 pub(super) fn checked_object(body: &Bytes, what: &str) -> Result<Bytes> {
     let compact = json::compact(body).map_err(|error| Error::bad_request(format!("{what} is not JSON: {error}")))?;
     if !json::is_object(&compact) {
-        return Err(Error::bad_request(format!("{what} is no JSON object; send one in braces")));
+        return Err(Error::bad_request(format!("{what} is not a JSON object; enclose its fields in braces")));
     }
     Ok(match compact {
         Cow::Borrowed(_) => body.clone(),

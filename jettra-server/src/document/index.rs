@@ -86,7 +86,8 @@ impl IndexDefinition {
     pub fn settled(&self) -> Result<IndexDefinition> {
         let refuse = |why: &str| {
             Error::bad_request(format!(
-                "an index cannot keep this filter ({why}): make it simpler, or give each operator a part of its own in $and"
+                "this filter cannot be stored in an index ({why}): simplify it, or put each operator in a separate \
+                 element of $and"
             ))
         };
         let mut written = self.to_json();
@@ -97,20 +98,20 @@ impl IndexDefinition {
                 return Ok(read);
             }
         }
-        Err(refuse("it is another one each time"))
+        Err(refuse("it has no stable normal form"))
     }
 
     fn read(json: &[u8]) -> Result<IndexDefinition> {
         if let Some((unknown, _)) = value::members(json).find(|(name, _)| !MEMBERS.contains(&&**name)) {
             let nearest = jettra_client::nearest(&unknown, MEMBERS.into_iter());
             let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
-            return Err(Error::bad_request(format!("an index has no {}{nearest}", shown(&unknown))));
+            return Err(Error::bad_request(format!("unknown index option {}{nearest}", shown(&unknown))));
         }
         let given = |name: &str| value::member(json, name).filter(|value| *value != b"null");
         let flag = |name: &str| match given(name) {
             None | Some(b"false") => Ok(false),
             Some(b"true") => Ok(true),
-            Some(_) => Err(Error::bad_request(format!("{name} is true or false"))),
+            Some(_) => Err(Error::bad_request(format!("{name} must be true or false"))),
         };
         let keys = match (given("keys"), given("field")) {
             (Some(keys), None) => pairs(keys)?,
@@ -118,20 +119,20 @@ impl IndexDefinition {
                 let keys = Sort::parse(&value::text(field));
                 keys.map_err(|error| Error::bad_request(error.message().replacen("sort:", "field:", 1)))?.0
             }
-            (Some(_), Some(_)) => return Err(Error::bad_request("give field or keys, not both")),
+            (Some(_), Some(_)) => return Err(Error::bad_request("specify field or keys, not both")),
             _ => {
                 return Err(Error::bad_request(
-                    "say what to index: \"field\":\"a,b\" or \"keys\":[[\"a\",1],[\"b\",-1]]",
+                    "specify the fields to index: \"field\":\"a,b\" or \"keys\":[[\"a\",1],[\"b\",-1]]",
                 ));
             }
         };
         if keys.is_empty() {
-            return Err(Error::bad_request("an index has a path at least"));
+            return Err(Error::bad_request("an index needs at least one path"));
         }
         let filter = given("filter").map(|filter| Filter::parse_replicated(filter, crate::feature::LEVEL));
         let filter = filter.transpose()?.filter(|filter| !filter.is_all());
         if filter.as_ref().is_some_and(Filter::has_expression) {
-            return Err(Error::bad_request("the filter of an index takes no $expr"));
+            return Err(Error::bad_request("the filter of an index cannot contain $expr"));
         }
         let number = |value: &[u8]| {
             (value::kind(value) == Kind::Number).then(|| super::number::Number::of(value).to_i64()).flatten()
@@ -139,19 +140,19 @@ impl IndexDefinition {
         let expire_after = given("expireAfterSeconds").map(|seconds| {
             let seconds =
                 number(seconds).and_then(|seconds| u64::try_from(seconds).ok()).filter(|seconds| *seconds <= 1 << 40);
-            seconds.ok_or_else(|| Error::bad_request("expireAfterSeconds is a whole number from 0 on"))
+            seconds.ok_or_else(|| Error::bad_request("expireAfterSeconds must be a non-negative integer"))
         });
         let expire_after = expire_after.transpose()?;
         if filter.as_ref().is_some_and(Filter::has_regex) {
             // Which letters there are changes with each version, and all replicas must have the same entries.
-            return Err(Error::bad_request("the filter of an index takes no $regex"));
+            return Err(Error::bad_request("the filter of an index cannot contain $regex"));
         }
         if expire_after.is_some() && keys.len() > 1 {
-            return Err(Error::bad_request("an index with expireAfterSeconds has one path"));
+            return Err(Error::bad_request("an index with expireAfterSeconds must have exactly one path"));
         }
         let name = match given("name") {
             Some(name) if value::kind(name) == Kind::String => value::text(name).into_owned(),
-            Some(_) => return Err(Error::bad_request("name is a string")),
+            Some(_) => return Err(Error::bad_request("name must be a string")),
             None => field(&keys),
         };
         check_name(&name)?;
@@ -260,7 +261,7 @@ fn check_name(name: &str) -> Result<()> {
 
 /// `[["a",1],["b",-1]]`.
 fn pairs(json: &[u8]) -> Result<Vec<SortPart>> {
-    let wrong = || Error::bad_request("keys is a list such as [[\"a\",1],[\"b\",-1]]");
+    let wrong = || Error::bad_request("keys must be an array such as [[\"a\",1],[\"b\",-1]]");
     if value::kind(json) != Kind::Array {
         return Err(wrong());
     }
@@ -273,12 +274,12 @@ fn pairs(json: &[u8]) -> Result<Vec<SortPart>> {
         };
         let path = Path::parse(&path)?;
         if parts.iter().any(|part| part.path == path) {
-            return Err(Error::bad_request(format!("keys: {path} is there twice")));
+            return Err(Error::bad_request(format!("keys: {path} appears twice")));
         }
         parts.push(SortPart { path, is_descending: direction == b"-1" });
     }
     if parts.len() > MOST {
-        return Err(Error::bad_request(format!("keys: {} paths, {MOST} are the most", parts.len())));
+        return Err(Error::bad_request(format!("keys: {} paths exceed the limit of {MOST}", parts.len())));
     }
     Ok(parts)
 }

@@ -187,7 +187,8 @@ fn check_node(name: &str) -> Result<()> {
         return Ok(());
     }
     Err(Error::invalid_name(format!(
-        "{} is no node name; use 1 to {MAX_NAME} of the characters A-Z a-z 0-9 _ . - and do not start with a dot",
+        "{} is not a valid node name; use 1 to {MAX_NAME} of the characters A-Z a-z 0-9 _ . - and do not start with \
+         a dot",
         shown(name)
     )))
 }

@@ -25,7 +25,12 @@ pub fn reader<'r>(encoding: &str, body: impl Read + 'r) -> Result<Box<dyn Read +
             decoder.window_log_max(WINDOW).map_err(|e| Error::internal(e.to_string()))?;
             Box::new(BufReader::new(decoder))
         }
-        other => return Err(Error::bad_request(format!("Content-Encoding: {} is none of gzip, zstd", shown(other)))),
+        other => {
+            return Err(Error::bad_request(format!(
+                "Content-Encoding: {} is not supported: use gzip or zstd",
+                shown(other)
+            )));
+        }
     })
 }
 

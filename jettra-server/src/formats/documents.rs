@@ -164,10 +164,10 @@ mod tests {
         assert_eq!(read("[1, {}]", Format::Json).0, ["1:1", "1:{}"]);
         assert_eq!(read("{}\n\nx\n{}", Format::Lines).0, ["1:{}", "3:x", "4:{}"]);
         for (text, told) in [
-            ("[{\"a\":1}", "no end"),
-            ("[{\"a\":1", "line 1 has no end"),
-            ("{}}", "stands alone"),
-            ("[{},\n,{}]", "line 2: a comma"),
+            ("[{\"a\":1}", "the array is not closed"),
+            ("[{\"a\":1", "line 1 is not closed"),
+            ("{}}", "line 1: unexpected"),
+            ("[{},\n,{}]", "line 2: expected a document"),
             ("[{} {}]", "missing"),
             (&format!("[\"{}\"]", "x".repeat(200)), "more than 100 bytes"),
         ] {

@@ -60,7 +60,7 @@ fn single(json: &[u8], out: &mut Vec<u8>) -> Result<bool, String> {
             let digits = text.trim_start_matches('+');
             let is_number = compact(digits.as_bytes()).is_ok() && value::kind(digits.as_bytes()) == Kind::Number;
             if !is_number {
-                return Err(format!("{name} {text} is no number that JSON has"));
+                return Err(format!("{name} {text} cannot be represented as a JSON number"));
             }
             out.extend_from_slice(digits.as_bytes());
         }

@@ -54,7 +54,7 @@ impl<'r> JsonReader<'r> {
         loop {
             let Some(first) = self.peek()? else {
                 if self.is_array == Some(true) {
-                    return Err(invalid_at(self.line, format!("line {}: the array has no end", self.line)));
+                    return Err(invalid_at(self.line, format!("line {}: the array is not closed", self.line)));
                 }
                 return Ok(None);
             };
@@ -69,7 +69,7 @@ impl<'r> JsonReader<'r> {
                     self.skip(first);
                 }
                 b',' if self.is_array == Some(true) => {
-                    let message = format!("line {}: a comma stands where a document should", self.line);
+                    let message = format!("line {}: expected a document, found a comma", self.line);
                     return Err(invalid_at(self.line, message));
                 }
                 b']' if self.is_array == Some(true) => {
@@ -107,7 +107,7 @@ impl<'r> JsonReader<'r> {
             let buffer = self.text.fill()?;
             if buffer.is_empty() {
                 if depth > 0 || in_text {
-                    return Err(invalid_at(line, format!("the document that begins in line {line} has no end")));
+                    return Err(invalid_at(line, format!("the document that begins in line {line} is not closed")));
                 }
                 return Ok(Entry::new(line, json));
             }
@@ -147,7 +147,7 @@ impl<'r> JsonReader<'r> {
             self.check_length(line, json.len())?;
             if end == Some(0) && json.is_empty() {
                 let wrong = self.peek()?.map_or(' ', char::from);
-                let message = format!("line {line}: {} stands alone", shown(&wrong.to_string()));
+                let message = format!("line {line}: unexpected {}", shown(&wrong.to_string()));
                 return Err(invalid_at(line, message));
             }
             if end.is_some() {

@@ -44,7 +44,7 @@ impl Format {
             "json" => Ok(Format::Json),
             "ndjson" | "jsonl" => Ok(Format::Lines),
             "csv" => Ok(Format::Csv),
-            _ => Err(Error::bad_request(format!("format: {} is none of json, ndjson, csv", shown(text)))),
+            _ => Err(Error::bad_request(format!("format: {} is not one of json, ndjson, csv", shown(text)))),
         }
     }
 

@@ -110,7 +110,7 @@ fn delimiter(value: &str) -> Option<u8> {
 fn types(text: &str) -> Result<Vec<(String, Type)>> {
     let (mut types, mut pending) = (Vec::new(), String::new());
     let invalid = |name: &str| {
-        Error::bad_request(format!("types: {} is none of string, number, boolean, json, dmy, mdy, any", shown(name)))
+        Error::bad_request(format!("types: {} is not one of string, number, boolean, json, dmy, mdy, any", shown(name)))
     };
     for part in text.split(',').filter(|part| !part.trim().is_empty()) {
         pending.push_str(part);

@@ -36,21 +36,21 @@ pub fn json(bytes: &[u8]) -> Result<Vec<u8>> {
 
 fn whole(mut input: &[u8], out: &mut Vec<u8>, read: impl Fn(&mut &[u8], &mut Vec<u8>) -> Result<()>) -> Result<()> {
     read(&mut input, out)?;
-    if input.is_empty() { Ok(()) } else { Err(format!("{} bytes behind the end", input.len())) }
+    if input.is_empty() { Ok(()) } else { Err(format!("{} unexpected bytes after the value", input.len())) }
 }
 
 fn take<'a>(input: &mut &'a [u8], length: usize) -> Result<&'a [u8]> {
-    let (taken, rest) = input.split_at_checked(length).ok_or_else(|| "it is cut short".to_owned())?;
+    let (taken, rest) = input.split_at_checked(length).ok_or_else(|| "the data is truncated".to_owned())?;
     *input = rest;
     Ok(taken)
 }
 
 fn array<const N: usize>(input: &mut &[u8]) -> Result<[u8; N]> {
-    take(input, N)?.try_into().map_err(|_| "it is cut short".to_owned())
+    take(input, N)?.try_into().map_err(|_| "the data is truncated".to_owned())
 }
 
 fn text<'a>(input: &mut &'a [u8], length: usize) -> Result<&'a str> {
-    std::str::from_utf8(take(input, length)?).map_err(|_| "a text that is not UTF-8".to_owned())
+    std::str::from_utf8(take(input, length)?).map_err(|_| "a string is not UTF-8".to_owned())
 }
 
 fn push(out: &mut Vec<u8>, number: impl std::fmt::Display) {
@@ -60,14 +60,14 @@ fn push(out: &mut Vec<u8>, number: impl std::fmt::Display) {
 /// A float as the shortest decimal that reads back the same.
 fn push_float(out: &mut Vec<u8>, is_finite: bool, shortest: String) -> Result<()> {
     if !is_finite {
-        return Err(format!("{shortest} is no number that JSON has"));
+        return Err(format!("{shortest} cannot be represented as a JSON number"));
     }
     out.extend_from_slice(shortest.as_bytes());
     Ok(())
 }
 
 fn cbor(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
-    let depth = depth.checked_sub(1).ok_or_else(|| format!("it is nested deeper than {DEPTH}"))?;
+    let depth = depth.checked_sub(1).ok_or_else(|| format!("the value is nested deeper than {DEPTH} levels"))?;
     let [first] = array(input)?;
     let (major, short) = (first >> 5, first & 0x1f);
     if major == 7 {
@@ -83,7 +83,7 @@ fn cbor(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
                 let number = f64::from_be_bytes(array(input)?);
                 push_float(out, number.is_finite(), format!("{number:?}"))?;
             }
-            _ => return Err(format!("a CBOR value of the kind {first:#04x}")),
+            _ => return Err(format!("unsupported CBOR type {first:#04x}")),
         }
         return Ok(());
     }
@@ -96,14 +96,14 @@ fn cbor(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
         25 => u64::from(u16::from_be_bytes(array(input)?)),
         26 => u64::from(u32::from_be_bytes(array(input)?)),
         27 => u64::from_be_bytes(array(input)?),
-        _ => return Err(format!("a CBOR value of the kind {first:#04x}")),
+        _ => return Err(format!("unsupported CBOR type {first:#04x}")),
     };
-    let length = usize::try_from(number).map_err(|_| "a length past the end".to_owned())?;
+    let length = usize::try_from(number).map_err(|_| "a length exceeds the remaining data".to_owned())?;
     let ends = |input: &mut &[u8], read: usize| -> Result<bool> {
         if !is_open {
             return Ok(read == length);
         }
-        let ends = input.first().ok_or_else(|| "it is cut short".to_owned())? == &0xff;
+        let ends = input.first().ok_or_else(|| "the data is truncated".to_owned())? == &0xff;
         if ends {
             take(input, 1)?;
         }
@@ -128,14 +128,14 @@ fn cbor(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
             while !ends(input, read)? {
                 let [first] = array(input)?;
                 if first >> 5 != 3 {
-                    return Err("a key that is no text".to_owned());
+                    return Err("a key is not a string".to_owned());
                 }
                 let length = match first & 0x1f {
                     short @ 0..=23 => usize::from(short),
                     24 => usize::from(array::<1>(input)?[0]),
                     25 => usize::from(u16::from_be_bytes(array(input)?)),
                     26 => u32::from_be_bytes(array(input)?) as usize,
-                    _ => return Err("a key of a length that is not known".to_owned()),
+                    _ => return Err("a key has an unsupported length encoding".to_owned()),
                 };
                 let key = text(input, length)?;
                 cbor(input, object.key(key), depth)?;
@@ -143,7 +143,7 @@ fn cbor(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
             }
             object.end();
         }
-        _ => return Err(format!("a CBOR value of the kind {first:#04x}")),
+        _ => return Err(format!("unsupported CBOR type {first:#04x}")),
     }
     Ok(())
 }
@@ -166,7 +166,7 @@ fn cbor_text(input: &mut &[u8], is_open: bool, length: usize) -> Result<String> 
                 let length = u16::from_be_bytes(array(input)?);
                 whole.push_str(text(input, usize::from(length))?);
             }
-            _ => return Err("a piece of a text that is none".to_owned()),
+            _ => return Err("a chunk of a string is invalid".to_owned()),
         }
     }
 }
@@ -181,17 +181,17 @@ fn varint(input: &mut &[u8]) -> Result<u32> {
             return Ok(value as u32);
         }
     }
-    Err("a number of more than five bytes".to_owned())
+    Err("a variable-length integer exceeds five bytes".to_owned())
 }
 
 /// How many elements follow, each of one byte at least.
 fn count(input: &mut &[u8]) -> Result<usize> {
     let count = varint(input)? as usize;
-    if count > input.len() { Err("a length past the end".to_owned()) } else { Ok(count) }
+    if count > input.len() { Err("a length exceeds the remaining data".to_owned()) } else { Ok(count) }
 }
 
 fn engine(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
-    let depth = depth.checked_sub(1).ok_or_else(|| format!("it is nested deeper than {DEPTH}"))?;
+    let depth = depth.checked_sub(1).ok_or_else(|| format!("the value is nested deeper than {DEPTH} levels"))?;
     let [kind] = array(input)?;
     let double = |input: &mut &[u8], out: &mut Vec<u8>| {
         let number = f64::from_be_bytes(array(input)?);
@@ -232,7 +232,7 @@ fn engine(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
             }
             object.end();
         }
-        other => return Err(format!("a value of the type {other}")),
+        other => return Err(format!("unsupported value type {other}")),
     }
     Ok(())
 }
@@ -261,7 +261,7 @@ mod tests {
         }
         assert!(shown(&[0xa1, 0x61, b'n', 0xfb, 0x7f, 0xf8, 0, 0, 0, 0, 0, 0]).contains("NaN"));
         assert!(shown(&[0x81; 200]).contains("deeper"));
-        assert!(shown(&[0xa0, 0]).contains("behind the end"));
+        assert!(shown(&[0xa0, 0]).contains("after the value"));
     }
 
     #[test]
@@ -275,7 +275,7 @@ mod tests {
         let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         packed.write_all(&payload).unwrap();
         assert_eq!(shown(&packed.finish().unwrap()), want);
-        assert!(shown(&[0, 0, 6, 0xff, 0xff, 0xff, 0xff, 0x0f]).contains("past the end"));
+        assert!(shown(&[0, 0, 6, 0xff, 0xff, 0xff, 0xff, 0x0f]).contains("exceeds the remaining data"));
         assert!(shown(&[0, 0, 3, 0xff, 0xff, 0xff, 0xff, 0xff, 1]).contains("five bytes"));
         assert!(shown(&[0, 0, 12]).contains("type 12"));
     }

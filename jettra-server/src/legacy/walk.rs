@@ -16,7 +16,7 @@ const LONGEST: u64 = 64 << 20;
 /// The ending of a document's file.
 const ENDING: &str = "jdb";
 /// What is said of any other file.
-pub const UNKNOWN: &str = "is no file of a document, and was not read";
+pub const UNKNOWN: &str = "is not a document file and was skipped";
 
 /// An index as the old product defined it.
 #[derive(Debug, Clone, Deserialize)]
@@ -204,8 +204,8 @@ impl OldBackup {
     /// Where it is no ZIP.
     pub fn open(path: &Path) -> Result<Option<OldBackup>, String> {
         let file = File::open(path).map_err(|e| format!("{}: {e}", path.display()))?;
-        let zip =
-            ZipArchive::new(BufReader::new(file)).map_err(|e| format!("{} is no whole ZIP: {e}", path.display()))?;
+        let zip = ZipArchive::new(BufReader::new(file))
+            .map_err(|e| format!("{} is not a complete ZIP file: {e}", path.display()))?;
         let backup = OldBackup(zip);
         let files = backup.files();
         let is_old = files.is_empty() || files.iter().any(|file| file.holds != Holds::Unknown);

@@ -21,12 +21,12 @@ impl DataDir {
     pub fn take(path: &Path) -> Result<DataDir, String> {
         let shown = path.display();
         if !path.is_dir() {
-            return Err(format!("{shown} is no directory: name the node's data directory"));
+            return Err(format!("{shown} is not a directory: pass the node's data directory"));
         }
         if !identity::path(path).exists() && !path.join("log").is_dir() && !path.join("state").is_dir() {
             return Err(format!(
-                "{shown} is no data directory: it has no node.json, no log and no state (DataDir in config.json says \
-                 where a node's data are)"
+                "{shown} is not a data directory: it has no node.json, log or state (see DataDir in the node's \
+                 config.json)"
             ));
         }
         let lock = path.join("lock");
@@ -63,6 +63,6 @@ impl DataDir {
                 return Ok(aside);
             }
         }
-        Err(io::Error::other("no free name"))
+        Err(io::Error::other("no unused file name is left"))
     }
 }

@@ -24,11 +24,11 @@ use crate::sys::fatal::{self, Kind};
 /// What to repair.
 #[derive(Debug, Clone, Args)]
 pub struct RepairArgs {
-    /// The data directory of a node that does not run
+    /// The data directory of a stopped node
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Set the state aside though it is whole, so that the node gets it anew: for a member that holds something else
-    /// than the others
+    /// Set the state aside even if it is intact, so that the node rebuilds or fetches it; use this if the member's
+    /// data differs from that of the other members
     #[arg(long)]
     pub refetch: bool,
 }
@@ -70,7 +70,7 @@ impl Report {
     }
 
     fn damaged(&mut self, what: impl Into<String>, found: impl Into<String>, done: &'static str) {
-        self.rows.push(Row { what: what.into(), found: format!("DAMAGED: {}", found.into()), done });
+        self.rows.push(Row { what: what.into(), found: format!("CORRUPT: {}", found.into()), done });
     }
 }
 
@@ -83,8 +83,9 @@ pub fn run(args: &RepairArgs) -> u8 {
         let report = check(&dir, args.refetch);
         let restored = restore_ownership(dir.path());
         let report = report?;
-        restored
-            .map_err(|e| format!("the new files in {} could not be given to its owner: {e}", dir.path().display()))?;
+        restored.map_err(|e| {
+            format!("failed to transfer the new files in {} to the directory's owner: {e}", dir.path().display())
+        })?;
         Ok(report)
     });
     let report = match checked {
@@ -152,8 +153,8 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
         && survey.lost_mark.is_none()
         && let Some(row) = report.rows.last_mut()
     {
-        row.found = "DAMAGED: one of its two slots cannot be read".to_owned();
-        row.done = "the next start goes on with the other one";
+        row.found = "CORRUPT: one of its two slots cannot be read".to_owned();
+        row.done = "the next start uses the other slot";
     }
     let has_held = survey.acknowledged.is_some()
         || identity.as_ref().is_some_and(|identity| identity.has_promised)
@@ -163,9 +164,9 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
         report.damaged("log", damage, "nothing");
     } else if raft_id.is_some() && survey.is_pristine && (has_held || !log.is_dir()) {
         log_is_whole = false;
-        report.damaged("log", "it is gone, and this node is a member of a cluster", "nothing");
+        report.damaged("log", "missing, although this node is a member of a cluster", "nothing");
     } else if !log.is_dir() {
-        report.whole("log", "there is none");
+        report.whole("log", "not present");
     } else if let Some(damage) = opening_damage(&log, &survey)? {
         log_is_whole = false;
         report.damaged("log", damage, "nothing");
@@ -179,12 +180,11 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
     let is_kept = !report.promises_are_lost;
     let first = survey.first_index();
     if refetch && !(is_kept && who.other.is_some()) {
-        report.left.push(
-            "the state was not set aside: that needs a whole log, and another member that this node knows of"
-                .to_owned(),
-        );
+        report
+            .left
+            .push("the state was not set aside: --refetch requires an intact log and another known member".to_owned());
     } else if refetch && state.is_dir() {
-        report.whole("state", "not looked at");
+        report.whole("state", "not checked");
         set_aside(&mut report, dir, first, &who)?;
     } else {
         check_state(&mut report, dir, first, &who)?;
@@ -206,7 +206,7 @@ fn opening_damage(dir: &Path, survey: &Survey) -> Result<Option<String>, String>
         Ok(()) => Ok(None),
         Err(e) if Kind::of(&e) == Kind::Damage => Ok(Some(e.to_string())),
         Err(e) => {
-            Err(format!("the log in {} was not checked: {e}: remove the cause, and run the same again", dir.display()))
+            Err(format!("the log in {} was not checked: {e}: fix the cause and run the command again", dir.display()))
         }
     }
 }
@@ -224,18 +224,20 @@ impl Who {
     fn promises_lost(&self, dir: &Path, is_recoverable: bool) -> String {
         if self.members == 1 && !is_recoverable {
             return format!(
-                "what this node promised cannot be read, and too little is left to continue with: {RESTORE_ADVICE}"
+                "this node's identity, vote or acknowledged log entries cannot be read, and too little remains to \
+                 recover: {RESTORE_ADVICE}"
             );
         }
         if self.members == 1 {
             return format!(
-                "what this node promised cannot be read: restore the data directory from a copy, or go on with what can be read of \
-                 it: jettra-server recover --accept-loss --apply {}",
+                "this node's identity, vote or acknowledged log entries cannot be read: restore the data directory \
+                 from a copy, or continue with the readable part: jettra-server recover --accept-loss --apply {}",
                 fatal::shell_word(&dir.display().to_string())
             );
         }
         format!(
-            "what this node promised to the others cannot be read, so it has to come back as a new member: {}",
+            "this node's identity, vote or acknowledged log entries cannot be read, so it must rejoin as a new \
+             member: {}",
             fatal::register_anew(dir, self.url.as_deref(), self.other.as_deref(), self.members == 2)
         )
     }
@@ -256,7 +258,7 @@ fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool
     let bytes = match checksummed::bytes_of(path) {
         Ok(Some(bytes)) => bytes,
         Ok(None) => {
-            report.whole(name, "there is none");
+            report.whole(name, "not present");
             return Small::Whole;
         }
         Err(e) => {
@@ -265,20 +267,20 @@ fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool
         }
     };
     if is_whole(&bytes) {
-        report.whole(name, "whole");
+        report.whole(name, "intact");
         return Small::Whole;
     }
     match checksummed::with_one_bit_mended(&bytes, is_whole).map(|mended| write_as_before(path, &mended)) {
         Some(Ok(())) => {
-            report.damaged(name, "one bit had changed", "put back");
+            report.damaged(name, "one flipped bit", "corrected");
             Small::Whole
         }
         Some(Err(e)) => {
-            report.damaged(name, format!("one bit has changed, and it cannot be written: {e}"), "nothing");
+            report.damaged(name, format!("one flipped bit, and the correction cannot be written: {e}"), "nothing");
             Small::Lost
         }
         None => {
-            report.damaged(name, "it does not fit its checksum", "nothing");
+            report.damaged(name, "checksum mismatch", "nothing");
             Small::Lost
         }
     }
@@ -296,7 +298,7 @@ fn write_as_before(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
     let state = &dir.join("state");
     if !state.is_dir() {
-        report.whole("state", "there is none");
+        report.whole("state", "not present");
         can_be_rebuilt(report, first, who);
         return Ok(());
     }
@@ -327,7 +329,7 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
     });
     match verified {
         Ok(None | Some((None, _))) => {
-            report.whole("state", "there is none yet");
+            report.whole("state", "empty");
             can_be_rebuilt(report, first, who);
         }
         Ok(Some((Some(applied), found))) => {
@@ -335,7 +337,11 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
             report.state_is_usable = next >= first;
             match contradiction?.filter(|_| !report.promises_are_lost) {
                 _ if next < first => {
-                    report.damaged("state", format!("it ends before index {next} and the log begins at {first}"), "");
+                    report.damaged(
+                        "state",
+                        format!("the state ends before index {next}, but the log begins at {first}"),
+                        "",
+                    );
                     set_aside(report, dir, first, who)?;
                 }
                 // What the log lost, or has in another place, was promised.
@@ -353,7 +359,8 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
         }
         Err(why) if !why.is_damage() => {
             return Err(format!(
-                "the state in {} was not checked: {why}. Nothing was set aside: remove the cause, and run the same again",
+                "the state in {} was not checked: {why}; nothing was set aside: fix the cause and run the command \
+                 again",
                 state.display()
             ));
         }
@@ -371,7 +378,7 @@ fn can_be_rebuilt(report: &mut Report, first: u64, who: &Who) -> bool {
         return false;
     }
     if first > 0 && who.members == 1 {
-        report.left.push(format!("the log alone does not give the state again: {RESTORE_ADVICE}"));
+        report.left.push(format!("the state cannot be rebuilt from the log alone: {RESTORE_ADVICE}"));
         return false;
     }
     report.promises_are_lost = first > 0 && who.other.is_none();
@@ -389,11 +396,11 @@ fn set_aside(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Resul
         record_engine(dir, engine)
             .map_err(|e| format!("the state was set aside, but its engine was not recorded: {e}"))?;
     }
-    let source = if first == 0 { "builds it again from its log" } else { "fetches it from another member" };
+    let source = if first == 0 { "rebuilds the state from its log" } else { "fetches the state from another member" };
     if let Some(row) = report.rows.last_mut() {
         row.done = "set aside";
     }
-    crate::sys::stdio::say!("the state that was there is {} now; at its next start the node {source}", aside.display());
+    crate::sys::stdio::say!("the old state was moved to {}; at its next start the node {source}", aside.display());
     Ok(())
 }
 

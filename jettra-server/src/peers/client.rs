@@ -54,7 +54,7 @@ impl Peer {
     ) -> Result<T, PeerError> {
         let body = serde_json::to_vec(body).map_err(|e| self.no_answer(e.to_string()))?;
         let answer = self.call(path, body.into(), limit).await?;
-        serde_json::from_slice(&answer).map_err(|e| self.no_answer(format!("an answer that is no JSON we know: {e}")))
+        serde_json::from_slice(&answer).map_err(|e| self.no_answer(format!("invalid JSON in the response: {e}")))
     }
 
     async fn call_once(&self, path: &str, body: &[u8]) -> Result<Bytes, PeerError> {
@@ -89,14 +89,14 @@ impl Peer {
         let sequence = session.next();
         let sealed = session.key.seal_call(path, sequence, &body);
         let sent = tokio::time::timeout(HANDSHAKE, self.post(&session, sequence, path, sealed.into())).await;
-        let response = sent.map_err(|_| self.no_answer("nothing within 2 s".into()))??;
+        let response = sent.map_err(|_| self.no_answer("timed out after 2 s".into()))??;
         if response.status().as_u16() == 200 {
             return Ok((response, session.key.stream(sequence)));
         }
         // Whatever it was, the next try opens a session of its own.
         self.slot.forget(&session);
         let understood = self.understand(&session, sequence, response, STRANGER_BYTES).await;
-        Err(understood.err().unwrap_or_else(|| self.no_answer("no stream".into())))
+        Err(understood.err().unwrap_or_else(|| self.no_answer("the response is not a stream".into())))
     }
 
     /// Opens a connection of its own to `path`, for messages in both directions.
@@ -112,7 +112,7 @@ impl Peer {
                 other => other,
             }
         });
-        opened.await.unwrap_or_else(|_| Err(self.no_answer("nothing within 2 s".into())))
+        opened.await.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())))
     }
 
     async fn connect_once(&self, path: &str, head: &[u8]) -> Result<OwnLine, PeerError> {
@@ -128,7 +128,7 @@ impl Peer {
             {
                 self.slot.forget(&session);
             }
-            return Err(understood.err().unwrap_or_else(|| self.no_answer("no connection".into())));
+            return Err(understood.err().unwrap_or_else(|| self.no_answer("the connection was not upgraded".into())));
         }
         let (read, write) = tokio::io::split(response.upgrade().await.map_err(|e| self.transport(&e))?);
         Ok(Line {
@@ -144,7 +144,7 @@ impl Peer {
 
     /// The node did not answer in time.
     pub fn silent(&self, limit: Duration) -> PeerError {
-        self.no_answer(format!("nothing within {} ms", limit.as_millis()))
+        self.no_answer(format!("timed out after {} ms", limit.as_millis()))
     }
 
     async fn send(
@@ -193,11 +193,15 @@ impl Peer {
         let mut answer = read_bounded(response, limit).await.map_err(|e| self.no_answer(e))?;
         if is_sealed {
             let opened = session.key.open_answer(status, sequence, answer);
-            answer = opened.ok_or_else(|| self.no_answer("an answer whose seal is broken".to_owned()))?;
+            answer = opened.ok_or_else(|| self.no_answer("the response failed authentication".to_owned()))?;
             self.peers.hearing.note(self.target.raft_id);
         }
         if status == 200 {
-            return if is_sealed { Ok(answer) } else { Err(self.no_answer("an answer without seal".to_owned())) };
+            return if is_sealed {
+                Ok(answer)
+            } else {
+                Err(self.no_answer("the response is not encrypted".to_owned()))
+            };
         }
         let Ok(body) = serde_json::from_slice::<ErrorBody>(&answer) else {
             return Err(self.no_answer(format!("HTTP status {status}")));
@@ -205,7 +209,7 @@ impl Peer {
         let error = Error::from(body);
         let was_let_in = error.detail(NOT_LET_IN).is_none();
         if !is_sealed && was_let_in && error.code() != ErrorCode::Busy {
-            return Err(self.no_answer(format!("an error without seal: {error}")));
+            return Err(self.no_answer(format!("unauthenticated error: {error}")));
         }
         if is_sealed {
             self.hear_removal(&error);
@@ -229,7 +233,7 @@ impl Peer {
     /// See [`PeerError`].
     pub async fn who(&self) -> Result<NodeInfo, PeerError> {
         let fresh = tokio::time::timeout(HANDSHAKE, self.handshake()).await;
-        let (session, node) = fresh.unwrap_or_else(|_| Err(self.no_answer("nothing within 2 s".into())))?;
+        let (session, node) = fresh.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())))?;
         self.slot.set(session);
         Ok(node)
     }

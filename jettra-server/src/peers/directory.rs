@@ -123,7 +123,12 @@ impl Peers {
     pub fn set_tls(&self, tls: Arc<ClientConfig>) {
         match Self::http_with(tls) {
             Ok(http) => *self.http.write() = http,
-            Err(e) => tracing::warn!(error = %e, "other nodes are called with the certificates from before"),
+            Err(e) => {
+                tracing::warn!(
+                    error = %e,
+                    "failed to apply the new certificates; calls to other nodes still use the previous ones"
+                )
+            }
         }
     }
 

@@ -14,7 +14,7 @@ pub enum PeerError {
         why: String,
     },
     /// The call may or may not have arrived.
-    #[error("no answer from {url}: {why}")]
+    #[error("no response from {url}: {why}")]
     NoAnswer {
         /// The node's URL.
         url: String,
@@ -37,7 +37,7 @@ impl PeerError {
     pub fn outside(&self) -> String {
         match self {
             PeerError::NotLetIn(_) | PeerError::Unproved(_) => {
-                "the other node and this one do not trust each other: their logs say why".to_owned()
+                "authentication between this node and the other node failed: see their logs".to_owned()
             }
             PeerError::Refused(error) => error.message().to_owned(),
             other => other.to_string(),

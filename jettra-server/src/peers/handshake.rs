@@ -52,7 +52,7 @@ impl Peer {
     async fn open(&self) -> Result<Arc<Session>, PeerError> {
         let began = Instant::now();
         let shaken = tokio::time::timeout(HANDSHAKE, self.handshake()).await;
-        let shaken = shaken.unwrap_or_else(|_| Err(self.no_answer("nothing within 2 s".into())));
+        let shaken = shaken.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())));
         if let Ok((Some(_), node)) = &shaken {
             // It read its clock in the second half.
             self.peers.clocks.note(self.target.raft_id, node.clock_ms, began + began.elapsed() * 3 / 4);
@@ -63,7 +63,7 @@ impl Peer {
         let (session, _) = shaken?;
         state.session = session.clone();
         session.ok_or_else(|| {
-            PeerError::Unproved(format!("{} has no cluster secret: it waits to be registered", self.target.url))
+            PeerError::Unproved(format!("{} has no cluster secret: it is waiting to be registered", self.target.url))
         })
     }
 
@@ -156,11 +156,11 @@ impl Peer {
         if let Some(index) = answer.removed {
             self.peers.note_removed(index);
             return Err(PeerError::NotLetIn(Error::unavailable(format!(
-                "this node was removed from the cluster, at index {index} at the latest"
+                "this node was removed from the cluster at or before index {index}"
             ))));
         }
-        let node =
-            serde_json::from_str(node).map_err(|e| PeerError::Unproved(format!("{url} tells of itself: {e}")))?;
+        let node = serde_json::from_str(node)
+            .map_err(|e| PeerError::Unproved(format!("{url} sent invalid node information: {e}")))?;
         let (name, key) = (request.called.clone(), handshake.key(secret));
         Ok((Some(Arc::new(Session::new(name, key))), node))
     }

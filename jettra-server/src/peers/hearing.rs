@@ -38,9 +38,9 @@ impl Other {
     /// For the end of a sentence about the member.
     pub fn said(self) -> &'static str {
         match self {
-            Other::Empty => ", and a node answers there that has no data and belongs to no cluster",
-            Other::Foreign => ", and a node answers there that belongs to another cluster or has another secret",
-            Other::Else => ", and another node answers there",
+            Other::Empty => ", and the node at its address has no data and belongs to no cluster",
+            Other::Foreign => ", and the node at its address belongs to another cluster or has another secret",
+            Other::Else => ", and another node responds at its address",
         }
     }
 }

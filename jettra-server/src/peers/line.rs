@@ -94,14 +94,14 @@ impl<R: AsyncRead + Unpin> Receiver<R> {
             if let Some(head) = self.buffer.first_chunk::<HEAD>() {
                 let length = u32::from_be_bytes(*head) as usize;
                 if length > self.most + SEAL {
-                    return Err(io::Error::other(format!("a message of {length} bytes")));
+                    return Err(io::Error::other(format!("a message of {length} bytes exceeds the limit")));
                 }
                 if self.buffer.len() >= HEAD + length {
                     self.buffer.advance(HEAD);
                     let sealed = self.buffer.split_to(length);
                     let opened = self.key.open_in(self.position, sealed);
                     self.position += 1;
-                    return opened.map(Some).ok_or_else(|| io::Error::other("a message whose seal is broken"));
+                    return opened.map(Some).ok_or_else(|| io::Error::other("a message failed authentication"));
                 }
                 self.buffer.reserve(HEAD + length - self.buffer.len());
             } else {

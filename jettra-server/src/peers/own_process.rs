@@ -87,7 +87,7 @@ impl OwnProcess {
         };
         let answer: ProveAnswer = self.tell("/raft/rpc/prove", &request, HANDSHAKE).await?;
         serde_json::from_str(answer.node.get())
-            .map_err(|e| PeerError::Unproved(format!("{} tells of itself: {e}", self.url)))
+            .map_err(|e| PeerError::Unproved(format!("{} sent invalid node information: {e}", self.url)))
     }
 
     /// Sends what only a process of this user may see, once it is certain that one is at the far end.
@@ -126,7 +126,7 @@ impl OwnProcess {
             Ok::<(u16, Bytes), String>((status, whole.to_bytes()))
         };
         let answered = tokio::time::timeout(limit, answered).await;
-        let answered = answered.unwrap_or_else(|_| Err(format!("nothing within {} s", limit.as_secs())));
+        let answered = answered.unwrap_or_else(|_| Err(format!("timed out after {} s", limit.as_secs())));
         let (status, answer) = answered.map_err(no_answer)?;
         strangers_answer(&self.url, status, &answer)
     }
@@ -136,18 +136,18 @@ impl OwnProcess {
 async fn connect(url: &url::Url) -> Result<TcpStream, PeerError> {
     let unreachable = |why: &str| PeerError::Unreachable { url: url.to_string(), why: why.to_owned() };
     let (Some(host), Some(port)) = (url.host_str(), url.port_or_known_default()) else {
-        return Err(unreachable("it is no URL of a node"));
+        return Err(unreachable("the URL has no host or port"));
     };
     let host = host.trim_matches(['[', ']']);
     let addresses = tokio::time::timeout(CONNECT, tokio::net::lookup_host((host, port))).await;
-    let addresses = addresses.map_err(|_| unreachable("its name is not resolved"))?;
+    let addresses = addresses.map_err(|_| unreachable("the host name lookup timed out"))?;
     let addresses = addresses.map_err(|e| unreachable(&e.to_string()))?;
     let mut failed = needs_secret(url.as_str());
     for address in addresses.filter(|address| address.ip().to_canonical().is_loopback()) {
         match tokio::time::timeout(CONNECT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(e)) => failed = unreachable(&e.to_string()),
-            Err(_) => failed = unreachable("nothing within 1 s"),
+            Err(_) => failed = unreachable("timed out after 1 s"),
         }
     }
     Err(failed)
@@ -155,8 +155,8 @@ async fn connect(url: &url::Url) -> Result<TcpStream, PeerError> {
 
 fn needs_secret(url: &str) -> PeerError {
     PeerError::Unproved(format!(
-        "{} has no cluster secret, and secrets are handed over only on one machine, to the same program of the same user: \
-         set the same ClusterSecret (config) or JETTRA_CLUSTER_SECRET on every node",
+        "{} has no cluster secret, and the secret is shared automatically only with the same program run by the \
+         same user on the same machine: set the same ClusterSecret (config) or JETTRA_CLUSTER_SECRET on every node",
         url.trim_end_matches('/')
     ))
 }

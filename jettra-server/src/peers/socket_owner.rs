@@ -58,8 +58,8 @@ fn tells_owners() -> bool {
         let tells = try_it().unwrap_or(false);
         if !tells {
             tracing::warn!(
-                "this system does not tell whose connections are whose: until a password is set every process on this \
-                 machine may act as administrator"
+                "cannot identify the owners of local connections: until a password is set, every process on this \
+                 machine can act as administrator"
             );
         }
         tells

@@ -29,7 +29,7 @@ impl Peer {
         let request = self.peers.http().client.post(format!("{}{path}", self.target.url));
         let request = request.header("content-type", "application/json").timeout(HANDSHAKE).body(body);
         let response = request.send().await.map_err(|e| match e.is_timeout() && !e.is_connect() {
-            true => self.no_answer(format!("nothing within {} s", HANDSHAKE.as_secs())),
+            true => self.no_answer(format!("timed out after {} s", HANDSHAKE.as_secs())),
             false => self.transport(&e),
         })?;
         let status = response.status().as_u16();
@@ -60,17 +60,17 @@ pub(super) fn strangers_answer<T: DeserializeOwned>(url: &str, status: u16, answ
         return Err(match serde_json::from_slice::<ErrorBody>(answer).map(Error::from) {
             Ok(error) if error.detail(NOT_LET_IN).is_some() => PeerError::NotLetIn(error),
             Ok(error) => PeerError::Refused(error),
-            Err(_) => PeerError::Unproved(format!("{url} is no JettraDB node: HTTP status {status}")),
+            Err(_) => PeerError::Unproved(format!("{url} is not a JettraDB node: HTTP status {status}")),
         });
     }
-    serde_json::from_slice(answer).map_err(|_| PeerError::Unproved(format!("{url} is no JettraDB node")))
+    serde_json::from_slice(answer).map_err(|_| PeerError::Unproved(format!("{url} is not a JettraDB node")))
 }
 
 pub(super) async fn read_bounded(mut response: reqwest::Response, limit: usize) -> Result<Bytes, String> {
     let mut whole = BytesMut::new();
     while let Some(chunk) = response.chunk().await.map_err(|e| e.to_string())? {
         if whole.len() + chunk.len() > limit {
-            return Err(format!("an answer of more than {limit} bytes"));
+            return Err(format!("the response exceeds {limit} bytes"));
         }
         if whole.is_empty() && response.content_length() == Some(chunk.len() as u64) {
             return Ok(chunk);
@@ -84,10 +84,10 @@ pub(super) async fn read_bounded(mut response: reqwest::Response, limit: usize) 
 pub(super) fn checked_nonce(url: &str, identity: &IdentityAnswer) -> Result<Nonce, PeerError> {
     if identity.rpc_version != RPC_VERSION {
         let error = Error::conflict(format!(
-            "{url} runs version {} whose calls between nodes differ from this node's: run the same version on both",
+            "{url} runs version {}, which uses a different RPC protocol: run the same version on both nodes",
             identity.version
         ));
         return Err(PeerError::NotLetIn(error.with(NOT_LET_IN, OTHER_RPC_VERSION)));
     }
-    Nonce::parse(&identity.nonce).ok_or_else(|| PeerError::Unproved(format!("{url} is no JettraDB node")))
+    Nonce::parse(&identity.nonce).ok_or_else(|| PeerError::Unproved(format!("{url} is not a JettraDB node")))
 }

@@ -41,7 +41,7 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
         Err(io::Error::from(io::ErrorKind::UnexpectedEof))
     };
     if let Err::<(), io::Error>(e) = answered.await {
-        tracing::debug!(leader, error = %e, "a leader's connection broke");
+        tracing::debug!(leader, error = %e, "the replication stream from the leader broke");
         drop(line);
         consensus.has_hung_up(leader).await;
     }

@@ -64,16 +64,17 @@ where
             reader.import(&key, &mut importer)?;
         }
         if !reader.is_complete() {
-            return Err("the state broke off".to_owned());
+            return Err("the state transfer was interrupted".to_owned());
         }
         importer.finish().map_err(|e| e.to_string())?;
         Ok((fresh, State::open(store).map_err(|e| e.to_string())?))
     });
     loop {
-        let piece =
-            tokio::time::timeout(IDLE, body.next()).await.map_err(|_| "the state stopped for 30 s".to_owned())?;
+        let piece = tokio::time::timeout(IDLE, body.next())
+            .await
+            .map_err(|_| "the state transfer stalled for 30 s".to_owned())?;
         let Some(piece) = piece else { break };
-        if pieces.send(piece.map_err(|e| format!("the state broke off: {e}"))?).await.is_err() {
+        if pieces.send(piece.map_err(|e| format!("the state transfer was interrupted: {e}"))?).await.is_err() {
             break; // the importer ended early and says why
         }
     }
@@ -81,7 +82,7 @@ where
     let (fresh, state) = import.await.map_err(|e| e.to_string())??;
     if state.applied().index.is_none_or(|index| index < at_least) {
         let at = state.applied().index.map_or_else(|| "the beginning".to_owned(), |index| format!("index {index}"));
-        return Err(format!("it stands at {at}, and this node's log goes on from {at_least}"));
+        return Err(format!("its state is at {at}, but this node's log requires at least index {at_least}"));
     }
     let swapped = tokio::task::spawn_blocking(move || store.swap(fresh, state)).await;
     swapped.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
@@ -93,7 +94,7 @@ where
 /// # Errors
 /// I/O errors; a state that stands where the log has nothing, or something else.
 pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), FatalError> {
-    let unread = |e: std::io::Error| FatalError::io("log and state cannot be fitted to each other", &e);
+    let unread = |e: std::io::Error| FatalError::io("cannot reconcile the log with the state", &e);
     let state = store.state();
     if !store.has_arrived() {
         let Some(at) = log_id(&state.applied().position).map_err(unread)? else { return Ok(()) };
@@ -101,7 +102,7 @@ pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fa
         let there = log.id_at(at.index).await.map_err(unread)?;
         return match contradiction(at, purged, last, there) {
             Some(why) => {
-                let what = format!("what is in {} and the raft log do not go together: {why}", store.dir().display());
+                let what = format!("the state in {} does not match the Raft log: {why}", store.dir().display());
                 Err(FatalError::new(Kind::Damage, what))
             }
             None => Ok(()),
@@ -111,7 +112,7 @@ pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fa
     let store = store.clone();
     let settled = tokio::task::spawn_blocking(move || store.settle(u64::MAX)).await;
     let settled = settled.map_err(|e| FatalError::other(e.to_string()))?;
-    settled.map_err(|e| FatalError::io("the note of the fetched state cannot be removed", &e))
+    settled.map_err(|e| FatalError::io("cannot remove the marker of the fetched state", &e))
 }
 
 /// Why a state that has applied `at` does not go with a log that was purged up to and ends at these, and has `there` at
@@ -125,11 +126,11 @@ pub(super) fn contradiction(
     let show = |id: LogId| Position::from(id).to_string();
     if last.is_none_or(|last| last.index < at.index) {
         let last = last.map_or_else(|| "nothing".to_owned(), show);
-        return Some(format!("the state has applied {}, and the log ends at {last}", show(at)));
+        return Some(format!("the state has applied {}, but the log ends at {last}", show(at)));
     }
     let there = there.or(purged.filter(|purged| purged.index == at.index));
     let other = there.filter(|there| *there != at)?;
-    Some(format!("the state has applied {}, and the log has {} there", show(at), show(other)))
+    Some(format!("the state has applied {}, but the log has {} at that index", show(at), show(other)))
 }
 
 /// Lets go of what the log holds in the place of entries that the state has applied otherwise, or has gone beyond.
@@ -148,7 +149,11 @@ async fn fit_log(log: &LogStore, state: &State) -> std::io::Result<()> {
         return Ok(());
     }
     let known = log.ends().0.max(log.committed());
-    tracing::info!(at = at.index, known = known.map(|id| id.index), "the log goes on behind the state");
+    tracing::info!(
+        at = at.index,
+        known = known.map(|id| id.index),
+        "resetting the log to continue after the fetched state"
+    );
     log.truncate_after(known).await?;
     log.purge(at).await
 }
@@ -224,7 +229,7 @@ mod tests {
         let log = log(&dir.path().join("log"), &[1, 1, 1, 1], Some(LogId::new_term_index(1, 1))).await;
         let own = store(&dir.path().join("state"), 5);
         let refused = reconcile(&log, &own).await.unwrap_err().to_string();
-        assert!(refused.contains("index 5 of term 1") && refused.contains("do not go together"), "{refused}");
+        assert!(refused.contains("index 5 of term 1") && refused.contains("does not match the Raft log"), "{refused}");
         assert_eq!(log.bounds(), (0, 4), "nothing was changed");
         drop(own);
 

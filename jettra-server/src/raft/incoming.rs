@@ -41,7 +41,7 @@ pub fn check<T>(consensus: &Consensus, call: &Envelope<T>, proved: u64) -> Resul
         return refuse("target", format!("this node has raft id {}, not {}", consensus.id(), call.to));
     }
     if call.from != proved || proved == 0 || proved == consensus.id() {
-        return refuse("sender", format!("raft id {} was proved, not {}", proved, call.from));
+        return refuse("sender", format!("the caller authenticated as raft id {}, not {}", proved, call.from));
     }
     match removed(consensus, proved) {
         Some(index) => Err(was_removed(proved, index)),
@@ -59,7 +59,7 @@ pub fn removed(consensus: &Consensus, raft_id: u64) -> Option<u64> {
 
 /// What a removed member is told, so that it can tell its clients.
 pub fn was_removed(raft_id: u64, index: u64) -> Error {
-    let message = format!("raft id {raft_id} was removed from the cluster, at index {index} at the latest");
+    let message = format!("raft id {raft_id} was removed from the cluster at or before index {index}");
     not_let_in("removed", Error::unavailable(message)).with("removed", index).with("removedId", raft_id)
 }
 
@@ -69,7 +69,7 @@ fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<Envelope<T>> {
 
 /// The error of a call that this version does not understand.
 pub fn unreadable(e: &serde_json::Error) -> Error {
-    not_let_in("unreadable", Error::bad_request(format!("not a call of this version: {e}")))
+    not_let_in("unreadable", Error::bad_request(format!("invalid RPC for this version: {e}")))
 }
 
 fn answer(value: &impl Serialize) -> Result<Vec<u8>> {
@@ -77,7 +77,7 @@ fn answer(value: &impl Serialize) -> Result<Vec<u8>> {
 }
 
 fn stopped(e: impl std::fmt::Display) -> Error {
-    Error::unavailable(format!("raft has stopped on this node: {e}"))
+    Error::unavailable(format!("Raft has stopped on this node: {e}"))
 }
 
 /// Takes a connection over which a leader sends entries and heartbeats, once it is open. `body` is what was called, and `proved` the Raft
@@ -152,21 +152,24 @@ pub async fn call(consensus: &Consensus, name: &str, body: &Bytes, proved: u64) 
         }
         other => Err(Error::new(
             jettra_client::wire::ErrorCode::Unsupported,
-            format!("this version knows no call named {other:?}"),
+            format!("this version does not support the RPC {other:?}"),
         )),
     }
 }
 
 /// The answer to who wants to be elected while the leader is heard. No error: who asks would wait for another answer.
 fn refusal(consensus: &Consensus) -> Result<VoteResponse<TypeConfig>> {
-    let vote = consensus.log().vote().ok_or_else(|| Error::internal("a leader was heard, and no vote is known"))?;
+    let vote = consensus
+        .log()
+        .vote()
+        .ok_or_else(|| Error::internal("this node is in contact with a leader but has no stored vote"))?;
     Ok(VoteResponse { vote, vote_granted: false, last_log_id: consensus.log().ends().1 })
 }
 
 /// A restarted node may have promised the leader's lease before: it waits one election time-out.
 fn may_vote(consensus: &Consensus, request: &VoteRequest<TypeConfig>) -> Result<()> {
     if consensus.is_quiet() && !request.leadership_transfer {
-        return Err(Error::unavailable("this node has just started and votes in a moment"));
+        return Err(Error::unavailable("this node has just started and cannot vote yet"));
     }
     Ok(())
 }
@@ -190,7 +193,8 @@ where
         if let Some(head) = reader.head().map_err(Error::bad_request)? {
             break head;
         }
-        reader.push(&next(&mut body).await?.ok_or_else(|| Error::bad_request("the snapshot broke off"))?);
+        reader
+            .push(&next(&mut body).await?.ok_or_else(|| Error::bad_request("the snapshot transfer was interrupted"))?);
     };
     let (Admitted { from: proved, key, sequence }, head) = admit(head)?;
     let call: Envelope<Head> = parse(&head)?;
@@ -249,7 +253,7 @@ where
             reader.import(&key, &mut importer)?;
         }
         if !reader.is_complete() {
-            return Err("the snapshot broke off".into());
+            return Err("the snapshot transfer was interrupted".into());
         }
         importer.finish().map_err(|e| e.to_string())?;
         let store = fresh.store().map_err(|e| e.to_string())?;
@@ -275,6 +279,6 @@ where
 {
     let idle = Duration::from_secs(30);
     let piece = tokio::time::timeout(idle, body.next()).await;
-    let piece = piece.map_err(|_| Error::bad_request("the snapshot stopped for 30 s"))?;
-    piece.transpose().map_err(|e| Error::bad_request(format!("the snapshot broke off: {e}")))
+    let piece = piece.map_err(|_| Error::bad_request("the snapshot transfer stalled for 30 s"))?;
+    piece.transpose().map_err(|e| Error::bad_request(format!("the snapshot transfer was interrupted: {e}")))
 }

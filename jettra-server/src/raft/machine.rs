@@ -283,7 +283,7 @@ pub(super) fn log_id(position: &[u8]) -> io::Result<Option<LogId>> {
     }
     let word = |range: std::ops::Range<usize>| -> io::Result<u64> {
         let bytes = position.get(range).and_then(|b| b.try_into().ok());
-        bytes.map(u64::from_be_bytes).ok_or_else(|| io::Error::other("the state's log position is damaged"))
+        bytes.map(u64::from_be_bytes).ok_or_else(|| io::Error::other("the state's log position is corrupt"))
     };
     Ok(Some(LogId::new_term_index(word(0..8)?, word(8..16)?)))
 }

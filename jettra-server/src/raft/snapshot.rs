@@ -56,7 +56,7 @@ impl Head {
         let needed = self.bytes.unwrap_or(0).saturating_add(KEPT_FREE);
         match disk_space(dir) {
             Some((_, free)) if free < needed => Err(format!(
-                "the disk that holds {} has {} MiB free, and a snapshot needs {} MiB: make room on it",
+                "the disk that holds {} has {} MiB free, but a snapshot needs {} MiB: free disk space",
                 dir.display(),
                 free >> 20,
                 needed.div_ceil(1 << 20)
@@ -73,7 +73,7 @@ impl Head {
         if self.version == VERSION {
             return Ok(());
         }
-        Err(format!("the snapshot has format {}, this node reads {VERSION}", self.version))
+        Err(format!("the snapshot has format {}, but this node reads format {VERSION}", self.version))
     }
 }
 
@@ -134,11 +134,11 @@ pub fn next_record(records: &mut Bytes) -> Result<Option<(Bytes, Bytes)>, String
     if records.is_empty() {
         return Ok(None);
     }
-    let lengths = records.get(..8).ok_or("a record cut short")?;
+    let lengths = records.get(..8).ok_or("a record is truncated")?;
     let (mut key, mut value) = lengths.split_at(4);
     let (key, value) = (key.get_u32() as usize, value.get_u32() as usize);
     if records.len() - 8 < key.saturating_add(value) {
-        return Err("a record cut short".into());
+        return Err("a record is truncated".into());
     }
     records.advance(8);
     Ok(Some((records.split_to(key), records.split_to(value))))
@@ -171,7 +171,8 @@ impl Reader {
         self.unseen = 0;
         match disk_space(&self.dir) {
             Some((_, free)) if free < KEPT_FREE => Err(format!(
-                "the disk that holds {} has {free} bytes free, which is too few for all documents beside what is there: make room on it",
+                "the disk that holds {} has {free} bytes free, too little for a second copy of the documents: free \
+                 disk space",
                 self.dir.display()
             )),
             _ => Ok(()),
@@ -190,7 +191,7 @@ impl Reader {
     pub fn head(&mut self) -> Result<Option<Bytes>, String> {
         let Some(len) = self.peek_len() else { return Ok(None) };
         if len > HEAD_LIMIT {
-            return Err(format!("a head of {len} bytes"));
+            return Err(format!("a header of {len} bytes exceeds the limit"));
         }
         if self.buffer.len() < 4 + len {
             return Ok(None);
@@ -206,10 +207,10 @@ impl Reader {
     pub fn import(&mut self, key: &StreamKey, importer: &mut Importer) -> Result<(), String> {
         while let Some(len) = self.peek_len() {
             if self.ended {
-                return Err("bytes behind the end mark".into());
+                return Err("unexpected bytes after the end marker".into());
             }
             if len > CHUNK_LIMIT {
-                return Err(format!("a chunk of {len} bytes"));
+                return Err(format!("a chunk of {len} bytes exceeds the limit"));
             }
             let body = if len == 0 { 8 } else { len };
             if self.buffer.len() < 4 + body + 16 {
@@ -218,7 +219,7 @@ impl Reader {
             self.buffer.advance(4);
             let sealed = self.buffer.split_to(body + 16).freeze();
             let Some(records) = key.open(self.position, sealed) else {
-                return Err(format!("the seal of chunk {} is broken", self.position));
+                return Err(format!("chunk {} failed authentication", self.position));
             };
             self.position += 1;
             self.leave_room(len)?;
@@ -226,7 +227,7 @@ impl Reader {
                 self.ended = true;
                 let count = (&records[..]).get_u64();
                 if count != self.count {
-                    return Err(format!("{} records arrived of {count}", self.count));
+                    return Err(format!("received {} records, expected {count}", self.count));
                 }
             } else {
                 self.import_records(records, importer)?;

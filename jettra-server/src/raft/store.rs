@@ -260,7 +260,7 @@ impl Fresh {
     /// # Errors
     /// Never, while the import goes on.
     pub fn store(&self) -> Result<Arc<Store>, Halt> {
-        self.store.clone().ok_or_else(|| Halt::Misuse { what: "the import has ended".to_owned() })
+        self.store.clone().ok_or_else(|| Halt::Misuse { what: "the import has already finished".to_owned() })
     }
 }
 
@@ -271,7 +271,11 @@ impl Drop for Fresh {
             return;
         }
         if let Err(e) = std::fs::remove_dir_all(&self.path) {
-            tracing::warn!(path = %self.path.display(), error = %e, "a broken-off snapshot could not be removed; it goes at the next start");
+            tracing::warn!(
+                path = %self.path.display(),
+                error = %e,
+                "failed to remove an incomplete snapshot; it will be removed at the next start"
+            );
         }
     }
 }
@@ -297,7 +301,11 @@ fn remove_later(path: PathBuf, used: Weak<Store>) {
         // The last one may still be closing it.
         std::thread::sleep(LOOK);
         if let Err(e) = std::fs::remove_dir_all(&path) {
-            tracing::warn!(path = %path.display(), error = %e, "the state before the snapshot could not be removed; it goes at the next start");
+            tracing::warn!(
+                path = %path.display(),
+                error = %e,
+                "failed to remove the state that the snapshot replaced; it will be removed at the next start"
+            );
         }
     });
 }
@@ -312,9 +320,11 @@ pub fn in_use(dir: &Path) -> Result<Option<u64>, Halt> {
     let number = checksummed::read_line(&bytes).and_then(|text| text.parse().ok());
     let generation: u64 = number.ok_or_else(|| halt(&pointer, &checksummed::damaged(&pointer)))?;
     if !dir.join(generation.to_string()).is_dir() {
-        return Err(
-            StorageError::damage(&pointer, format!("it names {generation}, and there is no such directory")).into()
-        );
+        return Err(StorageError::damage(
+            &pointer,
+            format!("it refers to directory {generation}, which does not exist"),
+        )
+        .into());
     }
     Ok(Some(generation))
 }

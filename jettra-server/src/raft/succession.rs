@@ -53,7 +53,10 @@ impl Consensus {
         if !freed || self.is_paused() {
             return;
         }
-        tracing::info!(leader, "the leader's process has ended: its connections broke and its port refuses");
+        tracing::info!(
+            leader,
+            "the leader's process has exited: its connections closed and its port refuses connections"
+        );
         let turns = voters.iter().filter(|voter| **voter != leader).count();
         let own = voters.iter().filter(|voter| **voter < self.id() && **voter != leader).count();
         tokio::time::sleep(after(own)).await;
@@ -66,7 +69,7 @@ impl Consensus {
             let Some(given_up) = self.contact().give_up(leader, promised) else { return };
             // Only asks whether votes are to be had: others may not be free yet, or have a longer log.
             if let Err(e) = self.raft().trigger().elect(true).await {
-                tracing::debug!(error = %e, "no election was begun");
+                tracing::debug!(error = %e, "failed to start an election");
                 return;
             }
             drop(given_up);

@@ -76,7 +76,7 @@ fn write_log_id(out: &mut Vec<u8>, id: Option<LogId>) {
 }
 
 fn length(length: usize) -> io::Result<[u8; 4]> {
-    u32::try_from(length).map(u32::to_be_bytes).map_err(|_| io::Error::other("an append takes 4 GiB at most"))
+    u32::try_from(length).map(u32::to_be_bytes).map_err(|_| io::Error::other("an append exceeds 4 GiB"))
 }
 
 /// Reads what [`write_append`] wrote; its commands are slices of `bytes`.
@@ -99,12 +99,12 @@ pub fn read_append(mut bytes: Bytes) -> io::Result<AppendEntriesRequest<TypeConf
             BLANK => EntryPayload::Blank,
             COMMAND => EntryPayload::Normal(Proposal(content)),
             MEMBERSHIP => EntryPayload::Membership(serde_json::from_slice(&content)?),
-            other => return Err(broken(format!("there is no entry of kind {other}"))),
+            other => return Err(broken(format!("unknown entry kind {other}"))),
         };
         entries.push(Entry { log_id, payload });
     }
     if !bytes.is_empty() {
-        return Err(broken("there is something behind the append"));
+        return Err(broken("unexpected bytes after the append"));
     }
     Ok(AppendEntriesRequest { vote, prev_log_id, leader_commit, entries })
 }

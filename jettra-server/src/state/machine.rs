@@ -272,7 +272,7 @@ fn check_format(store: &Store) -> Result<(), Halt> {
         Some(format) if format == STATE_FORMAT => Ok(()),
         Some(format) => Err(Halt::Level {
             what: format!(
-                "the store has the format {:?} and this version reads {:?}: start the version that wrote it",
+                "the store has format {:?}, but this version reads {:?}: start the version that wrote it",
                 String::from_utf8_lossy(&format),
                 String::from_utf8_lossy(STATE_FORMAT)
             ),
@@ -283,6 +283,6 @@ fn check_format(store: &Store) -> Result<(), Halt> {
             store.apply(batch)?;
             Ok(store.durable_point()?)
         }
-        None => Err(Halt::damage("the store does not say its format")),
+        None => Err(Halt::damage("the store has no format record")),
     }
 }

@@ -41,14 +41,14 @@ impl View {
     /// The view of a store: empty, or as the last apply left it.
     pub fn load(store: &Store) -> Result<View, Halt> {
         let meta = match store.get(&keys::meta(META_APPLIED))? {
-            Some(bytes) => Meta::decode(&bytes).ok_or_else(|| Halt::damage("the record of what is applied"))?,
+            Some(bytes) => Meta::decode(&bytes).ok_or_else(|| Halt::damage("the applied position cannot be read"))?,
             None => Meta::default(),
         };
         let mut stats = StatsMap::default();
         let prefix = vec![keys::STATS];
         for pair in store.scan_prefix(&prefix) {
             let (key, value) = pair?;
-            let broken = || Halt::damage(format!("the stats at {key:?}"));
+            let broken = || Halt::damage(format!("the statistics at {key:?} cannot be read"));
             stats.set(keys::collection(&key).ok_or_else(broken)?, Stats::decode(&value).ok_or_else(broken)?);
         }
         Ok(View { meta, core: Core::load(store)?, stats })
@@ -70,7 +70,7 @@ impl Core {
         let mut catalog = Vec::new();
         for doc in live_docs(store, system::CATALOG) {
             let (id, _, body) = doc?;
-            let id = parse_id(&id).ok_or_else(|| Halt::damage(format!("the catalog's id {id}")))?;
+            let id = parse_id(&id).ok_or_else(|| Halt::damage(format!("the catalog id {id} is invalid")))?;
             catalog.push((id, system::parse(&body, "a document of the catalog")?));
         }
         let mut members = BTreeMap::new();
@@ -141,7 +141,7 @@ fn live_docs(
     store.scan_prefix(&keys::current_prefix(collection)).filter_map(|pair| {
         let read = || -> Result<Option<(String, u64, Bytes)>, Halt> {
             let (key, value) = pair?;
-            let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document's key"))?.to_owned();
+            let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document key is invalid"))?.to_owned();
             let envelope = Envelope::decode(&value)?;
             Ok(envelope.body().map(|body| (id, envelope.rev, body.clone())))
         };

@@ -23,7 +23,7 @@ pub(super) fn check(path: &Path, wanted: EngineKind) -> Result<EngineKind> {
                 return Ok(*kind);
             }
             let reads: Vec<&str> = FORMATS.iter().map(|(_, format)| format.trim_end()).collect();
-            let what = format!("the store was made as {:?} and this version reads {reads:?}", found.trim_end());
+            let what = format!("the store has format {:?}, but this version reads {reads:?}", found.trim_end());
             Err(if is_another_format(&found) {
                 StorageError::of_kind(&mark, Kind::OtherVersion, format!("{what}: start the version that wrote it"))
             } else {
@@ -32,7 +32,7 @@ pub(super) fn check(path: &Path, wanted: EngineKind) -> Result<EngineKind> {
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             if path.join("tree").exists() {
-                return Err(StorageError::damage(&mark, "the mark of the format is missing"));
+                return Err(StorageError::damage(&mark, "the format marker is missing"));
             }
             fs::create_dir_all(path).map_err(failed)?;
             let fresh = path.join("format.new");

@@ -68,7 +68,8 @@ impl Store {
         if kind != options.engine {
             tracing::info!(
                 path = %path.display(),
-                "the store was made with {kind} and keeps it; StorageEngine, which is {}, counts for new data directories",
+                "the store was created with {kind} and keeps that engine; StorageEngine ({}) applies only to new \
+                 data directories",
                 options.engine
             );
         }

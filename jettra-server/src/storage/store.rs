@@ -192,7 +192,7 @@ impl Store {
             let began = Instant::now();
             // Where this dies, what was frozen is nowhere: nothing may be written behind it.
             let dies = DropGuard::new(|| {
-                let died = || StorageError::new(self.engine.path(), "writing to it ended by a bug in this program");
+                let died = || StorageError::new(self.engine.path(), "a write panicked, which is a bug in this program");
                 self.failure.get_or_init(died);
             });
             let before = self.before.get().map_or(Ok(()), |before| before());

@@ -8,5 +8,5 @@ use age::pq::Recipient;
 /// `text` is not a public key; the message says how to create one.
 pub fn recipient(text: &str) -> Result<Recipient, String> {
     text.parse()
-        .map_err(|e| format!("{e}; jettra-server backup key FILE makes a key, and FILE.pub is what belongs here"))
+        .map_err(|e| format!("{e}; create a key with jettra-server backup key FILE, and use the content of FILE.pub"))
 }

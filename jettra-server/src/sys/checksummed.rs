@@ -39,7 +39,7 @@ pub fn read_line(bytes: &[u8]) -> Option<&str> {
 pub fn json(value: &impl Serialize) -> io::Result<Vec<u8>> {
     let mut value = serde_json::to_value(value)?;
     let sum = checksum(&serde_json::to_vec(&value)?);
-    let object = value.as_object_mut().ok_or_else(|| io::Error::other("only objects can be sealed"))?;
+    let object = value.as_object_mut().ok_or_else(|| io::Error::other("only objects can be checksummed"))?;
     object.insert(FIELD.to_owned(), Value::String(sum));
     serde_json::to_vec_pretty(&value).map_err(io::Error::from)
 }
@@ -85,7 +85,7 @@ pub fn bytes_of(path: &Path) -> io::Result<Option<Vec<u8>>> {
 
 /// What is said of a file that is not as it was written.
 pub fn damaged(path: &Path) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged: it does not fit its checksum", path.display()))
+    io::Error::new(io::ErrorKind::InvalidData, format!("{} is corrupt: it does not match its checksum", path.display()))
 }
 
 #[cfg(test)]

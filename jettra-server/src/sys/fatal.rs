@@ -99,32 +99,34 @@ impl FatalError {
         match self.kind {
             Kind::Damage => format!("{what}: stop the node and run: {}", repair_command(data_dir)),
             Kind::DiskFull => format!(
-                "the disk that holds {} is full{}: {what}: make room on it (df -h {dir}) and start the node again; what was \
-                 acknowledged is kept",
+                "the disk that holds {} is full{}: {what}: free disk space (df -h {dir}) and start the node again; \
+                 acknowledged writes are safe",
                 data_dir.display(),
                 crate::sys::host_metrics::disk_space(data_dir)
                     .map_or_else(String::new, |(_, free)| format!(" ({free} bytes are free)"))
             ),
             Kind::Disk => format!(
-                "the disk that holds {} fails: {what}: look for its errors in the system's log (dmesg); once it can be used again \
-                 check what is on it: {}",
+                "the disk that holds {} is failing: {what}: look for disk errors in the system log (dmesg); once \
+                 the disk works again, check the data: {}",
                 data_dir.display(),
                 repair_command(data_dir)
             ),
             Kind::Config => {
                 format!(
-                    "{what}: check who owns {dir} and what this user may do (ls -ld {dir}; ulimit -a), then start the node again"
+                    "{what}: check the owner of {dir} and this user's permissions and limits (ls -ld {dir}; ulimit \
+                     -a), then start the node again"
                 )
             }
             Kind::ProcessFiles => format!(
-                "{what}: this process may have only {} files open and has them: let it have more (ulimit -n, LimitNOFILE= in the \
-                 systemd unit) or lower MaxConnections, then start the node again; what was acknowledged is kept",
+                "{what}: this process has reached its limit of {} open files: raise the limit (ulimit -n, \
+                 LimitNOFILE= in the systemd unit) or lower MaxConnections, then start the node again; acknowledged \
+                 writes are safe",
                 crate::sys::fd_limit::limit()
             ),
             Kind::SystemFiles => format!(
-                "{what}: all processes of this machine together have as many files open as they may (cat \
-                 /proc/sys/fs/file-nr): find the one that holds them (lsof), or let there be more (sysctl -w \
-                 fs.file-max=…), then start the node again; what was acknowledged is kept"
+                "{what}: the system-wide limit of open files is reached (cat /proc/sys/fs/file-nr): find the \
+                 process that holds them (lsof) or raise the limit (sysctl -w fs.file-max=…), then start the node \
+                 again; acknowledged writes are safe"
             ),
             Kind::OtherVersion | Kind::InUse | Kind::Other => what.clone(),
         }
@@ -135,7 +137,7 @@ impl fmt::Display for FatalError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             Kind::DiskFull => write!(f, "its disk is full: {}", self.what),
-            Kind::Disk => write!(f, "its disk fails: {}", self.what),
+            Kind::Disk => write!(f, "its disk is failing: {}", self.what),
             _ => f.write_str(&self.what),
         }
     }
@@ -166,14 +168,14 @@ pub fn register_anew(data_dir: &Path, url: Option<&str>, other: Option<&str>, tw
     let aside = format!("mv {} {aside}", shell_word(&data_dir.display().to_string()));
     let alone = match two {
         true => {
-            " (if there is no leader, since one of two voters decides nothing: stop the other member, and let it go on alone: \
-             jettra-server recover --plan <its data directory>)"
+            " (one of two voters is not a majority, so if there is no leader, stop the other member and recover it \
+             as a single node: jettra-server recover --plan <its data directory>)"
         }
         false => "",
     };
     format!(
-        "run: {} && {aside}{alone}; then start the node with \"Bootstrap\": false, and with its configuration file if that lay there \
-         too, and run: {}",
+        "run: {} && {aside}{alone}; then start the node with \"Bootstrap\": false (copy its configuration file back \
+         if it was in the data directory), and run: {}",
         post("deregister"),
         post("register")
     )
@@ -194,7 +196,10 @@ mod tests {
         let dir = Path::new("/srv/my jettra-server data");
         let told = |e: io::Error| FatalError::io("the raft log in /srv/log cannot be written", &e).told(dir);
         let full = told(io::Error::from_raw_os_error(28));
-        assert!(full.contains("make room") && full.contains("df -h '/srv/my") && !full.contains("repair"), "{full}");
+        assert!(
+            full.contains("free disk space") && full.contains("df -h '/srv/my") && !full.contains("repair"),
+            "{full}"
+        );
         let failing = told(io::Error::from_raw_os_error(5));
         assert!(failing.contains("dmesg") && failing.contains("repair --data-dir '/srv/my"), "{failing}");
         for (code, remedy) in [(13, "ulimit -a"), (24, "LimitNOFILE="), (23, "fs.file-max")] {

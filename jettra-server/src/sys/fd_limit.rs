@@ -43,8 +43,8 @@ pub fn fit(wanted: usize, limit: usize) -> Result<usize, String> {
     let room = limit.saturating_sub(OWN);
     if room < FEWEST {
         return Err(format!(
-            "this process may open only {limit} files and a node needs {}: raise the limit of open files, as with \
-             ulimit -n 4096, or LimitNOFILE= in the systemd unit",
+            "this process may open only {limit} files, but a node needs {}: raise the limit with ulimit -n 4096, or \
+             with LimitNOFILE= in the systemd unit",
             OWN + FEWEST
         ));
     }

@@ -49,38 +49,42 @@ pub fn directory(dir: &Path) -> Result<(), String> {
     let word = shell_word(&shown.to_string());
     if found.mode() & SHARED != 0 {
         return Err(format!(
-            "{shown} is shared by all users of this machine, and a data directory is one user's only: choose a directory of its own, \
-             such as --data-dir {}",
+            "{shown} is shared by all users of this machine, but a data directory must be private: choose a \
+             dedicated directory, such as --data-dir {}",
             shell_word(&dir.join("jettra").display().to_string())
         ));
     }
     let user = geteuid();
     if found.uid() != user.as_raw() && !user.is_root() {
         return Err(format!(
-            "others can enter the data directory {shown}, which is the user {}'s and not this one's ({user}): run: \
-             sudo chown {user} {word} && chmod 700 {word}; or choose another with --data-dir",
+            "other users can access the data directory {shown}, which is owned by user {} instead of this user \
+             ({user}): run: sudo chown {user} {word} && chmod 700 {word}; or choose another with --data-dir",
             found.uid()
         ));
     }
     if !holds_only_ours(dir).map_err(|e| unusable(&e))? {
         return Err(format!(
-            "others can enter the data directory {shown}, and it holds other things too: close it: chmod 700 {word}; or choose \
-             another with --data-dir"
+            "other users can access the data directory {shown}, which also contains unrelated files: run: chmod 700 \
+             {word}; or choose another with --data-dir"
         ));
     }
     let closed = close(dir, &found).and_then(|()| std::fs::metadata(dir));
     match closed {
         Ok(now) if !is_open(&now) => {
-            tracing::warn!(directory = %shown, "other users could enter the data directory: it is closed now");
+            tracing::warn!(
+                directory = %shown,
+                "other users could access the data directory; restricted it to its owner"
+            );
             close_within(dir).map_err(|e| unusable(&e))
         }
         // Some file systems take the change and do nothing.
         Ok(_) => Err(format!(
-            "others can enter the data directory {shown}, and its file system does not let it be closed: choose one on another \
-             with --data-dir"
+            "other users can access the data directory {shown}, and its file system ignores permission changes: \
+             choose a directory on another file system with --data-dir"
         )),
         Err(e) => Err(format!(
-            "others can enter the data directory {shown}, and it cannot be closed ({e}): run: chmod 700 {word}"
+            "other users can access the data directory {shown}, and its permissions cannot be changed ({e}): run: \
+             chmod 700 {word}"
         )),
     }
 }
@@ -116,7 +120,11 @@ fn close_within(dir: &Path) -> io::Result<()> {
             && is_open(&found)
             && let Err(error) = close(&path, &found)
         {
-            tracing::warn!(path = %path.display(), %error, "this is open to others, but for the directory around it");
+            tracing::warn!(
+                path = %path.display(),
+                %error,
+                "failed to restrict permissions; only the enclosing directory protects this path"
+            );
             continue;
         }
         if found.is_dir() && (found.uid() == geteuid().as_raw() || geteuid().is_root()) {
@@ -190,7 +198,7 @@ pub fn warning_about(config: &Path, secrets: &[&str]) -> Option<String> {
         return None;
     }
     let (shown, word) = (config.display(), shell_word(&config.display().to_string()));
-    Some(format!("other users can read {shown}, which holds {}: run: chmod 600 {word}", secrets.join(" and ")))
+    Some(format!("other users can read {shown}, which contains {}: run: chmod 600 {word}", secrets.join(" and ")))
 }
 
 #[cfg(test)]

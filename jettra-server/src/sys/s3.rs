@@ -17,7 +17,7 @@ pub fn open(url: &str) -> Result<(AmazonS3, Key), String> {
         .strip_prefix(SCHEME)
         .map(|rest| rest.split_once('/').unwrap_or((rest, "")))
         .filter(|(bucket, _)| !bucket.is_empty())
-        .ok_or_else(|| "it is no s3://bucket/folder".to_owned())?;
+        .ok_or_else(|| "expected a URL of the form s3://bucket/folder".to_owned())?;
     let folder = Key::parse(folder.trim_end_matches('/')).map_err(|e| e.to_string())?;
     // One by one: not every store knows how to remove many at once.
     let store = AmazonS3Builder::from_env().with_bucket_name(bucket).with_disable_bulk_delete(true);

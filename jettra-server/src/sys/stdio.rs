@@ -64,7 +64,10 @@ fn write_all(waiting: &Receiver<Entry>, bytes: &AtomicUsize, dropped: &AtomicU64
         let lost = dropped.swap(0, Ordering::Relaxed);
         if lost > 0 {
             metrics::counter!("jettra_log_lines_dropped_total").increment(lost);
-            drop(writeln!(stderr, "jettra-server: {lost} log lines were dropped: nobody took them in time"));
+            drop(writeln!(
+                stderr,
+                "jettra-server: {lost} log lines were dropped because the log's reader was too slow"
+            ));
         }
     }
 }
@@ -114,7 +117,7 @@ pub fn tell_of_panics() {
         let text = payload.downcast_ref::<&str>().copied();
         let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str)).unwrap_or("a panic");
         let place = panic.location().map_or_else(String::new, |at| format!(" at {}:{}", at.file(), at.line()));
-        let thread = std::thread::current().name().unwrap_or("without a name").to_owned();
+        let thread = std::thread::current().name().unwrap_or("<unnamed>").to_owned();
         complain(format_args!("jettra-server: the thread {thread} panicked{place}: {text}"));
         let trace = std::backtrace::Backtrace::capture();
         if trace.status() == std::backtrace::BacktraceStatus::Captured {

@@ -19,7 +19,7 @@ pub fn spawn(
 ) {
     tokio::spawn(async move {
         if let Err(panic) = AssertUnwindSafe(work).catch_unwind().await {
-            died(format!("{name} ended by a bug in this program: {}", panic_text(&*panic)));
+            died(format!("{name} panicked, which is a bug in this program: {}", panic_text(&*panic)));
         }
     });
 }
@@ -90,7 +90,7 @@ mod tests {
         spawn("the journal", async {}, tell(&told));
         drop(told);
         let why = heard.recv().await.unwrap();
-        assert!(why.starts_with("the sampler ended") && why.ends_with("no figure 7"), "{why}");
+        assert!(why.starts_with("the sampler panicked") && why.ends_with("no figure 7"), "{why}");
         assert_eq!(heard.recv().await, None);
     }
 

@@ -30,13 +30,13 @@ const ALSO: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 /// Which certificates to make.
 #[derive(Debug, Clone, Args)]
 pub struct CertsArgs {
-    /// The nodes' host names or addresses, as clients and other nodes call them: a certificate each
+    /// Host names or IP addresses at which clients and other nodes reach the nodes; each gets a certificate
     #[arg(value_name = "HOST", required = true, value_parser = host)]
     pub hosts: Vec<String>,
-    /// Where they go; the authority that is there already signs the new ones
+    /// Output directory; an existing CA in it signs the new certificates
     #[arg(long, default_value = "certs")]
     pub dir: PathBuf,
-    /// How many days they are good
+    /// Validity period in days
     #[arg(long, default_value_t = 730, value_parser = clap::value_parser!(u16).range(1..=3650))]
     pub days: u16,
 }
@@ -46,7 +46,7 @@ fn host(text: &str) -> Result<String, String> {
     let may_be = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b':');
     match !text.starts_with(['.', '-']) && text.len() <= 253 && text.bytes().all(may_be) {
         true => Ok(text.to_ascii_lowercase()),
-        false => Err("give a host name or an address alone, such as db1.example.com or 192.0.2.7".to_owned()),
+        false => Err("expected only a host name or an IP address, such as db1.example.com or 192.0.2.7".to_owned()),
     }
 }
 
@@ -82,13 +82,13 @@ fn make(args: &CertsArgs) -> Result<String, String> {
     let (ca, key) = (dir.join(CA), dir.join(CA_KEY));
     let first = dir.join(&args.hosts[0]);
     Ok(format!(
-        "{}  whom to believe: for clients (--cacert)\n{}  signs further certificates: keep it, and off the nodes\n{}\n\n\
-         Start a node with its folder: jettra-server --tls-cert {}",
+        "{}  CA certificate, for clients (--cacert)\n{}  CA key, to sign more certificates: keep it safe and off \
+         the nodes\n{}\n\nStart a node with its certificate: jettra-server --tls-cert {}",
         ca.display(),
         key.display(),
         args.hosts
             .iter()
-            .map(|host| format!("{}  for the node at {host}, good for {} days", dir.join(host).display(), args.days))
+            .map(|host| format!("{}  for the node at {host}, valid for {} days", dir.join(host).display(), args.days))
             .collect::<Vec<_>>()
             .join("\n"),
         first.join(CERT).display()
@@ -101,7 +101,11 @@ fn authority(dir: &Path) -> Result<(String, Issuer<'static, KeyPair>), String> {
     if path.exists() || key_path.exists() {
         let read = |path: &Path| {
             std::fs::read_to_string(path).map_err(|e| {
-                format!("{}: {e}: put it back beside the other one, or choose another --dir", path.display())
+                format!(
+                    "{}: {e}: the CA needs both its certificate and its key: restore the file, or choose another \
+                     --dir",
+                    path.display()
+                )
             })
         };
         let (pem, key) = (read(&path)?, read(&key_path)?);

@@ -24,12 +24,12 @@ pub(super) fn name(certificate: &CertificateDer<'_>, host: &str) -> Result<(), S
             if !presented.is_empty() =>
         {
             format!(
-                "it is not for {host}, the host in AdvertiseUrl, but for {}: set AdvertiseUrl to one of these, or create a \
-                 certificate with `jettra-server certs {host}`",
+                "it is not valid for {host}, the host in AdvertiseUrl, but for {}: set AdvertiseUrl to one of \
+                 these, or create a certificate with `jettra-server certs {host}`",
                 presented.join(", ")
             )
         }
-        error => format!("it is not for {host}: {}", explained(&error).replace("HOST", host)),
+        error => format!("it is not valid for {host}: {}", explained(&error).replace("HOST", host)),
     })
 }
 

@@ -144,13 +144,16 @@ impl Tls {
                     self.files.warn_of_rejection(&read);
                     *self.now.write() = read;
                     *self.problem.lock() = None;
-                    tracing::info!("the certificates have changed and are used from now on");
+                    tracing::info!("reloaded the changed certificates");
                     changed(&self);
                 }
                 Err(why) => {
                     let before = self.problem.lock().replace(why.clone());
                     if before.as_ref() != Some(&why) {
-                        tracing::warn!(error = why, "the new certificates are not used, those from before are");
+                        tracing::warn!(
+                            error = why,
+                            "failed to load the new certificates; still using the previous ones"
+                        );
                     }
                 }
             }
@@ -203,7 +206,9 @@ impl Files {
         let builder = builder.map_err(|e| e.to_string())?;
         let builder = if self.client_auth {
             if roots.is_empty() {
-                return Err("TlsClientAuth is true, and nothing says whose certificates count: set TlsCa".to_owned());
+                return Err(
+                    "TlsClientAuth is true, but there is no CA to verify client certificates: set TlsCa".to_owned()
+                );
             }
             let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots.clone()), provider).build();
             builder.with_client_cert_verifier(verifier.map_err(|e| format!("TlsCa cannot be used: {e}"))?)
@@ -213,8 +218,8 @@ impl Files {
         let mut server = builder.with_single_cert(chain.clone(), private).map_err(|e| match e {
             rustls::Error::InconsistentKeys(_) => {
                 format!(
-                    "TlsKey {} is not the key of the certificate {}: give the key that it was created with, and put the node's \
-                     certificate first in the file",
+                    "TlsKey {} is not the key of the certificate {}: use the key that the certificate was created \
+                     with, and put the node's certificate first in the file",
                     key.display(),
                     cert.display()
                 )
@@ -240,9 +245,7 @@ impl Read {
             return Ok(());
         }
         let verified = check::verify(&self.chain, self.roots.clone(), host);
-        verified.map_err(|e| {
-            format!("who believes the authorities of TlsCa does not believe TlsCert: {} ({e})", check::explained(&e))
-        })
+        verified.map_err(|e| format!("TlsCert failed verification against TlsCa: {} ({e})", check::explained(&e)))
     }
 }
 
@@ -262,7 +265,7 @@ pub fn client_of(ca: Option<&Path>) -> Result<ClientConfig, String> {
 
 fn content(key: &str, path: &Path) -> Result<Vec<u8>, String> {
     std::fs::read(path).map_err(|e| match e.kind() {
-        io::ErrorKind::NotFound => format!("{key} names {}, which is not there", path.display()),
+        io::ErrorKind::NotFound => format!("{key} names {}, which does not exist", path.display()),
         _ => format!("{key} names {}, which cannot be read: {e}", path.display()),
     })
 }
@@ -273,7 +276,10 @@ fn unusable<'a>(key: &'a str, path: &'a Path) -> impl Fn(&dyn std::fmt::Display)
 
 fn warn_of_readers(key: &Path) {
     if std::fs::metadata(key).is_ok_and(|found| found.permissions().mode() & 0o004 != 0) {
-        tracing::warn!(key = %key.display(), "every user of this machine can read the key of the certificate: chmod 600 it");
+        tracing::warn!(
+            key = %key.display(),
+            "every user of this machine can read the certificate's private key: restrict it with chmod 600"
+        );
     }
 }
 

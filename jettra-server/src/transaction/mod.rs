@@ -133,14 +133,16 @@ impl Transactions {
         let mut held = self.0.lock();
         if held.open.len() >= MOST {
             return Err(Error::busy(format!(
-                "this node has {MOST} transactions under way and that is the limit: try again in a moment, or ask another node"
+                "this node has reached its limit of {MOST} open transactions: try again in a moment, or use another \
+                 node"
             )));
         }
         let user = by.as_ref().map(|by| &by.user);
         let own = held.open.values().filter(|one| one.by.as_ref().map(|by| &by.user) == user).count();
         if user.is_some() && own >= OF_ONE {
             return Err(Error::busy(format!(
-                "this user has {OF_ONE} transactions under way on this node and that is the limit: commit them, or roll them back"
+                "this user has reached the limit of {OF_ONE} open transactions on this node: commit or roll back \
+                 some of them"
             )));
         }
         let now = Instant::now();
@@ -173,7 +175,7 @@ impl Transactions {
         let why = held
             .ended
             .get(id)
-            .map_or_else(|| "it has ended, or its node was started anew".to_owned(), |ended| ended.why.clone());
+            .map_or_else(|| "it has ended, or its node was restarted".to_owned(), |ended| ended.why.clone());
         Err(not_found(id, &why))
     }
 
@@ -187,7 +189,8 @@ impl Transactions {
             return Ok(());
         }
         Err(Error::busy(format!(
-            "the transactions of this node hold {} MiB, which is the limit: commit them, roll them back, or try again in a moment",
+            "the transactions on this node have reached their memory limit of {} MiB: commit or roll back some of \
+             them, or try again in a moment",
             BYTES >> 20
         )))
     }
@@ -245,11 +248,11 @@ impl Transactions {
         for transaction in open {
             let blocks_space = is_disk_full && transaction.begun.elapsed() > MAX_AGE_ON_FULL_DISK;
             let why = if blocks_space {
-                format!("it took longer than {} s while the disk of its node was full", MAX_AGE_ON_FULL_DISK.as_secs())
+                format!("it was open for more than {} s while its node's disk was full", MAX_AGE_ON_FULL_DISK.as_secs())
             } else if transaction.used.lock().elapsed() > IDLE {
-                format!("nobody used it for {} min", IDLE.as_secs() / 60)
+                format!("it was idle for {} min", IDLE.as_secs() / 60)
             } else if transaction.begun.elapsed() > LONGEST {
-                format!("it took longer than {} min", LONGEST.as_secs() / 60)
+                format!("it was open for more than {} min", LONGEST.as_secs() / 60)
             } else if transaction.by.as_ref().is_some_and(|by| !may(by)) {
                 "its user was changed".to_owned()
             } else {
@@ -317,7 +320,7 @@ pub struct Entered {
 
 /// The error for a transaction that is not there.
 pub fn not_found(id: &str, why: &str) -> Error {
-    let message = format!("there is no transaction {}: {why}; nothing was done: begin a new one", shown(id));
+    let message = format!("there is no transaction {}: {why}; nothing was done: begin a new transaction", shown(id));
     // What tells it from a document that is not there.
     Error::not_found(message).with("txID", id)
 }

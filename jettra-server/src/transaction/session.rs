@@ -65,7 +65,11 @@ impl Session {
         };
         match self.work.borrow().answer(&key) {
             Some((before, answer)) if before == hash => return Ok(answer),
-            Some(_) => return Err(Error::conflict("this Idempotency-Key was sent with another request before")),
+            Some(_) => {
+                return Err(Error::conflict(
+                    "this Idempotency-Key was already used for a different request: use a new key for each request",
+                ));
+            }
             None => {}
         }
         let answer = work()?;

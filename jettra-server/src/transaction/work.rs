@@ -123,7 +123,7 @@ impl Work {
 
     fn check_open(&self) -> Result<()> {
         if self.command.is_some() {
-            return Err(Error::conflict("this transaction is being committed: nothing more can be written in it"));
+            return Err(Error::conflict("this transaction is being committed and accepts no more writes"));
         }
         if self.is_over {
             return Err(super::not_found("", "it was rolled back"));
@@ -157,7 +157,8 @@ impl Work {
         let bytes = self.writes.bytes() + id.len() + body.as_ref().map_or(0, Bytes::len);
         if self.writes.count() >= WRITES || bytes > WRITE_BYTES {
             let message = format!(
-                "a transaction writes {WRITES} documents and {} MiB at most: commit it, and go on in another one",
+                "a transaction can write at most {WRITES} documents and {} MiB: commit it, and continue in a new \
+                 transaction",
                 WRITE_BYTES >> 20
             );
             return Err(Error::too_large(message).with("limit", WRITES as u64));
@@ -174,7 +175,8 @@ impl Work {
             return Ok(());
         }
         let message = format!(
-            "a transaction reads {READS} documents and ranges at most, whose ids and bounds have {} MiB: narrow its queries",
+            "a transaction can read at most {READS} documents and ranges, with at most {} MiB of ids and bounds: \
+             narrow its queries",
             READ_BYTES >> 20
         );
         Err(Error::too_large(message).with("limit", READS as u64))

@@ -152,16 +152,16 @@ async fn an_old_data_directory_comes_over_whole_and_what_does_not_is_named() {
         )
     };
     let (code, told) = import(&["--dry-run"]).await;
-    assert!(code == Some(1) && told.contains("would come over: 4 documents") && told.contains("broken.jdb"), "{told}");
-    for named in ["notes.txt", "odd.jdb", "user kim", "empty/_versions: the older states of 1"] {
+    assert!(code == Some(1) && told.contains("would import: 4 documents") && told.contains("broken.jdb"), "{told}");
+    for named in ["notes.txt", "odd.jdb", "user kim", "empty/_versions: the previous versions of 1"] {
         assert!(told.contains(named), "{named}: {told}");
     }
     assert!(!node.get("/api/dbs").await.body.contains("shop"));
 
     let (code, told) = import(&[]).await;
-    assert!(code == Some(1) && told.contains("came over: 4 documents"), "{told}");
-    assert!(told.contains("2 older states, 1 indexes, 2 users") && told.contains("cut short"), "{told}");
-    assert!(told.contains("users/u2 breaks a rule") && told.contains("must be >= 2"), "{told}");
+    assert!(code == Some(1) && told.contains("imported: 4 documents"), "{told}");
+    assert!(told.contains("2 previous versions, 1 indexes, 2 users") && told.contains("truncated"), "{told}");
+    assert!(told.contains("users/u2 violates a rule") && told.contains("must be >= 2"), "{told}");
     assert!(told.contains("user kim") && told.contains("8 to 1024 bytes"), "{told}");
     node.get("/api/dbs").await.error("unauthorized");
     node.authorize("Basic YWRtaW46b2xkIHNlY3JldA==");
@@ -190,10 +190,10 @@ async fn an_old_data_directory_becomes_that_of_a_new_node() {
         )
     };
     let (code, told) = import(&["--dry-run"]).await;
-    assert!(code == Some(1) && told.contains("would come over: 4 documents"), "{told}");
+    assert!(code == Some(1) && told.contains("would import: 4 documents"), "{told}");
     assert!(!dir.path().join("new").exists());
     let (code, told) = import(&[]).await;
-    assert!(code == Some(1) && told.contains("came over: 4 documents"), "{told}");
+    assert!(code == Some(1) && told.contains("imported: 4 documents"), "{told}");
     let (code, told) = import(&[]).await;
     assert!(code == Some(2) && told.contains("is not empty"), "{told}");
 

@@ -34,7 +34,7 @@ async fn data_of_the_old_product_are_recognised_and_left_alone() {
     std::fs::create_dir_all(document.parent().unwrap()).unwrap();
     std::fs::write(&document, [0, 0, 8, 0]).unwrap();
     let line = refusal(&run_to_end(dir.path(), &[]).await);
-    for said in ["shop/users/7.jdb", "docs/from-jettradbvm.md", "--data-dir", "--new"] {
+    for said in ["shop/users/7.jdb", "import-jettradbvm", "--data-dir", "--new"] {
         assert!(line.contains(said), "{said} is missing: {line}");
     }
     let left: Vec<_> = std::fs::read_dir(dir.path().join("old")).unwrap().map(|e| e.unwrap().file_name()).collect();
@@ -66,7 +66,7 @@ async fn keys_of_the_old_product_are_known() {
     let mut node = Node::new(dir.path(), "node", config);
     node.start().await;
     let log = node.log_tail(100);
-    assert!(log.contains("Role, SessionTimeout, system_db") && log.contains("no meaning any more"), "{log}");
+    assert!(log.contains("Role, SessionTimeout, system_db") && log.contains("can be removed"), "{log}");
     assert!(!log.contains("WARN"), "{log}");
 }
 
@@ -78,7 +78,7 @@ async fn a_configuration_may_be_named_by_its_path_alone() {
     assert!(line.contains("other.json") && line.contains("Port"), "{line}");
     let output = run_to_end(dir.path(), &["demmo"]).await;
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.code() == Some(2) && said.contains("neither run, demo"), "{said}");
+    assert!(output.status.code() == Some(2) && said.contains("expected a command"), "{said}");
 }
 
 #[tokio::test]

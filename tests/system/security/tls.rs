@@ -105,7 +105,7 @@ async fn certificates_are_taken_up_while_the_node_runs_and_wrong_ones_change_not
 
     // Nor is one taken that nobody would believe.
     expire(&folder);
-    doctor_says(&node, "does not believe").await;
+    doctor_says(&node, "failed verification against TlsCa").await;
     assert_eq!(asked(fresh()).await.unwrap().status, 200);
 
     std::fs::write(folder.join("cert.pem"), good).unwrap();
@@ -176,11 +176,11 @@ async fn files_that_do_not_fit_are_named() {
     };
     let cert = cert.to_str().unwrap();
     for (arguments, wanted) in [
-        (vec!["--tls-cert", "gone.pem"], "TlsCert names gone.pem, which is not there"),
+        (vec!["--tls-cert", "gone.pem"], "TlsCert names gone.pem, which does not exist"),
         (vec!["--tls-cert", cert, "--tls-key", key.to_str().unwrap()], "is not the key of the certificate"),
         (vec!["--tls-cert", cert, "--advertise-url", "http://localhost:1"], "must be an https URL"),
-        (vec!["--tls-cert", cert, "--advertise-url", "https://db1:1"], "it is not for db1"),
-        (vec!["--tls-client-auth"], "false without TlsCert"),
+        (vec!["--tls-cert", cert, "--advertise-url", "https://db1:1"], "it is not valid for db1"),
+        (vec!["--tls-client-auth"], "false unless TlsCert"),
     ] {
         let told = refused(&arguments).await;
         assert!(told.contains(wanted), "{arguments:?}: {told}");

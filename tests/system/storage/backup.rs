@@ -133,7 +133,7 @@ async fn a_backup_of_all_becomes_a_new_cluster() {
 
     let dir = tempfile::tempdir().unwrap();
     let told = run_to_end(dir.path(), &["backup", "verify", file]).await;
-    assert!(told.status.success() && String::from_utf8_lossy(&told.stdout).contains("is whole"), "{told:?}");
+    assert!(told.status.success() && String::from_utf8_lossy(&told.stdout).contains("is intact"), "{told:?}");
     let told = run_to_end(dir.path(), &["backup", "inspect", file]).await;
     assert!(String::from_utf8_lossy(&told.stdout).contains("names"), "{told:?}");
 
@@ -375,8 +375,8 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
         assert!(message.contains(told), "{message}");
     };
     refused(&made["file"], json!("yesterday"), "neither a revision nor a time").await;
-    refused(&made["file"], json!(u64::MAX), "made after the moment").await;
-    refused(&made["file"], json!("2999-01-01T00:00:00Z"), "made after the moment").await;
+    refused(&made["file"], json!(u64::MAX), "created after the restore point").await;
+    refused(&made["file"], json!("2999-01-01T00:00:00Z"), "created after the restore point").await;
     refused(&made["file"], json!("2020-01-01T00:00:00Z"), "after that moment").await;
     refused(&made["file"], json!(1), "after that moment").await;
     let young = json!({ "file": made["file"], "db": "young", "at": time });

@@ -138,7 +138,7 @@ async fn a_flipped_bit_in_a_small_file_is_found_and_put_back() {
             let command = command_of(&said, &path.file_name().unwrap().to_string_lossy());
             let (code, printed) = run_named(&cluster.nodes[VICTIM], &command).await;
             assert_eq!(code, 0, "{printed}");
-            assert!(printed.contains("put back"), "{printed}");
+            assert!(printed.contains("corrected"), "{printed}");
             // The store's own mark moves on when the repair reads the store.
             if !path.ends_with("durable") {
                 assert_eq!(std::fs::read(&path).unwrap(), whole, "{path:?} is as it was");
@@ -157,7 +157,7 @@ async fn a_flipped_bit_in_a_small_file_is_found_and_put_back() {
     }
     let (code, printed) =
         run_named(&cluster.nodes[VICTIM], &["repair".into(), "--data-dir".into(), "data".into()]).await;
-    assert!(code == 0 && !printed.contains("DAMAGED"), "{printed}");
+    assert!(code == 0 && !printed.contains("CORRUPT"), "{printed}");
 }
 
 /// The directory of the state in use.
@@ -245,7 +245,7 @@ async fn state_is_built_again(engine: &str) {
             };
             let (code, printed) = run_named(&cluster.nodes[VICTIM], &command).await;
             assert_eq!(code, 0, "{said}\n{printed}");
-            if said == "nothing" && !printed.contains("DAMAGED") {
+            if said == "nothing" && !printed.contains("CORRUPT") {
                 continue;
             }
             found += 1;
@@ -289,7 +289,7 @@ async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_o
     flip(&manifest, middle, 6);
     let Start::Refused(said) = start(&mut cluster, VICTIM).await else { panic!("unnoticed") };
     let (code, printed) = run_named(&cluster.nodes[VICTIM], &command_of(&said, "tree/")).await;
-    assert!(code == 0 && printed.contains("fetches it from another member"), "{printed}");
+    assert!(code == 0 && printed.contains("fetches the state from another member"), "{printed}");
 
     // The others go on writing meanwhile. It is killed while it fetches, and begins again.
     let writers = Writers::start(&cluster, 4, "meanwhile");
@@ -400,7 +400,7 @@ async fn shell(dir: &Path, line: &str) {
 async fn a_repair_refuses_what_is_no_stopped_node() {
     let node = Node::standalone(json!({})).await;
     let repair = |dir: &str| ["repair".to_owned(), "--data-dir".to_owned(), dir.to_owned()];
-    for (dir, why) in [("data", "in use"), ("nowhere", "no directory"), (".", "no data directory")] {
+    for (dir, why) in [("data", "in use"), ("nowhere", "not a directory"), (".", "not a data directory")] {
         let (code, printed) = run_named(&node, &repair(dir)).await;
         assert!(code == 2 && printed.contains(why) && printed.lines().count() == 1, "{dir}: {code} {printed}");
     }
@@ -425,7 +425,10 @@ async fn a_node_whose_log_is_gone_is_not_started_and_not_begun_anew() {
                 command_of(&node.log_tail(1), "log");
             }
             let (code, printed) = run_named(&node, &repair).await;
-            assert!(code == 1 && printed.contains("what this node promised"), "without {gone:?}: {code} {printed}");
+            assert!(
+                code == 1 && printed.contains("acknowledged log entries cannot be read"),
+                "without {gone:?}: {code} {printed}"
+            );
             assert!(!printed.contains("can be started") && !printed.contains("set aside"), "{printed}");
         }
         for name in gone {

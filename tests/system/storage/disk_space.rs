@@ -203,7 +203,7 @@ async fn a_full_disk_aborts_a_transaction_whose_commit_was_rejected() {
     node.post(&format!("/api/tx/commit?txID={transaction}"), "").await.error("storage_full");
     eventually(2 * LIMIT, "the transaction is aborted", async || {
         let answer = node.try_get(&format!("/api/count?db=shop&col=small&tx={transaction}")).await?;
-        if answer.body.contains("while the disk of its node was full") { Ok(()) } else { Err(answer.shown()) }
+        if answer.body.contains("while its node's disk was full") { Ok(()) } else { Err(answer.shown()) }
     })
     .await;
 }

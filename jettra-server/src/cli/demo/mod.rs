@@ -128,7 +128,7 @@ async fn bring_up(nodes: &mut [RunningNode], ca: Option<&Path>) -> Result<Vec<Me
         (place, status) = first_to_end(nodes) => {
             let site = &nodes[place].site;
             Err(DemoError::Failed(format!(
-                "{} ended while starting ({status}); the end of its log {}:\n{}",
+                "{} exited during startup ({status}); last lines of {}:\n{}",
                 site.id, site.log_path().display(), site.log_tail(5)
             )))
         }
@@ -142,27 +142,27 @@ async fn watch(nodes: &mut Vec<RunningNode>, signals: &mut Signals) -> u8 {
     while !nodes.is_empty() {
         let (place, status) = tokio::select! {
             signal = signals.next() => {
-                stdio::complain(format_args!("{signal}: stopping {} nodes; once more stops them at once", nodes.len()));
+                stdio::complain(format_args!("{signal}: stopping {} nodes; a second signal kills them", nodes.len()));
                 return 0;
             }
             ended = first_to_end(nodes) => ended,
         };
         let RunningNode { site, .. } = nodes.remove(place);
-        let left = format!("{} of {started} nodes are left", nodes.len());
+        let left = format!("{} of {started} nodes are still running", nodes.len());
         if status.success() {
             stdio::complain(format_args!("{} ({}) has stopped; {left}", site.id, site.url));
         } else {
             code = 1;
             let log = site.log_path();
             stdio::complain(format_args!(
-                "{} ({}) has died ({status}), see {}; {left}",
+                "{} ({}) has failed ({status}), see {}; {left}",
                 site.id,
                 site.url,
                 log.display()
             ));
         }
     }
-    stdio::complain("no node is left: the demo ends");
+    stdio::complain("all nodes have stopped; exiting");
     code
 }
 
@@ -188,7 +188,7 @@ async fn stop(mut nodes: Vec<RunningNode>, signals: &mut Signals) {
     if !in_time {
         for node in &mut nodes {
             if let Err(error) = node.child.kill().await {
-                stdio::complain(format_args!("cannot end {}: {error}", node.site.id));
+                stdio::complain(format_args!("cannot kill {}: {error}", node.site.id));
             }
         }
     }
@@ -213,8 +213,8 @@ fn welcome(site: &Site, members: &[MemberInfo]) -> String {
     }
     // Writing to a string cannot fail.
     match site.is_temporary() {
-        true => text.push_str("data    in a temporary folder, removed at the end; keep it with --dir DIR\n"),
-        false => writeln!(text, "data    in {}, kept", site.dir().display()).unwrap_or_default(),
+        true => text.push_str("data    in a temporary directory, removed on exit; use --dir DIR to keep it\n"),
+        false => writeln!(text, "data    in {}, kept on exit", site.dir().display()).unwrap_or_default(),
     }
     text.push_str("\nCtrl-C stops all nodes.");
     text

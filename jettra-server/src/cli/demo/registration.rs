@@ -36,7 +36,7 @@ pub(super) async fn join_all(
         .resolve("localhost", std::net::SocketAddr::from(([127, 0, 0, 1], 0)))
         .timeout(ANSWER_LIMIT)
         .build()
-        .map_err(|error| DemoError::Failed(format!("cannot make an HTTP client: {error}")))?;
+        .map_err(|error| DemoError::Failed(format!("cannot create an HTTP client: {error}")))?;
     for node in nodes {
         until(deadline, || answers(&client, node)).await?;
     }
@@ -45,7 +45,7 @@ pub(super) async fn join_all(
     let mut left = Vec::new();
     for node in nodes.iter().filter(|node| members.iter().all(|member| member.id != node.id)) {
         if let Some(why) = until(deadline, || register(&client, first, node)).await? {
-            crate::sys::stdio::complain(format_args!("{} is left out: {why}", node.id));
+            crate::sys::stdio::complain(format_args!("{} was not added to the cluster: {why}", node.id));
             left.push(node.id.clone());
         }
     }
@@ -55,7 +55,7 @@ pub(super) async fn join_all(
         let is_in = |node: &NodeSite| members.iter().any(|member| member.id == node.id && is_in(member));
         match nodes.iter().find(|node| !left.contains(&node.id) && !is_in(node)) {
             None => Ok(members),
-            Some(waiting) => Err(Wait::Again(format!("{} does not vote yet", waiting.id))),
+            Some(waiting) => Err(Wait::Again(format!("{} is not a voter yet", waiting.id))),
         }
     })
     .await
@@ -94,7 +94,7 @@ async fn answers(client: &reqwest::Client, node: &NodeSite) -> Result<(), Wait> 
     let response = client.get(format!("{}/livez", node.url)).send().await;
     match response.and_then(reqwest::Response::error_for_status) {
         Ok(_) => Ok(()),
-        Err(error) => Err(Wait::Again(format!("{} does not answer: {error}", node.id))),
+        Err(error) => Err(Wait::Again(format!("{} does not respond: {error}", node.id))),
     }
 }
 
@@ -105,7 +105,7 @@ async fn led_members(client: &reqwest::Client, node: &NodeSite) -> Result<Vec<Me
         return Err(Wait::Again("no leader is elected yet".to_owned()));
     }
     Vec::deserialize(&cluster["nodes"])
-        .map_err(|error| Wait::Never(format!("{} lists members in a form unknown here: {error}", node.url)))
+        .map_err(|error| Wait::Never(format!("{} returned an invalid member list: {error}", node.url)))
 }
 
 /// Why the cluster does not take it, if it does not.
@@ -137,7 +137,7 @@ async fn answer(request: reqwest::RequestBuilder) -> Result<Value, Wait> {
     let message = body["error"]["message"].as_str().unwrap_or(&text);
     match status.as_u16() {
         200 => Ok(body),
-        401 => Err(Wait::Never(format!("{message}; give the administrator's password in JETTRA_ADMIN_PASSWORD"))),
+        401 => Err(Wait::Never(format!("{message}; set JETTRA_ADMIN_PASSWORD to the administrator's password"))),
         409 => Err(Wait::Refused(message.to_owned())),
         408 | 421 | 429 | 500.. => Err(Wait::Again(format!("{status}: {message}"))),
         _ => Err(Wait::Never(format!("{status}: {message}"))),

@@ -175,7 +175,7 @@ impl NodeSite {
         }
         let first = made_with.saturating_sub(self.port() - args.port);
         Err(DemoError::Refused(format!(
-            "{} was made for port {made_with}: start with --port {first}, or with another --dir",
+            "{} was created for port {made_with}: start with --port {first}, or with another --dir",
             path.display()
         )))
     }
@@ -188,7 +188,7 @@ fn refuse_more_nodes_than_asked_for(root: &Path, args: &DemoArgs) -> Result<(), 
         return Ok(());
     }
     Err(DemoError::Refused(format!(
-        "{} holds a cluster of {there} nodes: start with --nodes {there}, or with another --dir",
+        "{} contains a cluster of {there} nodes: start with --nodes {there}, or with another --dir",
         root.display()
     )))
 }
@@ -199,14 +199,15 @@ fn refuse_port_in_use(port: u16) -> Result<(), DemoError> {
     match taken("127.0.0.1").or_else(|| taken("::1")) {
         None => Ok(()),
         Some(error) => Err(DemoError::Refused(format!(
-            "port {port} cannot be used ({error}): stop what listens there, or choose other ports with --port"
+            "port {port} cannot be used ({error}): stop the process that listens on it, or choose other ports with \
+             --port"
         ))),
     }
 }
 
 fn temporary() -> Result<TempDir, DemoError> {
     tempfile::Builder::new().prefix("jettra-demo-").tempdir().map_err(|error| {
-        DemoError::Refused(format!("cannot make a temporary folder ({error}): name a directory with --dir"))
+        DemoError::Refused(format!("cannot create a temporary directory ({error}): choose a directory with --dir"))
     })
 }
 

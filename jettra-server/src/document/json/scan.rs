@@ -105,7 +105,7 @@ impl<'a> Scanner<'a> {
 
     fn finish(mut self) -> Result<Cow<'a, [u8]>, JsonError> {
         if self.at < self.bytes.len() {
-            return Err(JsonError::new("there is something after the value", self.at));
+            return Err(JsonError::new("unexpected text after the value", self.at));
         }
         if self.out.is_empty() && self.copied == 0 {
             return Ok(Cow::Borrowed(self.bytes));
@@ -121,7 +121,7 @@ impl<'a> Scanner<'a> {
     fn unexpected(&self, wanted: &str) -> JsonError {
         let found = match self.text.get(self.at..).and_then(|rest| rest.chars().next()) {
             Some(found) => format!("expected {wanted}, found {found:?}"),
-            None => format!("expected {wanted}, found the end"),
+            None => format!("expected {wanted}, found the end of the input"),
         };
         JsonError::new(found, self.at)
     }
@@ -182,7 +182,7 @@ impl<'a> Scanner<'a> {
             }
         };
         if known {
-            return Err(JsonError::new(format!("the key {} stands twice in one object", shown(&key)), start));
+            return Err(JsonError::new(format!("the key {} appears twice in one object", shown(&key)), start));
         }
         self.skip_white_space();
         if self.peek() != Some(b':') {
@@ -206,7 +206,7 @@ impl<'a> Scanner<'a> {
                 }
                 Some(0..0x20) => return Err(JsonError::new("a control character in a string", self.at)),
                 Some(_) => self.at += 1,
-                None => return Err(JsonError::new("a string without its end", start - 1)),
+                None => return Err(JsonError::new("an unterminated string", start - 1)),
             }
         }
         // Both ends stand at an ASCII byte, so they are character boundaries.
@@ -247,7 +247,7 @@ impl<'a> Scanner<'a> {
             self.at += 1;
         }
         if digits.len() < 4 || !digits.iter().all(u8::is_ascii_hexdigit) {
-            return Err(JsonError::new("an escape \\u without its four hex digits", start));
+            return Err(JsonError::new("a \\u escape without four hex digits", start));
         }
         Ok(value)
     }
@@ -293,5 +293,5 @@ impl<'a> Scanner<'a> {
 }
 
 fn lone_surrogate(offset: usize) -> JsonError {
-    JsonError::new("an escape of half a surrogate pair", offset)
+    JsonError::new("an unpaired surrogate escape", offset)
 }

@@ -22,22 +22,22 @@ fn white_space_goes_and_everything_else_stays() {
 #[test]
 fn errors_say_what_and_where() {
     for (text, want) in [
-        ("", "expected a value, found the end at byte 0"),
+        ("", "expected a value, found the end of the input at byte 0"),
         ("{\"a\":1,}", "expected a key in quotes, found '}' at byte 7"),
         ("[1 2]", "expected a comma or the end of the array, found '2' at byte 3"),
         ("{\"a\" 1}", "expected a colon, found '1' at byte 5"),
         ("{\"a\":01}", "expected a comma or the end of the object, found '1' at byte 6"),
-        ("-", "expected a digit, found the end at byte 1"),
+        ("-", "expected a digit, found the end of the input at byte 1"),
         ("1.e5", "expected a digit, found 'e' at byte 2"),
         ("tru", "expected a value, found 't' at byte 0"),
-        ("\"a", "a string without its end at byte 0"),
+        ("\"a", "an unterminated string at byte 0"),
         ("\"\u{1}\"", "a control character in a string at byte 1"),
         (r#""\x""#, "an unknown escape in a string at byte 1"),
-        (r#""\u12g4""#, "an escape \\u without its four hex digits at byte 1"),
-        (r#""\ud800x""#, "an escape of half a surrogate pair at byte 1"),
-        (r#""\ud800\u0041""#, "an escape of half a surrogate pair at byte 1"),
-        (r#""\udc00""#, "an escape of half a surrogate pair at byte 1"),
-        ("{} x", "there is something after the value at byte 3"),
+        (r#""\u12g4""#, "a \\u escape without four hex digits at byte 1"),
+        (r#""\ud800x""#, "an unpaired surrogate escape at byte 1"),
+        (r#""\ud800\u0041""#, "an unpaired surrogate escape at byte 1"),
+        (r#""\udc00""#, "an unpaired surrogate escape at byte 1"),
+        ("{} x", "unexpected text after the value at byte 3"),
     ] {
         assert_eq!(compacted(text).unwrap_err(), want, "{text}");
     }
@@ -47,7 +47,7 @@ fn errors_say_what_and_where() {
 #[test]
 fn a_key_twice_is_refused_however_it_is_written() {
     assert!(compacted(r#"{"a":1,"b":{"a":1},"c":[{"a":1},{"a":1}]}"#).is_ok());
-    assert_eq!(compacted(r#"{"a":1,"\u0061":2}"#).unwrap_err(), "the key \"a\" stands twice in one object at byte 7");
+    assert_eq!(compacted(r#"{"a":1,"\u0061":2}"#).unwrap_err(), "the key \"a\" appears twice in one object at byte 7");
     for count in [2, 15, 16, 17, 18, 40] {
         let mut keys: Vec<String> = (0..count).map(|n| format!("\"k{n}\":{{\"x\":1}}")).collect();
         assert!(compacted(&format!("{{{}}}", keys.join(","))).is_ok(), "{count}");

@@ -51,14 +51,15 @@ impl Rules {
             let text = |name: &str| value::member(rule, name).map(|value| value::text(value).into_owned());
             let is_bound = matches!(text("type").as_deref(), Some("min_value" | "max_value"));
             if let Some(bound) = text("value").filter(|bound| is_bound && bound.trim() != bound) {
-                let message = format!("{}: {} is no number: leave the blanks out", shown(&field), shown(&bound));
+                let message =
+                    format!("{}: {} is not a number: remove the surrounding whitespace", shown(&field), shown(&bound));
                 return Err(Error::bad_request(message));
             }
             let value = text("value").filter(|_| text("type").as_deref() == Some("validation"));
             let known = ["notnull", "not_null", "notempty", "not_empty", "non_negative"];
             if let Some(other) = value.filter(|value| !known.contains(&value.as_str())) {
                 let message = format!(
-                    "{}: validation is notnull, notempty or non_negative, and not {}",
+                    "{}: the value of validation must be notnull, notempty or non_negative, not {}",
                     shown(&field),
                     shown(&other)
                 );

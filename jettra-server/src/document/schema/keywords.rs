@@ -82,7 +82,7 @@ fn advice(name: &str, value: &[u8]) -> Option<String> {
     }
     let lowercase = name.to_lowercase();
     if lowercase.trim_start_matches('$') == "jsonschema" || value::member(value, "$jsonSchema").is_some() {
-        return Some("give the JSON Schema itself, without MongoDB's $jsonSchema around it".to_owned());
+        return Some("pass the JSON Schema itself, without MongoDB's $jsonSchema wrapper".to_owned());
     }
     if lowercase == "bsontype" {
         return Some("use type, with object, array, string, number, integer, boolean or null".to_owned());
@@ -92,7 +92,7 @@ fn advice(name: &str, value: &[u8]) -> Option<String> {
     let nearest = jettra_client::nearest(name, known.iter().map(String::as_str));
     let nearest = nearest.and_then(|nearest| keywords().find(|keyword| keyword.eq_ignore_ascii_case(nearest)));
     match abbreviated.or(nearest) {
-        Some(keyword) => Some(format!("did you mean {keyword}? Start the name of an annotation with x-")),
+        Some(keyword) => Some(format!("did you mean {keyword}? (the name of a custom annotation must start with x-)")),
         None => name.starts_with('$').then(|| "it is not a keyword of JSON Schema".to_owned()),
     }
 }

@@ -126,7 +126,7 @@ pub(super) fn fields(header: &Names, nest: Option<bool>) -> Result<Vec<Field>> {
         }
         if *fields[parent].column.get_or_insert(column) != column && (header.is_typed || !name.is_empty()) {
             return Err(Error::bad_request(format!(
-                "the column {} is there twice: rename one, or use header= if the column names are in another line",
+                "the column {} appears twice: rename one, or use header= if the column names are in another line",
                 shown(name)
             )));
         }

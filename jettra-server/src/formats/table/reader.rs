@@ -400,7 +400,10 @@ impl DocumentBuilder<'_> {
             match field.column.filter(|_| !cell.is_empty()) {
                 Some(index) if has_members => {
                     let name = shown(&self.columns[index].name);
-                    return Err(RowError::Invalid(format!("{name}: it is {} and has members as well", shown(cell))));
+                    return Err(RowError::Invalid(format!(
+                        "{name}: the field has both the value {} and nested fields",
+                        shown(cell)
+                    )));
                 }
                 Some(index) => {
                     self.make_room(cell)?;

@@ -49,7 +49,8 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
         && !args.though_not_the_best
     {
         return Err(format!(
-            "{} is not the best: {} ends at {}; take that one, or give up what only it holds with --though-not-the-best",
+            "{} is not the best candidate: the log of {} ends at {}; use that directory, or pass \
+             --though-not-the-best to discard its newer entries",
             chosen.display(),
             best.dir.path().display(),
             best.last().map_or_else(String::new, |at| at.to_string())
@@ -65,7 +66,7 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
         }
         if !args.accept_loss {
             return Err(format!(
-                "{} is damaged: {damage}: run {}, or go on with what can be read with --accept-loss",
+                "{} is corrupt: {damage}: run {}, or pass --accept-loss to continue with the readable part",
                 chosen.dir.path().display(),
                 fatal::repair_command(chosen.dir.path())
             ));
@@ -74,15 +75,15 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
     make(&chosen)?;
     let Candidate { dir, state, .. } = chosen;
     drop(state);
-    switch::begin(&dir).map_err(|e| format!("the switch could not be begun: {e}"))?;
+    switch::begin(&dir).map_err(|e| format!("failed to start the switch to the recovered data: {e}"))?;
     switched(&dir)
 }
 
 /// The message for a directory whose state is damaged and cannot be built from its log.
 fn unrecoverable(chosen: &Candidate, damage: &str) -> String {
     format!(
-        "{} is damaged: {damage}: its log alone does not give the state again, so it cannot be recovered: use another member's \
-         directory, or {}",
+        "{} is corrupt: {damage}: the state cannot be rebuilt from the log alone, so it cannot be recovered: use \
+         another member's directory, or {}",
         chosen.dir.path().display(),
         super::RESTORE_ADVICE
     )
@@ -90,15 +91,14 @@ fn unrecoverable(chosen: &Candidate, damage: &str) -> String {
 
 /// Finishes the switch and says what comes next.
 fn switched(dir: &DataDir) -> Result<(), String> {
-    let aside =
-        switch::finish(dir).map_err(|e| format!("the switch was not finished: {e}: run the same command again"))?;
-    let aside = aside.map_or_else(String::new, |aside| format!("; what it held before is in {}", aside.display()));
+    let aside = switch::finish(dir)
+        .map_err(|e| format!("failed to finish the switch to the recovered data: {e}: run the same command again"))?;
+    let aside = aside.map_or_else(String::new, |aside| format!("; its previous content is in {}", aside.display()));
     crate::sys::stdio::say!(
-        "{} holds a new cluster with one member now{aside}\n\
-         next: start the node; start other nodes on empty data directories and register each:\n  \
-         curl -X POST http://<this node>/api/cluster/register -d '{{\"url\":\"http://<other node>\"}}'\n\
-         tokens that were given out count no more; passwords do. The old data directories of the other nodes are of no use \
-         to the new cluster: it refuses them.",
+        "{} now contains a new cluster with one member{aside}\nnext: start the node; start other nodes on empty \
+         data directories and register each:\n  curl -X POST http://<this node>/api/cluster/register -d \
+         '{{\"url\":\"http://<other node>\"}}'\nExisting tokens are no longer valid; passwords are unchanged. The \
+         new cluster rejects nodes that start on the old data directories.",
         dir.path().display()
     );
     Ok(())
@@ -178,7 +178,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
         member,
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    let runtime = runtime.map_err(|e| format!("cannot start threads: {e}: raise the limits"))?;
+    let runtime = runtime.map_err(|e| format!("cannot start threads: {e}: raise the process limit (ulimit -u)"))?;
     runtime.block_on(offline::begin_anew(&state, &dir.join("log"), &beginning))?;
     drop(state);
     point_state_to(&dir.join("state"), 1).map_err(|e| e.to_string())?;
@@ -206,7 +206,8 @@ fn beginning(state: &State, chosen: &Candidate) -> Result<Position, String> {
 /// Where there are none left.
 pub fn behind(last: u64) -> Result<u64, String> {
     Some(last + GAP).filter(|index| *index < MOST).ok_or_else(|| {
-        "this cluster was recovered so often that its revisions are used up: export its data instead".to_owned()
+        "this cluster has been recovered so often that its revision numbers are exhausted: export its data instead"
+            .to_owned()
     })
 }
 

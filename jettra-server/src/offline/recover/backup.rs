@@ -26,19 +26,19 @@ const CACHE_BYTES: usize = 64 << 20;
 /// What to do with a backup.
 #[derive(Debug, Clone, Subcommand)]
 pub enum BackupTask {
-    /// Read a backup to its end and check every byte of it
+    /// Read a complete backup and verify its checksums
     Verify {
         /// The backup
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
-    /// Make a key for the users in backups: the file stays with you, the setting backupUsers gets the public half
+    /// Create a key pair that encrypts the users in backups; set backupUsers to the public key
     Key {
-        /// The new file; whoever has it can read the users
+        /// The new private key file; the public key is written to FILE.pub
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
-    /// Show what a backup holds
+    /// List the collections in a backup
     Inspect {
         /// The backup
         #[arg(value_name = "FILE")]
@@ -52,13 +52,13 @@ pub struct RestoreArgs {
     /// A backup of all databases
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// Where the new node's data go; it must be empty, or not be there
+    /// The new node's data directory; it must be empty or not exist
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
     /// The new node's NodeID
     #[arg(long, value_name = "TEXT")]
     pub node_id: Option<String>,
-    /// The key of the backup's users, who are restored with it; see `jettra-server backup key`
+    /// Also restore the users, decrypting them with this private key; see `jettra-server backup key`
     #[arg(long, value_name = "FILE")]
     pub users_key: Option<PathBuf>,
 }
@@ -91,15 +91,15 @@ fn verify(file: &Path) -> Result<(), String> {
     let mut backup = Backup::open(file)?;
     backup.verify()?;
     let Manifest { documents, rev, .. } = backup.manifest;
-    crate::sys::stdio::say!("{} is whole: {documents} documents as they were at revision {rev}", file.display());
+    crate::sys::stdio::say!("{} is intact: {documents} documents at revision {rev}", file.display());
     Ok(())
 }
 
 fn make_key(file: &Path) -> Result<(), String> {
     let public = crate::backup::users::make_key(file).map_err(|e| format!("{}: {e}", file.display()))?;
     crate::sys::stdio::say!(
-        "{} holds the key: keep it where the backups are not\n\
-         next: have all backups of all databases hold the users: jettra-shell -c \"cluster settings backupUsers=$(cat {})\"",
+        "{} contains the private key: store it separately from the backups\nnext: include the users in full \
+         backups: jettra-shell -c \"cluster settings backupUsers=$(cat {})\"",
         file.display(),
         crate::sys::fatal::shell_word(&public.display().to_string())
     );
@@ -108,7 +108,7 @@ fn make_key(file: &Path) -> Result<(), String> {
 
 fn show(manifest: &Manifest) {
     crate::sys::stdio::say!(
-        "{} of cluster {}, as it was at revision {} ({})",
+        "{} of cluster {} at revision {} ({})",
         manifest.database.as_ref().map_or_else(|| "all databases".to_owned(), |name| format!("database {name}")),
         manifest.cluster,
         manifest.rev,
@@ -127,7 +127,10 @@ fn show(manifest: &Manifest) {
 pub fn unfinished(dir: &Path) -> Option<String> {
     (dir.join(WORKSHOP).exists() && !dir.join("node.json").exists()).then(|| {
         let dir = dir.display();
-        format!("a restore into {dir} is not finished: run jettra-server restore again; to begin without it, empty that directory")
+        format!(
+            "a restore into {dir} is not finished: run jettra-server restore again, or empty the directory to start \
+             without it"
+        )
     })
 }
 
@@ -159,12 +162,12 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     };
     let is_empty = |dir: &Path| std::fs::read_dir(dir).map(|mut entries| !entries.any(is_other));
     if dir.exists() && !is_empty(dir).map_err(|e| format!("{}: {e}", dir.display()))? {
-        return Err(format!("{} is not empty: name a directory that is, or that is not there yet", dir.display()));
+        return Err(format!("{} is not empty: choose an empty or new directory", dir.display()));
     }
     let mut backup = Backup::open(&args.file)?;
     if let Some(name) = &backup.manifest.database {
         return Err(format!(
-            "{} holds only the database {name}: restore it into a running cluster: curl -X POST \
+            "{} contains only the database {name}: restore it into a running cluster: curl -X POST \
              'http://<node>/api/restore/upload?db={name}' --data-binary @{}",
             args.file.display(),
             crate::sys::fatal::shell_word(&args.file.display().to_string())
@@ -172,7 +175,7 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     }
     let users = match &args.users_key {
         Some(key) => {
-            let none = || format!("{} holds no users: leave --users-key out", args.file.display());
+            let none = || format!("{} contains no users: omit --users-key", args.file.display());
             Some(backup.users(key)?.ok_or_else(none)?)
         }
         None => None,
@@ -197,16 +200,17 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;
     crate::sys::files::keep_all(&workshop).and_then(|()| move_in(&workshop, dir)).map_err(failed)?;
     crate::sys::stdio::say!(
-        "{} holds a new cluster with one member: {} documents as they were at revision {}\n\
-         next: start the node with --data-dir {}, {}; for a cluster also with --distributed, and register other nodes on empty data directories",
+        "{} now contains a new cluster with one member: {} documents at revision {}\nnext: start the node with \
+         --data-dir {} and {}; to add nodes, also pass --distributed and register nodes with empty data directories",
         dir.display(),
         backup.manifest.documents,
         backup.manifest.rev,
         crate::sys::fatal::shell_word(&dir.display().to_string()),
         match (known, backup.manifest.users) {
-            (Some(true), Some(count)) => format!("log in as before: it has {count} users"),
-            (Some(false), _) => "set a password for admin: no user of the backup is one".to_owned(),
-            (None, Some(count)) => format!("set a password for admin (the {count} users come with --users-key)"),
+            (Some(true), Some(count)) => format!("log in as before ({count} users were restored)"),
+            (Some(false), _) => "set a password for admin (the backup has no administrator)".to_owned(),
+            (None, Some(count)) =>
+                format!("set a password for admin (--users-key would restore the backup's {count} users)"),
             (_, None) => "set a password for admin".to_owned(),
         }
     );

@@ -25,19 +25,19 @@ pub const RESTORE_ADVICE: &str = "restore the data directory from a copy, or cre
 /// What to recover.
 #[derive(Debug, Clone, Args)]
 pub struct RecoverArgs {
-    /// The data directories that are left of one cluster; its nodes do not run
+    /// The surviving data directories of one cluster; stop their nodes first
     #[arg(value_name = "DIR", required_unless_present = "apply")]
     pub dirs: Vec<PathBuf>,
-    /// Only show what each directory holds and which one is the best (the default)
+    /// Compare the directories and name the best candidate, without changing them (the default)
     #[arg(long, conflicts_with = "apply")]
     pub plan: bool,
-    /// Make this directory, the best of those given, that of a new cluster with one member
+    /// Turn this directory, which must be the best candidate, into a new single-node cluster
     #[arg(long, value_name = "DIR")]
     pub apply: Option<PathBuf>,
-    /// With --apply: take this directory though another one has a newer log; what only that one has is lost
+    /// With --apply: use the directory even if another has a newer log; the newer entries are lost
     #[arg(long, requires = "apply")]
     pub though_not_the_best: bool,
-    /// With --apply: go on with what can be read of a damaged log; what stands behind the damage is lost
+    /// With --apply: use the readable part of a corrupt log; entries after the corruption are lost
     #[arg(long, requires = "apply")]
     pub accept_loss: bool,
 }

@@ -44,7 +44,7 @@ impl Candidate {
         let dir = DataDir::take(path)?;
         let identity = existing_identity(&dir)?;
         let membership = identity.membership.clone().ok_or_else(|| {
-            format!("{} belongs to no cluster: its node was never registered, so it holds no data", path.display())
+            format!("{} belongs to no cluster: its node was never registered, so it contains no data", path.display())
         })?;
         let log = dir.join("log");
         let survey = Survey::of(&log, true).map_err(|e| format!("{} cannot be read: {e}", log.display()))?;
@@ -62,7 +62,7 @@ impl Candidate {
         };
         let contradicts = contradiction.is_some();
         let damage = survey.damage().or(contradiction.filter(|_| !has_arrived));
-        let is_gone = || survey.is_pristine.then(|| format!("the raft log in {} is gone", log.display()));
+        let is_gone = || survey.is_pristine.then(|| format!("the Raft log in {} is missing", log.display()));
         Ok(Candidate {
             log_damage: damage.or_else(is_gone),
             contradicts,
@@ -93,7 +93,7 @@ impl Candidate {
         };
         let next = store.state().applied().index.map_or(0, |index| index + 1);
         let first = self.survey.first_index();
-        (next < first).then(|| format!("the state ends before index {next} and the log begins at {first}"))
+        (next < first).then(|| format!("the state ends before index {next}, but the log begins at {first}"))
     }
 
     /// Whether the state can be built from the log alone.
@@ -126,7 +126,10 @@ impl Candidate {
 /// The identity in the directory; one is never made here.
 fn existing_identity(dir: &DataDir) -> Result<Identity, String> {
     if !path(dir.path()).exists() {
-        return Err(format!("{} is missing: without it the directory belongs to nobody", path(dir.path()).display()));
+        return Err(format!(
+            "{} is missing, so the directory's node and cluster are unknown",
+            path(dir.path()).display()
+        ));
     }
     let read = Identity::load_or_create(dir.path(), None);
     read.map_err(|e| FatalError::new(Kind::of(&e), e.to_string()).told(dir.path()))
@@ -144,7 +147,7 @@ pub(super) fn read_all(dirs: &[PathBuf]) -> Result<Vec<Candidate>, String> {
     for dir in dirs {
         let real = dir.canonicalize().unwrap_or_else(|_| dir.clone());
         if seen.contains(&real) {
-            return Err(format!("{} is named twice: name each directory once", dir.display()));
+            return Err(format!("{} is given twice: pass each directory once", dir.display()));
         }
         seen.push(real);
     }
@@ -153,7 +156,7 @@ pub(super) fn read_all(dirs: &[PathBuf]) -> Result<Vec<Candidate>, String> {
         Some((first, candidates.iter().find(|c| c.membership.cluster_id != first.membership.cluster_id)?))
     }) {
         return Err(format!(
-            "{} belongs to cluster {} and {} to cluster {}: name directories of one cluster",
+            "{} belongs to cluster {} and {} to cluster {}: pass directories of one cluster",
             first.dir.path().display(),
             first.membership.cluster_id,
             other.dir.path().display(),
@@ -176,7 +179,7 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
     let candidates = read_all(dirs)?;
     let mut table = comfy_table::Table::new();
     table.load_style(comfy_table::presets::UTF8_FULL_CONDENSED);
-    table.set_header(["directory", "node", "raft id", "log ends at", "committed for certain", "in doubt", "whole"]);
+    table.set_header(["directory", "node", "raft id", "log ends at", "known committed", "in doubt", "intact"]);
     let or_nothing = |at: Option<Position>| at.map_or_else(|| "nothing".to_owned(), |at| at.to_string());
     for candidate in &candidates {
         let (documents, others) = candidate.doubtful();
@@ -200,7 +203,7 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
             continue;
         }
         crate::sys::stdio::say!(
-            "{}: in doubt are {} documents, which --apply keeps as they are here:",
+            "{}: {} documents have writes in doubt, which --apply keeps:",
             candidate.identity.name,
             documents.len()
         );
@@ -213,9 +216,12 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
         }
     }
     let Some(best) = best(&candidates) else {
-        return Err("none of these directories is whole: jettra-server repair --data-dir <DIR> corrects single flipped bits; \
-                    --apply <DIR> --accept-loss continues with a damaged log; a damaged state needs a backup (jettra-server restore)"
-            .to_owned());
+        return Err(
+            "none of these directories is intact: jettra-server repair --data-dir <DIR> corrects single flipped \
+             bits; --apply <DIR> --accept-loss continues with a corrupt log; a corrupt state needs a backup \
+             (jettra-server restore)"
+                .to_owned(),
+        );
     };
     let others: String = candidates
         .iter()
@@ -224,9 +230,9 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
         .collect();
     let dir = crate::sys::fatal::shell_word(&best.dir.path().display().to_string());
     crate::sys::stdio::say!(
-        "the best is {dir}: its log ends at the highest term and index, so it holds every acknowledged write that any of \
-         these directories holds. What only the lost nodes held is in none of them.\nnothing was changed. To go on with it:\n  \
-         jettra-server recover --apply {dir}{others}"
+        "the best candidate is {dir}: its log ends at the highest term and index, so it contains every acknowledged \
+         write found in any of these directories. Writes that only the lost nodes had cannot be recovered.\nNothing \
+         was changed. To recover from it, run:\n  jettra-server recover --apply {dir}{others}"
     );
     Ok(())
 }

@@ -36,7 +36,7 @@ fn note_path(dir: &Path) -> PathBuf {
 pub fn unfinished(dir: &Path) -> Option<String> {
     note_path(dir).exists().then(|| {
         format!(
-            "the recovery of {} was cut off in the middle: finish it with jettra-server recover --apply {}",
+            "the recovery of {} was interrupted: finish it with jettra-server recover --apply {}",
             dir.display(),
             fatal::shell_word(&dir.display().to_string())
         )

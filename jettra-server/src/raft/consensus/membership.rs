@@ -57,10 +57,10 @@ impl Consensus {
             return;
         }
         TAKES_OVER.tell(|times| {
-            tracing::warn!(times, "this node is paused, and only it can be elected: it takes over for a moment");
+            tracing::warn!(times, "this node is paused but is the only electable node: taking leadership temporarily");
         });
         if let Err(e) = self.raft.trigger().elect(true).await {
-            tracing::warn!(error = %e, "no election was begun");
+            tracing::warn!(error = %e, "failed to start an election");
         }
     }
 
@@ -120,12 +120,12 @@ impl Consensus {
         + 'static,
     ) -> Result<()> {
         let changed = tokio::time::timeout(limit, tokio::spawn(change)).await;
-        let changed = changed.map_err(|_| Error::in_doubt("no majority confirmed the change of membership in time"))?;
-        match changed.map_err(|_| Error::in_doubt("the task that waited for it has ended: see the log"))? {
+        let changed = changed.map_err(|_| Error::in_doubt("no majority confirmed the membership change in time"))?;
+        match changed.map_err(|_| Error::in_doubt("the membership task failed: see the node's log"))? {
             Ok(_) => Ok(()),
             Err(e) => {
                 self.not_leader(e)?;
-                Err(Error::no_leader("leadership was lost during the change of membership: try again"))
+                Err(Error::no_leader("leadership was lost during the membership change: try again"))
             }
         }
     }
@@ -134,7 +134,7 @@ impl Consensus {
     /// Returns whether it happened.
     pub async fn transfer(&self, target: u64, limit: Duration) -> bool {
         if let Err(e) = self.raft.trigger().transfer_leader(target).await {
-            tracing::warn!(error = %e, target, "leadership could not be handed over");
+            tracing::warn!(error = %e, target, "leadership transfer failed");
             return false;
         }
         let deadline = Instant::now() + limit;

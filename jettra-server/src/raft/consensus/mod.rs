@@ -266,13 +266,13 @@ impl Consensus {
     /// Stops Raft and waits until its tasks have ended.
     pub async fn shutdown(&self) {
         if let Err(e) = self.raft.shutdown().await {
-            tracing::warn!(error = %e, "raft did not stop cleanly");
+            tracing::warn!(error = %e, "Raft did not stop cleanly");
         }
         let log = self.log.clone();
         match tokio::task::spawn_blocking(move || log.write_mark()).await {
             Ok(Ok(())) => {}
-            Ok(Err(e)) => tracing::warn!(error = %e, "the log's mark could not be written"),
-            Err(e) => tracing::warn!(error = %e, "the log's mark could not be written"),
+            Ok(Err(e)) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),
+            Err(e) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),
         }
     }
 }

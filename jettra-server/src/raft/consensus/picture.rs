@@ -111,8 +111,8 @@ impl Consensus {
         self.failure().or_else(|| self.log.unread()).unwrap_or_else(|| {
             // Whoever waits for Raft asks, and there may be thousands.
             static TOLD: Once = Once::new();
-            TOLD.call_once(|| tracing::error!(error = %e, "raft has stopped"));
-            FatalError::other("raft has stopped, the log says why")
+            TOLD.call_once(|| tracing::error!(error = %e, "Raft has stopped"));
+            FatalError::other("Raft has stopped: see the node's log")
         })
     }
 

@@ -48,11 +48,11 @@ impl Consensus {
     /// nothing was proposed.
     pub async fn propose(&self, command: Bytes, limit: Duration) -> Result<std::result::Result<Committed, NotLeader>> {
         if command.len() > limits::COMMAND {
-            return Err(Error::too_large("this is too much for one step: do it in parts"));
+            return Err(Error::too_large("the request is too large for one log entry: split it into smaller requests"));
         }
         let size = u32::try_from(command.len().div_ceil(KIB)).unwrap_or(u32::MAX);
         let Ok(room) = self.in_flight.clone().try_acquire_many_owned(size) else {
-            return Err(Error::busy("too many bytes of writes are under way: try again in a moment"));
+            return Err(Error::busy("too many bytes of writes are in flight: try again in a moment"));
         };
         let (responder, answer) = ProgressResponder::complete_only();
         let mut under_way = UnderWay(Some((answer, room)));
@@ -89,7 +89,7 @@ impl Consensus {
             Ok(linearizer) => Ok(Ok(linearizer.read_log_id().index())),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(f))) => Ok(Err(f.into())),
             Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(e))) => Err(Error::no_leader(format!(
-                "no majority confirmed the leader: {} of {} voters did: see GET /api/cluster, and try again",
+                "no majority confirmed the leader, only {} of {} voters: see GET /api/cluster, and try again",
                 e.got.len(),
                 self.picture().voters().len()
             ))),
@@ -109,12 +109,12 @@ impl Consensus {
         match e {
             RaftError::APIError(ClientWriteError::ForwardToLeader(f)) => Ok(f.into()),
             RaftError::APIError(ClientWriteError::ChangeMembershipError(e)) => {
-                tracing::info!(error = %e, "raft refused a change of membership");
+                tracing::info!(error = %e, "Raft rejected a membership change");
                 let why = match e {
-                    ChangeMembershipError::InProgress(_) => "another change of it is under way",
-                    ChangeMembershipError::EmptyMembership(_) => "nobody would be left who votes",
-                    ChangeMembershipError::LearnerNotFound(_) => "the node is no member",
-                    _ => "the leader has only just been elected, or others change it too",
+                    ChangeMembershipError::InProgress(_) => "another membership change is in progress",
+                    ChangeMembershipError::EmptyMembership(_) => "no voter would remain",
+                    ChangeMembershipError::LearnerNotFound(_) => "the node is not a member",
+                    _ => "the leader was only just elected, or a concurrent change conflicts",
                 };
                 Err(Error::conflict(format!(
                     "the membership cannot change now: {why}: see GET /api/cluster, and try again"
@@ -124,8 +124,8 @@ impl Consensus {
                 Err(Error::in_doubt("another node was elected before a majority had confirmed it"))
             }
             RaftError::APIError(ClientWriteError::PreconditionFailed(e)) => {
-                tracing::error!(error = %e, "raft refused a write for a condition that nobody has set");
-                Err(Error::internal("a write was refused for a condition that nobody has set"))
+                tracing::error!(error = %e, "Raft rejected a write because of an unexpected precondition");
+                Err(Error::internal("the write was rejected because of an unexpected precondition"))
             }
             RaftError::Fatal(e) => Err(Error::in_doubt(&format!("the leader has stopped: {}", self.fault(&e)))),
         }
@@ -158,5 +158,5 @@ impl<R: Future + Send + Unpin + 'static> Drop for UnderWay<R> {
 }
 
 fn halted(why: &FatalError) -> Error {
-    Error::unavailable(format!("this node has stopped ({why}): see its log, and ask another node"))
+    Error::unavailable(format!("this node has stopped ({why}): see its log, and use another node"))
 }

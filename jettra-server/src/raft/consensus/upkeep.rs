@@ -73,7 +73,7 @@ impl Consensus {
             return;
         }
         if let Err(e) = self.raft.trigger().purge_log(upto).await {
-            return tracing::warn!(error = %e, "the log was not purged: raft has stopped");
+            return tracing::warn!(error = %e, "the log was not purged: Raft has stopped");
         }
         // openraft postpones the whole purge while a follower streams from before this point, and a stream ends only
         // with an error. This fails those streams.
@@ -100,7 +100,7 @@ impl Consensus {
     /// Makes a durable point, up to which the log may be purged.
     pub async fn durable_point(&self) {
         if let Err(e) = self.raft.trigger().snapshot().await {
-            tracing::warn!(error = %e, "no durable point: raft has stopped");
+            tracing::warn!(error = %e, "checkpoint skipped: Raft has stopped");
         }
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer, AnswerOrHalt> {
                     continue;
                 }
                 let id = keys::entry_id(place, lives.id_length);
-                let id = id.ok_or_else(|| Halt::damage("the id of an index entry"))?;
+                let id = id.ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
                 let mut claims = Claims::default();
                 // A corrected entry counts as a deletion, so that the work of one command stays limited.
                 let size = match reprieve(stage, collection, due, id)? {

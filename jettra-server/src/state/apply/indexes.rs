@@ -413,7 +413,7 @@ fn next_documents(stage: &Stage<'_>, collection: CollectionId, after: &str) -> R
         let Some((last, _)) = chunk.last() else { return Ok((documents, None)) };
         from = Bound::Excluded(last.clone());
         for (key, value) in &chunk {
-            let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document's key"))?.to_owned();
+            let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document key is invalid"))?.to_owned();
             let envelope = Envelope::decode(value)?;
             if envelope.is_expired(stage.now_ms()) {
                 continue;

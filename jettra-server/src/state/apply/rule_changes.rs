@@ -99,7 +99,7 @@ pub(super) fn take_up(stage: &mut Stage<'_>) -> Result<()> {
             let Some((last, _)) = chunk.last() else { break };
             from = Bound::Excluded(last.clone());
             for (key, value) in &chunk {
-                let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document's key"))?;
+                let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document key is invalid"))?;
                 if let Some(rules) = Envelope::decode(value)?.body().and_then(|body| Rules::parse(body).ok()) {
                     all.entry(collection).or_default().insert(id.to_owned(), Arc::new(rules));
                 }

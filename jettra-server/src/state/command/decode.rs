@@ -41,7 +41,7 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
     let record = Record::read(bytes, bytes)?;
     match record.number("v")? {
         COMMAND_FORMAT => {}
-        other => return Err(CommandError(format!("the command has the format {other}"))),
+        other => return Err(CommandError(format!("unsupported command format {other}"))),
     }
     let time_ms = record.find("time").map(|_| record.number("time")).transpose()?;
     let request = match record.find("request") {
@@ -56,7 +56,7 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
 }
 
 fn index_by(text: &str) -> Result<IndexBy> {
-    IndexBy::parse(text).ok_or_else(|| CommandError(format!("an index is called by no {text:?}")))
+    IndexBy::parse(text).ok_or_else(|| CommandError(format!("unknown index selector {text:?}")))
 }
 
 fn search(record: &Record<'_>, since: u64) -> Result<Search> {
@@ -77,7 +77,7 @@ fn token_key(record: &Record<'_>) -> Result<Vec<u8>> {
 }
 
 fn user_role(text: &str) -> Result<UserRole> {
-    UserRole::parse(text).ok_or_else(|| CommandError(format!("there is no role {text:?}")))
+    UserRole::parse(text).ok_or_else(|| CommandError(format!("unknown role {text:?}")))
 }
 
 fn by(record: &Record<'_>) -> Result<By> {
@@ -280,7 +280,7 @@ impl<'a> Record<'a> {
     }
 
     fn text(&self, name: &str) -> Result<Cow<'a, str>> {
-        unquote(self.get(name)?).ok_or_else(|| CommandError(format!("its field {name:?} is no text")))
+        unquote(self.get(name)?).ok_or_else(|| CommandError(format!("its field {name:?} is not a string")))
     }
 
     fn optional_text(&self, name: &str) -> Result<Option<String>> {
@@ -288,7 +288,7 @@ impl<'a> Record<'a> {
     }
 
     fn number(&self, name: &str) -> Result<u64> {
-        parse_u64(self.get(name)?).ok_or_else(|| CommandError(format!("its field {name:?} is no number")))
+        parse_u64(self.get(name)?).ok_or_else(|| CommandError(format!("its field {name:?} is not a number")))
     }
 
     fn optional_number(&self, name: &str) -> Result<Option<u64>> {

@@ -110,7 +110,7 @@ impl Command {
         }
         Command::decode(encoded)
             .map(drop)
-            .map_err(|e| Error::bad_request(format!("this cannot be kept in the log: {e}")))
+            .map_err(|e| Error::bad_request(format!("the request cannot be stored in the log: {e}")))
     }
 
     /// The form in the log, with the leader's time.

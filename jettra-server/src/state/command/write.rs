@@ -118,7 +118,7 @@ impl std::str::FromStr for Version {
         let number = |text: &str| parse_u64(text.as_bytes());
         let parts = text.split_once('_').and_then(|(time, rev)| Some((number(time)?, number(rev)?)));
         let (time_ms, rev) = parts.ok_or_else(|| {
-            Error::not_found(format!("{} is no version; take one of those that GET /api/versions lists", shown(text)))
+            Error::not_found(format!("{} is not a valid version: use one that GET /api/versions lists", shown(text)))
         })?;
         Ok(Version { time_ms, rev })
     }

@@ -251,5 +251,5 @@ pub fn parse_id(text: &str) -> Option<u64> {
 }
 
 fn broken_name(error: crate::error::Error) -> Halt {
-    Halt::damage(format!("the catalog holds a broken name: {}", error.message()))
+    Halt::damage(format!("the catalog contains an invalid name: {}", error.message()))
 }

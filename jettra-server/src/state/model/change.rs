@@ -194,5 +194,5 @@ impl Changed {
 pub fn position_of(key: &[u8]) -> Result<Position, Halt> {
     let n = key.get(9..13).and_then(|n| n.try_into().ok()).map(u32::from_be_bytes);
     let position = keys::number(key, 1).zip(n).map(|(rev, n)| Position { rev, n });
-    position.ok_or_else(|| Halt::damage(format!("the key of a change {key:?}")))
+    position.ok_or_else(|| Halt::damage(format!("the change key {key:?} is invalid")))
 }

@@ -98,9 +98,12 @@ impl Envelope {
 
     /// Reads the stored form.
     pub fn decode(bytes: &Bytes) -> Result<Envelope, Halt> {
-        let broken = || Halt::damage("a document's envelope is broken");
+        let broken = || Halt::damage("a document's envelope is invalid");
         if bytes.first() != Some(&FORMAT) {
-            return Err(Halt::damage(format!("a document's envelope has the format {}", bytes.first().unwrap_or(&0))));
+            return Err(Halt::damage(format!(
+                "a document's envelope has the unknown format {}",
+                bytes.first().unwrap_or(&0)
+            )));
         }
         let long = |at: usize| -> Result<u64, Halt> {
             let field = bytes.get(at..).and_then(<[u8]>::first_chunk).ok_or_else(broken)?;
@@ -112,7 +115,7 @@ impl Envelope {
         let content = match bytes[1] {
             0 => Content::Live(bytes.slice(HEAD..)),
             TOMBSTONE => Content::Tombstone { expires_ms: long(HEAD)? },
-            flags => return Err(Halt::damage(format!("a document's envelope has the flags {flags}"))),
+            flags => return Err(Halt::damage(format!("a document's envelope has the unknown flags {flags}"))),
         };
         Ok(Envelope { rev, time_ms, created, kept, content })
     }

@@ -11,7 +11,7 @@ pub enum Halt {
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The store holds what this version never writes.
-    #[error("the state is damaged: {what}")]
+    #[error("the state is corrupt: {what}")]
     Damage {
         /// Which record, and what is wrong with it.
         what: String,
@@ -31,7 +31,7 @@ pub enum Halt {
         what: String,
     },
     /// The caller broke a rule of the state, such as applying an entry twice.
-    #[error("the state was misused: {what}")]
+    #[error("internal error in the state machine: {what}")]
     Misuse {
         /// Which rule.
         what: String,

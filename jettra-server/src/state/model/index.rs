@@ -90,7 +90,7 @@ impl Index {
         due: Option<&str>,
     ) -> Result<Index, Halt> {
         let broken = |what: &str| Halt::damage(format!("the catalog's index {}: {what}", id_text(id.0)));
-        let number = |text: &str| parse_id(text).map(CollectionId).ok_or_else(|| broken("its numbers"));
+        let number = |text: &str| parse_id(text).map(CollectionId).ok_or_else(|| broken("an id is invalid"));
         let definition = IndexDefinition::parse(definition.as_bytes()).map_err(|error| broken(error.message()))?;
         let due = due.map(number).transpose()?;
         Ok(Index { id, collection: number(collection)?, definition: Arc::new(definition), state, is_multikey, due })
@@ -130,7 +130,7 @@ impl Lives {
 
     /// Reads the stored form.
     pub fn decode(bytes: &[u8]) -> Result<Lives, Halt> {
-        let broken = || Halt::damage("an index entry is broken");
+        let broken = || Halt::damage("an index entry is invalid");
         let (length, spans) = bytes.split_first_chunk().ok_or_else(broken)?;
         let (spans, rest) = spans.as_chunks::<16>();
         if spans.is_empty() || !rest.is_empty() {

@@ -152,16 +152,18 @@ impl Settings {
             }
             let Some((_, least, most)) = BOUNDS.iter().find(|(known, ..)| known == name) else {
                 let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();
-                let message = format!("there is no setting {}: there are {}", shown(name), names.join(", "));
+                let message = format!("unknown setting {}: the settings are {}", shown(name), names.join(", "));
                 return Err(Error::bad_request(message));
             };
             if !value.as_u64().is_some_and(|value| (*least..=*most).contains(&value)) {
                 let value = shown(&value.to_string()).to_string();
-                return Err(Error::bad_request(format!("{name}: {value} is no number from {least} to {most}")));
+                return Err(Error::bad_request(format!("{name}: {value} is not an integer from {least} to {most}")));
             }
             if name == BACKUP_EVERY && value.as_u64().is_some_and(|ms| (1..LEAST_BACKUP_MS).contains(&ms)) {
-                let message =
-                    format!("{name}: there are {LEAST_BACKUP_MS} ms or more between backups; 0: none are made");
+                let message = format!(
+                    "{name}: the interval must be at least {LEAST_BACKUP_MS} ms, or 0 to disable scheduled \
+                         backups"
+                );
                 return Err(Error::bad_request(message));
             }
         }
@@ -204,7 +206,9 @@ fn check_place(place: &Value) -> Result<()> {
         return Ok(());
     }
     let place = shown(&place.to_string()).to_string();
-    Err(Error::bad_request(format!("{BACKUP_TO}: {place} is no bucket, such as \"s3://bucket/folder\"; \"\": none")))
+    Err(Error::bad_request(format!(
+        "{BACKUP_TO}: {place} is not a bucket URL: use \"s3://bucket/folder\", or \"\" to disable copies"
+    )))
 }
 
 /// Whom the users in backups are for: the holder of a key, or nobody.
@@ -212,7 +216,7 @@ fn check_key(key: &Value) -> Result<()> {
     let why = match key.as_str() {
         Some("") => return Ok(()),
         Some(key) => age_key::recipient(key).err(),
-        None => Some("a public key, or \"\": backups have no users".to_owned()),
+        None => Some("expected a public key, or \"\" to omit users from backups".to_owned()),
     };
     why.map_or(Ok(()), |why| Err(Error::bad_request(format!("{BACKUP_USERS}: {}: {why}", shown(&key.to_string())))))
 }

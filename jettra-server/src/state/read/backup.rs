@@ -154,7 +154,7 @@ impl Saved {
         let Some(body) = Envelope::decode(value)?.into_body() else { return Ok(()) };
         match json::compact(&body) {
             Ok(compact) if compact.len() == body.len() && json::is_object(&body) => Ok(()),
-            _ => Err(Halt::damage(format!("the backup's document at {key:?} is not JSON as it is stored"))),
+            _ => Err(Halt::damage(format!("the backup's document at {key:?} is not valid compact JSON"))),
         }
     }
 
@@ -166,7 +166,7 @@ impl Saved {
         if key.first() != Some(&keys::CURRENT) {
             return Ok(Saved::Other);
         }
-        let broken = || Halt::damage(format!("the record at {key:?}"));
+        let broken = || Halt::damage(format!("the record at {key:?} is invalid"));
         let collection = keys::collection(key).ok_or_else(broken)?;
         let id = keys::current_id(key).ok_or_else(broken)?;
         let state = Envelope::decode(value)?;

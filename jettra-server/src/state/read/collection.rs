@@ -139,8 +139,8 @@ impl CollectionView {
                 if !lives.was_there(rev) {
                     return Ok(None);
                 }
-                let id =
-                    keys::entry_id(&place, lives.id_length).ok_or_else(|| Halt::damage("the id of an index entry"))?;
+                let id = keys::entry_id(&place, lives.id_length)
+                    .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
                 let key = place.slice(keys::ENTRY_KEY..place.len() - id.len());
                 Ok(Some((key, id.to_owned())))
             };

@@ -190,7 +190,7 @@ impl DocScan {
         let (collection, pair) = (*collection, scan.next()?);
         let read = || -> Result<Option<Doc>, Halt> {
             let (key, value) = pair?;
-            let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document's key"))?;
+            let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document key is invalid"))?;
             let newest = Envelope::decode(&value)?;
             let state = if newest.rev <= self.pin.rev() {
                 newest
@@ -200,7 +200,7 @@ impl DocScan {
                     None => return Ok(None),
                 }
             };
-            let id = DocumentId::parse(id).map_err(|_| Halt::damage("a document's id"))?;
+            let id = DocumentId::parse(id).map_err(|_| Halt::damage("a document id is invalid"))?;
             Ok(doc(id, state))
         };
         Some(read())

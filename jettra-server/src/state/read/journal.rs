@@ -44,6 +44,6 @@ impl State {
     pub fn newest_events(&self, most: usize) -> Result<Vec<ClusterEvent>, Halt> {
         let mut events = self.events(0, Order::Descending, 0, most)?;
         events.reverse();
-        events.iter().map(|body| system::parse(body, "an event of the journal")).collect()
+        events.iter().map(|body| system::parse(body, "an entry of the cluster event log")).collect()
     }
 }

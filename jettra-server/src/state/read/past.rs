@@ -89,7 +89,8 @@ impl Past {
     pub fn note(&mut self, key: &Bytes, value: &Bytes, wanted: &Wanted) -> Result<(), Halt> {
         if self.written.len() + self.deleted.len() >= MOST {
             let what = format!(
-                "more than {MOST} documents were written since the moment: restore one collection alone (col), or take an earlier backup"
+                "more than {MOST} documents were written since the restore point: restore one collection at a time \
+                 (col), or use an earlier backup"
             );
             return Err(Halt::Misuse { what });
         }
@@ -189,7 +190,7 @@ impl Past {
 
 /// Which document a record is a state of, if it is one.
 fn document(key: &Bytes) -> Result<Option<(CollectionId, &str)>, Halt> {
-    let broken = || Halt::damage(format!("the record at {key:?}"));
+    let broken = || Halt::damage(format!("the record at {key:?} is invalid"));
     Ok(match key.first() {
         Some(&keys::CURRENT) => {
             Some((keys::collection(key).ok_or_else(broken)?, keys::current_id(key).ok_or_else(broken)?))

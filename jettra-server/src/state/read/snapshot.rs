@@ -112,7 +112,7 @@ impl Export {
     /// What a stored pair is at the pin; `None` where it was not there.
     fn at_pin(&mut self, key: Bytes, value: Bytes) -> Result<Option<Pair>, Halt> {
         let rev = self.pin.rev();
-        let broken = || Halt::damage(format!("the key {key:?}"));
+        let broken = || Halt::damage(format!("the key {key:?} is invalid"));
         let number = |offset| keys::number(&key, offset).ok_or_else(broken);
         let within = match key.first().copied() {
             Some(keys::GARBAGE) => number(1)? <= rev,
@@ -238,7 +238,7 @@ impl Tally {
     /// # Errors
     /// For what is no record of a snapshot.
     pub fn count(&mut self, key: &Bytes, value: &Bytes) -> Result<(), Halt> {
-        let broken = || Halt::damage(format!("the snapshot's record at {key:?}"));
+        let broken = || Halt::damage(format!("the snapshot's record at {key:?} is invalid"));
         match key.first().copied() {
             Some(keys::STATS) => {
                 let collection = keys::collection(key).ok_or_else(broken)?;
@@ -273,7 +273,7 @@ impl Tally {
         }
         let differ = |id: &&CollectionId| self.stated.get(id) != self.counted.get(id);
         let first = self.stated.keys().chain(self.counted.keys()).find(differ).map(|id| id.0);
-        Err(Halt::damage(format!("the snapshot's digest of collection {first:?} does not hold")))
+        Err(Halt::damage(format!("the snapshot's digest of collection {first:?} does not match its documents")))
     }
 }
 
@@ -281,7 +281,7 @@ impl Importer {
     /// Starts to fill `store`, which must be empty.
     pub fn new(store: Arc<Store>) -> Result<Importer, Halt> {
         if store.scan(Bound::Unbounded, Bound::Unbounded).next().transpose()?.is_some() {
-            return Err(Halt::Misuse { what: "a snapshot is installed into a store that is not empty".to_owned() });
+            return Err(Halt::Misuse { what: "cannot install a snapshot into a store that is not empty".to_owned() });
         }
         Ok(Importer { store, batch: Batch::default(), volatile: 0, meta: Vec::new(), tally: Tally::default() })
     }
@@ -310,7 +310,7 @@ impl Importer {
     pub fn finish(mut self) -> Result<(), Halt> {
         self.tally.check()?;
         if self.meta.len() != 2 {
-            return Err(Halt::damage("the snapshot does not say what it is"));
+            return Err(Halt::damage("the snapshot's metadata is missing"));
         }
         self.store.apply(std::mem::take(&mut self.batch))?;
         for (key, value) in self.meta {

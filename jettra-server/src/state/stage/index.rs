@@ -71,8 +71,8 @@ impl Stage<'_> {
         let Some(end) = keys::after_prefix(&from) else { return Ok(None) };
         while let Some((place, value)) = self.first(&from, &end, crate::storage::Order::Ascending)? {
             let lives = Lives::decode(&value)?;
-            let holder =
-                keys::entry_id(&place, lives.id_length).ok_or_else(|| Halt::damage("the id of an index entry"))?;
+            let holder = keys::entry_id(&place, lives.id_length)
+                .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
             if lives.is_alive() && holder != id {
                 return Ok(Some(holder.to_owned()));
             }

@@ -90,7 +90,8 @@ impl Stage<'_> {
         loop {
             let from = keys::current(order, self.fronts.get(&order).map_or("", String::as_str));
             let Some((key, value)) = self.first(&from, &end, Order::Ascending)? else { return Ok(None) };
-            let id = keys::current_id(&key).ok_or_else(|| Halt::damage("the key of a queue's entry"))?.to_owned();
+            let id =
+                keys::current_id(&key).ok_or_else(|| Halt::damage("the key of a queue entry is invalid"))?.to_owned();
             let envelope = Envelope::decode(&value)?;
             match envelope.body() {
                 Some(body) => {

@@ -112,19 +112,19 @@ fn a_scrub_beside_writes_finds_nothing_wrong() {
 fn a_changed_byte_is_found_wherever_it_is() {
     type Damage = (&'static str, fn(&Replica, CollectionId));
     let cases: [Damage; 6] = [
-        ("no JSON", |replica, c| corrupt(replica, keys::current(c, "017"), |value| value[46] = b'x')),
-        ("come to", |replica, c| {
+        ("not JSON", |replica, c| corrupt(replica, keys::current(c, "017"), |value| value[46] = b'x')),
+        ("add up to", |replica, c| {
             corrupt(replica, keys::current(c, "017"), |value| {
                 *value.iter_mut().rfind(|byte| **byte == b'7').unwrap() = b'8'
             });
         }),
         ("cannot be read", |replica, c| corrupt(replica, keys::current(c, "017"), |value| value[0] ^= 1)),
-        ("come to", |replica, c| corrupt(replica, keys::stats(c), |value| value[31] ^= 1)),
+        ("add up to", |replica, c| corrupt(replica, keys::stats(c), |value| value[31] ^= 1)),
         ("cannot be read", |replica, c| {
             let old = replica.state.versions(&database("db"), &collection("c"), &doc_id("000")).unwrap()[0].rev;
             corrupt(replica, keys::history(c, "000", old), |value| value.truncate(20));
         }),
-        ("come to", |replica, c| {
+        ("add up to", |replica, c| {
             let mut batch = Batch::default();
             batch.delete(keys::current(c, "017"));
             replica.state.store().apply(batch).unwrap();
@@ -138,7 +138,7 @@ fn a_changed_byte_is_found_wherever_it_is() {
         assert!(scrub(&replica).unwrap() > 30);
         damage(&replica, collection_of(&replica));
         let halt = scrub(&replica).unwrap_err().to_string();
-        assert!(halt.contains("damaged") && halt.contains(want), "{want}: {halt}");
+        assert!(halt.contains("corrupt") && halt.contains(want), "{want}: {halt}");
     }
 }
 

@@ -120,7 +120,7 @@ impl Sweep<'_> {
         let store = self.store;
         for pair in store.scan(Bound::Excluded(from), Bound::Excluded(vec![space + 1])) {
             let (key, value) = pair?;
-            let broken = || Halt::damage(format!("the note of garbage at {key:?}"));
+            let broken = || Halt::damage(format!("the garbage collection record at {key:?} is invalid"));
             if self.is_over() || !is_due(&key).ok_or_else(broken)? {
                 break;
             }

@@ -109,7 +109,7 @@ impl State {
             let id = keys::current_id(key).ok_or_else(|| damaged("an id that is not UTF-8"))?;
             let envelope = Envelope::decode(value).map_err(|_| damaged("a document that cannot be read"))?;
             if let Some(body) = envelope.body() {
-                serde_json::from_slice::<IgnoredAny>(body).map_err(|_| damaged("a document that is no JSON"))?;
+                serde_json::from_slice::<IgnoredAny>(body).map_err(|_| damaged("a document that is not JSON"))?;
                 tracker.sum.add(id, envelope.rev, body);
                 self.scrub_keys(tracker.collection, id, body)?;
             }
@@ -125,7 +125,9 @@ impl State {
                 let entry = self.store().get(&keys::entry(index.id, &key, id))?;
                 if !entry.map(|entry| Lives::decode(&entry)).transpose()?.is_some_and(|lives| lives.is_alive()) {
                     let (name, col) = (&index.definition.name, self.collection_name(collection));
-                    return Err(Halt::damage(format!("the index {name} of {col} does not have the document {id:?}")));
+                    return Err(Halt::damage(format!(
+                        "the index {name} of {col} has no entry for the document {id:?}"
+                    )));
                 }
             }
         }
@@ -147,7 +149,7 @@ impl State {
         let said =
             |stats: Stats| format!("{} documents, {} bytes, digest {:032x}", stats.count, stats.bytes, stats.digest);
         Err(Halt::damage(format!(
-            "the documents of {} on disk come to {}, but what was written to {}",
+            "the documents of {} on disk add up to {}, but the recorded totals are {}",
             self.collection_name(tracker.collection),
             said(tracker.sum),
             said(recorded)

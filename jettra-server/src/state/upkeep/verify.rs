@@ -31,7 +31,7 @@ impl State {
             let (key, value) = pair?;
             found.records += 1;
             found.bytes += (key.len() + value.len()) as u64;
-            let broken = || Halt::damage(format!("the record at {key:?}"));
+            let broken = || Halt::damage(format!("the record at {key:?} is invalid"));
             match key.first().copied() {
                 Some(keys::CURRENT) => {
                     let collection = keys::collection(&key).ok_or_else(broken)?;
@@ -66,9 +66,7 @@ impl State {
         };
         let first = stated.keys().chain(counted.keys().filter(|id| existing.contains(id))).find(differs);
         match first {
-            Some(id) => {
-                Err(Halt::damage(format!("the documents of collection {id} are not those that its digest tells of")))
-            }
+            Some(id) => Err(Halt::damage(format!("the documents of collection {id} do not match its digest"))),
             None => Ok(found),
         }
     }

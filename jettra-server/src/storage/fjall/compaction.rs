@@ -105,7 +105,7 @@ impl Compaction {
         self.merger.works()?;
         if runs() >= MAX_RUNS {
             let kind = if fd_limit::has_room(FILES_BESIDE_RUNS) { Kind::DiskFull } else { Kind::ProcessFiles };
-            let what = format!("{} runs cannot be merged, and no more can be added", runs());
+            let what = format!("{} runs cannot be compacted, and no more can be added", runs());
             return Err(StorageError::of_kind(self.merger.tree.path(), kind, what));
         }
         Ok(writing)
@@ -178,7 +178,7 @@ impl Merger {
                     Ok(false) => break,
                     Err(_) if pace.has_stopped() => return,
                     Err(failure) => {
-                        tracing::error!(error = %failure, "what was written to the store could not be merged");
+                        tracing::error!(error = %failure, "compaction failed");
                         self.failure.lock().get_or_insert(failure);
                         return;
                     }
@@ -202,7 +202,7 @@ impl Merger {
         }
         let tree = self.tree.library();
         let (before, first_table) = (tree.current_version().id(), tree.next_table_id());
-        let merged = guarded(self.tree.path(), "merge", || {
+        let merged = guarded(self.tree.path(), "compaction", || {
             // Their product is the size of the first level, which stays.
             let size = TABLE * u64::from(RUNS / runs);
             let tables = Leveled::default().with_table_target_size(size).with_l0_threshold(runs);
@@ -231,7 +231,7 @@ impl Merger {
         let Some(chosen) = chosen.filter(|_| fd_limit::has_room(FILES_BESIDE_RUNS)) else { return Ok(false) };
         let output = Output { dir: &tree.dir, id: tree.new_table_id()?, pace: &tree.settings.pace };
         let runs = &tables.level_zero()[chosen.clone()];
-        let merged = match guarded(tree.path(), "merge", || rewrite::merge_runs(runs, &output)) {
+        let merged = match guarded(tree.path(), "compaction", || rewrite::merge_runs(runs, &output)) {
             Ok(merged) => merged,
             Err(e) => return self.give_up(e, &[output.id]),
         };
@@ -256,7 +256,7 @@ impl Merger {
         if !(error.is_shortage() && self.undo(tables).unwrap_or(false)) {
             return Err(self.failure.lock().get_or_insert(error).clone());
         }
-        tracing::warn!(why = %error.what, "a merge of the store was given up, and is made later");
+        tracing::warn!(why = %error.what, "compaction was aborted and will be retried");
         Ok(false)
     }
 

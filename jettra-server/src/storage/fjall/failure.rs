@@ -12,15 +12,17 @@ use crate::sys::supervise::panic_text;
 pub(super) fn of(path: &Path, doing: &str, error: &Error) -> StorageError {
     let what = match error {
         Error::Io(e) => return StorageError::of_kind(path, Kind::of(e), format!("{doing} failed: {e}")),
-        Error::ChecksumMismatch { .. } => "a block does not fit its checksum",
-        Error::Decompress(_) => "a block cannot be unpacked",
+        Error::ChecksumMismatch { .. } => "a block does not match its checksum",
+        Error::Decompress(_) => "a block cannot be decompressed",
         Error::InvalidVersion(_) => {
-            let what =
-                format!("{doing} failed: another version of the library wrote it: start the version that wrote it");
+            let what = format!(
+                "{doing} failed: the store was written by another version of the storage engine: start the \
+                     version that wrote it"
+            );
             return StorageError::of_kind(path, Kind::OtherVersion, what);
         }
-        Error::Unrecoverable => "files are missing or broken",
-        _ => "a file is not as it was written",
+        Error::Unrecoverable => "files are missing or corrupt",
+        _ => "a file is corrupt",
     };
     StorageError::damage(path, format!("{doing} failed: {what}"))
 }

@@ -43,7 +43,7 @@ impl Current {
             (rest == [0])
                 .then(|| Current { manifest: u64::from_le_bytes(*manifest), checksum: u128::from_le_bytes(*checksum) })
         });
-        parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "it is no pointer to a manifest"))
+        parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "invalid manifest pointer"))
     }
 }
 
@@ -61,7 +61,7 @@ pub(super) fn prepare(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> R
         return Ok(tree);
     }
     if marked.is_some() {
-        return Err(StorageError::damage(&tree, "the tree, to which a durable point wrote, is missing"));
+        return Err(StorageError::damage(&tree, "the tree is missing, although a checkpoint wrote to it"));
     }
     // Whatever a first start that was cut off has left.
     let failed = |e: io::Error| StorageError::io(&fresh, &e);
@@ -91,12 +91,12 @@ fn check(tree: &Path, marked: Option<u64>) -> Result<()> {
     let pointer = tree.join("current");
     let current = Current::read(tree).map_err(|e| StorageError::io(&pointer, &e))?;
     if marked.is_some_and(|marked| current.manifest < marked) {
-        return Err(StorageError::damage(&pointer, "it names an older manifest than the last durable point wrote"));
+        return Err(StorageError::damage(&pointer, "it refers to an older manifest than the last checkpoint wrote"));
     }
     let manifest = tree.join(format!("v{}", current.manifest));
     let bytes = patiently(|| fs::read(&manifest)).map_err(|e| StorageError::io(&manifest, &e))?;
     if xxh3_128(&bytes) != current.checksum {
-        return Err(StorageError::damage(&manifest, "it does not fit the checksum in `current`"));
+        return Err(StorageError::damage(&manifest, "it does not match the checksum in `current`"));
     }
     Ok(())
 }

@@ -167,9 +167,7 @@ impl Engine for FjallEngine {
             }
             // The library would write over the manifest in use: an attempt has failed behind its rename.
             if manifest::number(&self.tree.dir)? > tree.current_version().id() {
-                return Err(
-                    std::io::Error::other("an earlier write broke off at its very end: start the node again").into()
-                );
+                return Err(std::io::Error::other("an earlier write failed in its last step: restart the node").into());
             }
             ingestion.finish()
         })?;

@@ -167,7 +167,11 @@ pub(super) fn repair_run_count(path: &Path, dir: &Path, pace: &Pace) -> Result<(
     let failed = |e: std::io::Error| StorageError::io(dir, &e);
     let Some(mut levels) = manifest::overflowed_levels(dir).map_err(failed)? else { return Ok(()) };
     let Some(level_zero) = levels.first_mut() else { return Ok(()) };
-    tracing::warn!(path = %path.display(), runs = level_zero.len(), "the store has too many runs to be opened: merging them");
+    tracing::warn!(
+        path = %path.display(),
+        runs = level_zero.len(),
+        "the store has too many runs to be opened: compacting them"
+    );
     let (cache, descriptors) =
         (Arc::new(Cache::with_capacity_bytes(1 << 20)), Arc::new(DescriptorTable::new(OPEN_TABLES)));
     let open = |entry: &TableEntry| {
@@ -190,11 +194,14 @@ pub(super) fn repair_run_count(path: &Path, dir: &Path, pace: &Pace) -> Result<(
     while runs.len() >= MAX_RUNS {
         let sizes: Vec<u64> = runs.chunks(1).map(tables::bytes).collect();
         let Some(chosen) = choose_runs(&sizes, free_bytes(dir), true) else {
-            let what = format!("there is no space to merge its {} runs, which opening it requires", runs.len());
+            let what = format!(
+                "there is not enough disk space to compact its {} runs, which is required to open it",
+                runs.len()
+            );
             return Err(StorageError::of_kind(path, Kind::DiskFull, what));
         };
         id += 1;
-        let merged = guarded(path, "merge", || merge_runs(&runs[chosen.clone()], &Output { dir, id, pace }))?;
+        let merged = guarded(path, "compaction", || merge_runs(&runs[chosen.clone()], &Output { dir, id, pace }))?;
         let merged = merged.as_ref().map(open).transpose()?;
         runs.splice(chosen, merged.map(|table| vec![table]));
     }

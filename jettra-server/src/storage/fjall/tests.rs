@@ -120,7 +120,10 @@ fn a_write_fails_before_the_manifest_overflows() {
     let mut batch = Batch::default();
     batch.put(vec![0], Bytes::from_static(b"new"));
     let error = engine.write(&batch).unwrap_err();
-    assert!(error.kind == crate::sys::fatal::Kind::DiskFull && error.what.contains("runs cannot be merged"), "{error}");
+    assert!(
+        error.kind == crate::sys::fatal::Kind::DiskFull && error.what.contains("runs cannot be compacted"),
+        "{error}"
+    );
 
     manifests.iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
     engine.write(&batch).unwrap();

@@ -94,7 +94,7 @@ pub(super) fn check(store: &Path, tree: &Path) -> Result<(), StorageError> {
     let mark = Mark::load(store).map_err(|e| StorageError::io(&mark_path(store), &e))?;
     let files = Files::of(tree).map_err(failed(tree))?;
     let damaged = |path: &Path, at: u64| {
-        StorageError::damage(path, format!("it is damaged: the frame at byte {at} cannot be read"))
+        StorageError::damage(path, format!("the file is corrupt: the frame at byte {at} cannot be read"))
     };
     if let Some((_, path)) = &files.snapshot {
         let bytes = fs::read(path).map_err(failed(path))?;
@@ -121,7 +121,7 @@ pub(super) fn check(store: &Path, tree: &Path) -> Result<(), StorageError> {
         let metadata = tree.join("metadata");
         return Err(StorageError::damage(
             &metadata,
-            format!("log {:016x}, which a durable point wrote, is missing", mark.log),
+            format!("log {:016x}, which a checkpoint wrote, is missing", mark.log),
         ));
     }
     Ok(())

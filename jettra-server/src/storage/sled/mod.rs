@@ -235,7 +235,7 @@ impl SledEngine {
         let mut writes = ::sled::Batch::default();
         for (key, write) in piece {
             if key.first() == Some(&large::SPACE) {
-                return Err(io::Error::other("a key starts with the byte 255, which is the engine's own"));
+                return Err(io::Error::other("a key starts with the byte 255, which the engine reserves"));
             }
             let key = InlineArray::from(key);
             if replaces_large
@@ -258,7 +258,7 @@ impl SledEngine {
         for key in deleted {
             // Merges the leaf if it is empty now; changes nothing else.
             if tree.compare_and_swap(key, None::<&[u8]>, None::<&[u8]>)?.is_err() {
-                return Err(io::Error::other("a deleted key is still there"));
+                return Err(io::Error::other("a deleted key is still present"));
             }
         }
         Ok(())

@@ -16,7 +16,7 @@ const FEW_PIECES: u32 = 16;
 /// The value that `stored` stands for, put together where it is large. Where its pieces have gone because it was
 /// replaced meanwhile, the newer one; `None` where it was deleted.
 pub(super) fn whole(tree: &Tree, key: &[u8], stored: &InlineArray) -> io::Result<Option<Bytes>> {
-    let broken = || io::Error::new(io::ErrorKind::InvalidData, format!("the value of {key:?} is broken"));
+    let broken = || io::Error::new(io::ErrorKind::InvalidData, format!("the value of {key:?} is corrupt"));
     let mut stored = stored.clone();
     for _ in 0..READ_ATTEMPTS {
         let head = match large::decode(&stored).ok_or_else(broken)? {

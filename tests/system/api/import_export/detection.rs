@@ -225,13 +225,13 @@ async fn the_layout_is_detected_or_set() {
         ("", "name\nSmith, John\nDoe, Jane\n", "line 2"),
         ("", "a,b\n1,2,3\n4,5,6\n", "line 2"),
         ("", "a,a\n1,2\n", "twice"),
-        ("", "a,a.b\n1,2\n", "has members as well"),
+        ("", "a,a.b\n1,2\n", "and nested fields"),
         ("", "_id,,\na,,x\n", "column 3"),
         ("", "{\"a\":1,\"b\":2}\n", "format=json"),
         ("&delimiter=ab", "a\n1\n", "delimiter"),
         ("&encoding=klingon", "a\n1\n", "encoding"),
         ("&key=b", "a\n1\n", "no column"),
-        ("&types=a:date", "a\n1\n", "none of string"),
+        ("&types=a:date", "a\n1\n", "not one of string"),
     ] {
         importer.check_rejected(&format!("format=csv{parameters}"), file, remedy).await;
     }

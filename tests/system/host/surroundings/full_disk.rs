@@ -10,11 +10,15 @@ use crate::common::{LIMIT, Node, SmallDisk, eventually};
 #[track_caller]
 fn tells_of_the_disk(said: &str, dir: &Path) {
     assert!(
-        said.contains("is full") && said.contains(&dir.display().to_string()) && said.contains("make room"),
+        said.contains("is full") && said.contains(&dir.display().to_string()) && said.contains("free disk space"),
         "{said}"
     );
     assert!(
-        !said.contains("repair") && !said.contains("damage") && !said.contains("LogId") && !said.contains('{'),
+        !said.contains("repair")
+            && !said.contains("damage")
+            && !said.contains("corrupt")
+            && !said.contains("LogId")
+            && !said.contains('{'),
         "{said}"
     );
 }

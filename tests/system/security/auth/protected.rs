@@ -55,7 +55,7 @@ async fn until_a_password_is_set_only_this_machine_may_and_as_administrator() {
     // It would keep everybody out: the administrator would be none.
     let reader = json!({ "username": "admin", "password": PASSWORD });
     let refused = node.post("/api/users", reader).await.error("bad_request");
-    assert!(refused["message"].as_str().unwrap().contains("until there is an administrator"), "{refused}");
+    assert!(refused["message"].as_str().unwrap().contains("until the cluster has one"), "{refused}");
     node.get("/api/dbs").await.ok();
     node.post("/api/change-password", json!({ "newPassword": PASSWORD })).await.ok();
     let refused = ask(&node, "GET", "/api/dbs", None).await;
