@@ -169,7 +169,7 @@ async fn guesses_are_few_counted_and_told_and_members_get_in() {
     let counted =
         metrics.lines().find_map(|line| line.strip_prefix(r#"jettra_rpc_refused_total{reason="bad_proof"} "#));
     assert!(counted.unwrap().parse::<usize>().unwrap() >= guessed, "{metrics}");
-    let told = || node.log().lines().filter(|line| line.contains("cluster secret that is not this one")).count();
+    let told = || node.log().lines().filter(|line| line.contains("a different cluster secret")).count();
     assert!((1..=2).contains(&told()), "{}", node.log_tail(20));
 
     // A member that was removed is nobody any more, whatever it knows.
@@ -282,7 +282,7 @@ async fn a_stranger_does_not_fill_the_log() {
     })
     .await;
     let log = node.log();
-    let told = log[before..].lines().filter(|line| line.contains("strangers")).count();
+    let told = log[before..].lines().filter(|line| line.contains("unauthenticated node calls")).count();
     assert!((1..=3).contains(&told) && log.len() - before < 4096, "{}", &log[before..]);
 }
 
@@ -345,7 +345,10 @@ async fn what_nodes_refuse_each_other_is_never_the_clients_error() {
     {
         let answer = node.send(node.request(method, path).body("{}")).await;
         let error = answer.error("no_leader").to_string();
-        assert!(!["secret", "session", "raft id", "HMAC"].iter().any(|word| error.contains(word)), "{error}");
+        assert!(
+            !["secret", "session", "raft id", "Raft id", "HMAC"].iter().any(|word| error.contains(word)),
+            "{error}"
+        );
     }
 }
 

@@ -188,7 +188,7 @@ async fn backups_are_made_by_themselves_and_a_failure_is_told() {
     eventually(LIMIT, "the doctor says that no backup is made", async || {
         let told = node.get("/api/cluster/doctor").await.ok();
         let told = told["findings"].to_string();
-        if told.contains("could not make the backup") { Ok(()) } else { Err(told) }
+        if told.contains("failed to create a scheduled backup") { Ok(()) } else { Err(told) }
     })
     .await;
     for one in &cluster.nodes {
@@ -266,7 +266,7 @@ async fn one_collection_comes_back_beside_the_others() {
         let mut wanted = wanted;
         wanted["file"] = made["file"].clone();
         let error = two.post("/api/restore", wanted).await.error("not_found");
-        assert!(error["message"].as_str().unwrap().contains("it holds other"), "{error}");
+        assert!(error["message"].as_str().unwrap().contains("it contains other"), "{error}");
     }
     assert_eq!(two.get(&shown("twice", "c")).await.body, before);
     one.post("/api/backup?db=_system", "").await.error("bad_request");
@@ -377,8 +377,8 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
     refused(&made["file"], json!("yesterday"), "neither a revision nor a time").await;
     refused(&made["file"], json!(u64::MAX), "created after the restore point").await;
     refused(&made["file"], json!("2999-01-01T00:00:00Z"), "created after the restore point").await;
-    refused(&made["file"], json!("2020-01-01T00:00:00Z"), "after that moment").await;
-    refused(&made["file"], json!(1), "after that moment").await;
+    refused(&made["file"], json!("2020-01-01T00:00:00Z"), "after that point").await;
+    refused(&made["file"], json!(1), "after that point").await;
     let young = json!({ "file": made["file"], "db": "young", "at": time });
     node.post("/api/restore", young).await.error("not_found");
     assert_eq!(node.get("/api/count?db=young&col=c").await.ok()["count"], 1);

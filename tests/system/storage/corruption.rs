@@ -302,7 +302,7 @@ async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_o
     .await;
     cluster.nodes[VICTIM].kill();
     assert!(matches!(start(&mut cluster, VICTIM).await, Start::Serves));
-    assert!(cluster.nodes[VICTIM].log().contains("the state was fetched"));
+    assert!(cluster.nodes[VICTIM].log().contains("fetched the state"));
     let acknowledged = writers.stop().await;
     cluster.settled().await;
     Acknowledged::all_on_every_node(&acknowledged, &cluster).await;

@@ -166,7 +166,7 @@ async fn a_node_whose_fsyncs_take_half_a_second_starts_checkpoints_and_stops() {
     checkpoint_covers(&node, index).await;
     node.post(THINGS, json!({"_id": "last"})).await.ok();
     let (status, _) = node.stop_gracefully().await;
-    assert!(status.success() && !node.log().contains("not everything ended in time"), "{}", node.log_tail(10));
+    assert!(status.success() && !node.log().contains("shutdown timed out"), "{}", node.log_tail(10));
     std::fs::write(&delay, "0").unwrap();
     node.start().await;
     serves(&node, "last").await;

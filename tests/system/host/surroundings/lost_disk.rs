@@ -28,13 +28,13 @@ async fn a_first_node_that_has_lost_its_disk_begins_no_second_cluster() {
         let said = eventually(LIMIT, "the first node's doctor says what it is", async || {
             findings(first)
                 .await
-                .and_then(|said| if said.contains("counts it as its member") { Ok(said) } else { Err(said) })
+                .and_then(|said| if said.contains("counts it as the member") { Ok(said) } else { Err(said) })
         })
         .await;
         assert!(said.contains("deregister") && said.contains(&first.url()), "{said}");
         let write = first.post("/api/doc?db=t&col=c&timeout=2", json!({"_id": "new"})).await;
         assert_eq!(write.error_code(), "unavailable", "{}", write.shown());
-        assert_eq!(first.log().matches("beginning a new cluster").count(), 1, "{}", first.log());
+        assert_eq!(first.log().matches("bootstrapping a new cluster").count(), 1, "{}", first.log());
         eventually(LIMIT, "the others' doctor says who answers there", async || {
             findings(second)
                 .await
@@ -71,12 +71,12 @@ async fn a_second_cluster_takes_no_writes_once_the_first_one_calls_its_node() {
     .await;
     let message = refused.error("unavailable")["message"].as_str().unwrap().to_owned();
     let data = cluster.nodes[0].dir().join("data");
-    assert!(message.contains("takes no writes") && message.contains(data.to_str().unwrap()), "{message}");
+    assert!(message.contains("rejects writes") && message.contains(data.to_str().unwrap()), "{message}");
     let registered = cluster.nodes[0].post("/api/cluster/register", json!({"url": "http://localhost:1"})).await;
     assert_eq!(registered.error_code(), "unavailable", "{}", registered.shown());
     cluster.nodes[0].get("/api/doc?db=t&col=c&id=new").await.ok();
     let said = findings(&cluster.nodes[0]).await.unwrap();
-    assert!(said.contains("begun a cluster of its own"), "{said}");
+    assert!(said.contains("created its own cluster"), "{said}");
     eventually(LIMIT, "the others' doctor says so too, and they go on", async || {
         let said = findings(&cluster.nodes[1]).await?;
         if !said.contains("belongs to another cluster") {
