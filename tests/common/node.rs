@@ -201,6 +201,11 @@ impl Node {
         self.authorization = Some(header.into());
     }
 
+    /// The `Authorization` header that requests to this node carry.
+    pub fn authorization(&self) -> Option<&str> {
+        self.authorization.as_deref()
+    }
+
     /// Starts the process without waiting for anything.
     pub fn launch(&mut self) {
         let stderr = self.open_log().into();

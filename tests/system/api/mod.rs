@@ -10,6 +10,7 @@ mod indexes;
 mod openapi;
 mod queries;
 mod query_semantics;
+mod relay;
 mod requests;
 mod rules;
 mod serializability;

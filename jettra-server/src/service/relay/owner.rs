@@ -92,7 +92,7 @@ impl Owner {
     }
 
     pub(in crate::service) fn transaction_lost(&self) -> Error {
-        transaction::not_found(&self.transaction, &format!("it was lost when {} stopped", self.member.id))
+        transaction::not_found(&self.transaction, &format!("it ended with {}", self.member.id))
     }
 }
 
