@@ -49,6 +49,8 @@ pub const BULK: u64 = 7;
 pub const FAN_OUT: u64 = 7;
 /// From this level on, the result of `load` counts the documents that it replaced.
 pub const LOAD_COUNTS: u64 = 8;
+/// The level from which every member accepts the `transaction` call, which relays an operation to a transaction's owner.
+pub const TRANSACTION_RELAY: u64 = 8;
 /// The level from which on there are indexes.
 pub const INDEXES: u64 = 3;
 /// The level from which on a member may be a read replica.

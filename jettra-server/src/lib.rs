@@ -9,17 +9,18 @@
 //! - `limits`, `error`, [`feature`], [`planted`]: limits, the public error type, feature levels, injected bugs
 //! - `sys`: clock, files, signals, throttling and task supervision
 //! - `storage`: ordered keys and values, atomic batches, checkpoints
+//! - [`config`]: settings from the file, the environment and flags
 //! - `document`: names, JSON, filters, updates, index keys and validation rules
 //! - `state`: the deterministic state machine
 //! - `query`, `dialect`, `transaction`: query planning and execution; SQL, JQL and mongosh text; transactions
 //! - `formats`, `legacy`, `backup`: import and export formats; JettraDBVM's files; backup files
 //! - `tls`, [`peers`], `raft`: certificates; node-to-node transport; consensus and its log
 //! - `cluster`, `auth`: membership, routing to the leader, status and periodic tasks; users and tokens
-//! - [`config`]: settings from the file, the environment and flags
 //! - `service`: database operations and access control, independent of the protocol
 //! - `http`: parses HTTP requests, calls the service and renders responses
+//! - `offline`: tools for the data directory of a stopped node
 //! - [`node`]: opens storage, joins or creates a cluster, serves, and shuts down
-//! - `offline`, `cli`: tools for the data directory of a stopped node; the command line ([`program`])
+//! - `cli`: the command line ([`program`])
 //! - `fuzzing`: entry points for the fuzzers
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]

@@ -52,5 +52,5 @@ async fn work_that_dies_ends_the_node_with_its_name_and_work_that_is_done_does_n
     let stopped = stop.wait_for(|stop| *stop != Stop::Running);
     let stopped = tokio::time::timeout(Duration::from_secs(20), stopped).await.unwrap().unwrap().clone();
     let Stop::Failed(why) = stopped else { panic!("{stopped:?}") };
-    assert!(why.starts_with("the sampler ended by a bug") && why.ends_with("no figures"), "{why}");
+    assert!(why.starts_with("the sampler panicked") && why.ends_with("no figures"), "{why}");
 }

@@ -579,7 +579,7 @@ async fn what_an_index_cannot_be_is_refused() {
         (json!({ "field": "a", "unique": "yes" }), "bad_request", "unique"),
         (json!({ "field": paths(17) }), "bad_request", "field: 17 paths"),
         (json!({ "field": "a,a" }), "bad_request", "twice"),
-        (json!({}), "bad_request", "say what to index"),
+        (json!({}), "bad_request", "specify the fields to index"),
         (json!({ "field": "a,b", "expireAfterSeconds": 1 }), "bad_request", "one path"),
         (json!({ "field": "a", "filter": { "a": { "$foo": 1 } } }), "bad_request", "unknown operator $foo"),
         (json!({ "keys": [["_id", -1]] }), "conflict", "_id already"),

@@ -50,7 +50,7 @@ async fn a_cluster_goes_on_from_the_best_of_what_is_left() {
     assert_eq!(recover(&cluster.nodes[0], &[&["--plan"], &dirs[..]].concat()).await, (0, printed.clone()));
     let command = printed.lines().last().unwrap().trim().strip_prefix("jettra-server recover ").unwrap().to_owned();
     let best = dirs.iter().position(|dir| command.starts_with(&format!("--apply {dir} "))).expect(&printed);
-    assert!(printed.contains(&format!("the best is {}", dirs[best])), "{printed}");
+    assert!(printed.contains(&format!("the best candidate is {}", dirs[best])), "{printed}");
 
     // The best one has all that was acknowledged by anybody. Two directories are lost.
     let lost: Vec<PathBuf> = (0..3).filter(|n| *n != best).map(|n| cluster.nodes[n].dir().join("gone")).collect();
@@ -130,10 +130,10 @@ async fn what_cannot_be_recovered_is_refused_and_left_as_it_is() {
     let node = Node::standalone(json!({})).await;
     for (arguments, why) in [
         (&[running.as_str()][..], "in use"),
-        (&["nowhere"], "no directory"),
-        (&["."], "no data directory"),
+        (&["nowhere"], "not a directory"),
+        (&["."], "not a data directory"),
         (&["--apply", &running], "in use"),
-        (&["--apply", "nowhere"], "no directory"),
+        (&["--apply", "nowhere"], "not a directory"),
     ] {
         let (code, printed) = recover(&node, arguments).await;
         assert!(code == 2 && printed.contains(why) && printed.lines().count() == 1, "{arguments:?}: {code} {printed}");
@@ -167,11 +167,11 @@ async fn what_cannot_be_recovered_is_refused_and_left_as_it_is() {
     std::fs::write(&chunk, &bytes).unwrap();
     let (code, printed) = recover(&node, &[&dirs[0], &dirs[1]].map(String::as_str)).await;
     assert!(
-        code == 0 && printed.contains("NO: ") && printed.contains(&format!("the best is {}", dirs[1])),
+        code == 0 && printed.contains("NO: ") && printed.contains(&format!("the best candidate is {}", dirs[1])),
         "{printed}"
     );
     let (code, printed) = recover(&node, &["--apply", &dirs[0]]).await;
-    assert!(code == 2 && printed.contains("is damaged") && printed.contains("--accept-loss"), "{printed}");
+    assert!(code == 2 && printed.contains("is corrupt") && printed.contains("--accept-loss"), "{printed}");
     let (code, printed) = recover(&node, &["--accept-loss", "--apply", &dirs[0]]).await;
     assert_eq!(code, 0, "{printed}");
     cluster.nodes[0].start().await;

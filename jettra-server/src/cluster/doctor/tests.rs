@@ -250,7 +250,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                 s.members[4].other = Some(crate::peers::Other::Empty);
             },
             &[(
-                "a node answers there that has no data",
+                "the node at its address has no data",
                 "curl -X POST http://n1:8080/api/cluster/deregister -d '{\"url\":\"http://n5:8080\"}'",
             )],
         ),

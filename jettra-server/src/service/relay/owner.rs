@@ -14,14 +14,11 @@ use crate::raft::{Envelope, refuses};
 use crate::service::context::Context;
 use crate::service::shared::Service;
 use crate::state::MemberDoc;
-use crate::transaction;
-
-/// The feature level from which every member accepts the `transaction` call.
-const FEATURE_LEVEL: u64 = 8;
+use crate::{feature, transaction};
 
 /// Whether the service can relay operations itself.
 pub fn is_supported(service: &Service) -> bool {
-    service.cluster.state().is_ok_and(|state| state.feature_level() >= FEATURE_LEVEL)
+    service.cluster.state().is_ok_and(|state| state.feature_level() >= feature::TRANSACTION_RELAY)
 }
 
 /// The other node that owns the context's transaction, if there is one.

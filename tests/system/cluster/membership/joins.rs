@@ -85,7 +85,7 @@ async fn what_cannot_join_is_told_why_and_changes_nothing() {
     refused(&story, &dead, "bad_request", "cannot reach").await;
     refused(&story, "ftp://localhost", "bad_request", "http://host:8081").await;
     let web = web_server().await;
-    refused(&story, &web, "forbidden", "is no JettraDB node").await;
+    refused(&story, &web, "forbidden", "is not a JettraDB node").await;
     let silent = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let mute = format!("http://localhost:{}", silent.local_addr().unwrap().port());
     let error = act(story.node("node2"), "register", json!({ "url": mute })).await.error("bad_request");

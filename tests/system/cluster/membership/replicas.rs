@@ -337,7 +337,7 @@ async fn a_node_whose_configuration_says_so_joins_as_a_replica() {
     let dir = tempfile::tempdir().unwrap();
     let refused = run_to_end(dir.path(), &["--distributed", "--bootstrap", "--voter=false"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned() + &String::from_utf8_lossy(&refused.stdout);
-    assert!(!refused.status.success() && said.contains("a node that begins a cluster votes"), "{said}");
+    assert!(!refused.status.success() && said.contains("the node that creates a cluster is a voter"), "{said}");
 }
 
 /// Sends a call to a frozen node: it finds it when it goes on, before anything else that it has missed.

@@ -81,7 +81,7 @@ async fn the_snapshot_of_a_silent_leader_does_not_block_its_successor() {
     network.heal();
     write(&cluster.nodes[1], "after").await;
     let log = receiver.log();
-    assert!(log.contains("superseded") && !log.contains("stopped for 30 s"), "{log}");
+    assert!(log.contains("superseded") && !log.contains("stalled for 30 s"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

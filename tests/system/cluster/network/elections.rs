@@ -25,7 +25,7 @@ async fn leadership_moves_and_stays_over_links_of_150_ms() {
     write(&cluster.nodes[0], "after").await;
     assert_eq!(term(&cluster.nodes[0]).await, before + 2, "the vote was split");
     let logs = cluster.nodes[0].log() + &cluster.nodes[2].log();
-    assert!(logs.contains("the leader's process has ended"), "the crash was noticed only by the election timeout");
+    assert!(logs.contains("the leader's process has exited"), "the crash was noticed only by the election timeout");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -91,7 +91,7 @@ async fn where_no_file_comes_the_node_ends_says_what_to_do_and_has_lost_nothing(
     let write = tokio::spawn(crate::common::send(node.request("POST", "/api/doc?db=t&col=d&timeout=60").body("{}")));
     assert_eq!(node.ended(LIMIT).await.code(), Some(1));
     let log = node.log();
-    assert!(log.contains("LimitNOFILE=") && log.contains("what was acknowledged is kept"), "{}", node.log_tail(20));
+    assert!(log.contains("LimitNOFILE=") && log.contains("acknowledged writes are safe"), "{}", node.log_tail(20));
     assert!(!log.contains("repair"), "{}", node.log_tail(20));
     assert!(!write.await.unwrap().is_ok_and(|response| response.status == 200), "the log had no file for this write");
     let acknowledged = 2 + u64::from(filling.await.unwrap().is_ok_and(|response| response.status == 200));
