@@ -1,5 +1,5 @@
 //! The bounds and times that a user notices, or that another one depends on: each with its unit, its reason, and what it
-//! must fit. What is a file's own business stays in that file. `docs/operations.md` has those for users as a table; what
+//! must fit. What is a file's own business stays in that file. `docs/reference/limits.md` lists those for users; what
 //! can be configured is in [`crate::config`], what is replicated in the settings.
 
 use std::sync::LazyLock;

@@ -324,7 +324,7 @@ fn the_shell_answers_to_its_old_name() {
     assert_eq!(version(&old_name), version(std::path::Path::new(program())));
 }
 
-/// The three commands of `docs/security.md`.
+/// The three commands of `docs/operate/security.md`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secure_cluster_is_three_commands() {
     let dir = tempfile::tempdir().unwrap();

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use metrics_exporter_prometheus::PrometheusBuilder;
 use regex::Regex;
 
-use super::metric_table::{self, METRICS, Metric};
 use super::{check_region, source_of, table};
+use crate::service::metric_table::{self, METRICS, Metric};
 
 /// The label names of each metric that the source emits, by name and type.
 fn emitted() -> BTreeMap<(String, String), Vec<String>> {

@@ -7,7 +7,6 @@
 mod configuration;
 mod errors;
 mod limits;
-mod metric_table;
 mod metrics;
 
 use std::path::Path;

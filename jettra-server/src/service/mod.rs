@@ -23,6 +23,7 @@ pub mod health;
 pub mod import;
 pub mod indexes;
 pub mod limit_table;
+pub mod metric_table;
 pub mod query;
 mod query_pool;
 pub mod quotas;
