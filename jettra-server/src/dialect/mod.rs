@@ -25,7 +25,7 @@ mod text;
 
 use serde_json::value::RawValue;
 
-pub use statement::{Change, Condition, Find, IndexChoice, Statement};
+pub use statement::{Change, Condition, IndexChoice, Statement};
 
 use crate::document::json;
 use crate::error::{Error, Result};

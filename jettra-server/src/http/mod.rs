@@ -31,5 +31,5 @@ mod upload;
 pub use self::app::App;
 pub use self::conn::listener::Listener;
 pub use self::conn::server::serve;
-use self::route::{Access, Database, Kind};
+use self::route::{Access, Database};
 use self::routes::all as routes;

@@ -65,8 +65,6 @@ pub struct Route {
     pub path: &'static str,
     pub access: Access,
     pub kind: Kind,
-    /// For the OpenAPI document: what it does.
-    pub summary: &'static str,
     /// The query parameters beside those of its kind; a trailing `?` marks an optional one. Others are refused.
     pub own_parameters: &'static [&'static str],
     /// The member of its body that names the database that it touches; empty where none does.
@@ -175,16 +173,15 @@ fn is_unencoded(encoding: &[u8]) -> bool {
         .any(|name| encoding.eq_ignore_ascii_case(name.as_bytes()))
 }
 
-/// A row: `route!(GET "/api/count", Access::Role(READ), Read, ["db", "col"], "counts", count)`. Where the body names the database:
+/// A row: `route!(GET "/api/count", Access::Role(READ), Read, ["db", "col"], count)`. Where the body names the database:
 /// `route!(POST "/api/cols" of "database", …)`.
 macro_rules! route {
-    ($method:ident $path:literal $(of $field:literal)?, $access:expr, $kind:ident, [$($parameter:literal),*], $summary:literal, $handler:path) => {
+    ($method:ident $path:literal $(of $field:literal)?, $access:expr, $kind:ident, [$($parameter:literal),*], $handler:path) => {
         crate::http::route::Route {
             method: axum::http::Method::$method,
             path: $path,
             access: $access,
             kind: crate::http::route::Kind::$kind,
-            summary: $summary,
             own_parameters: &[$($parameter),*],
             body_database: [$($field,)? ""][0],
             handler: |app, request| Box::pin(async move { $handler(&app, request).await }),

@@ -1,4 +1,5 @@
 use super::*;
+use crate::dialect::statement::Find;
 
 fn shown(json: &[u8]) -> String {
     String::from_utf8_lossy(json).into_owned()

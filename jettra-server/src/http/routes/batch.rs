@@ -22,9 +22,7 @@ use crate::service::access::WRITE;
 use crate::service::documents::{self, fresh_id};
 use crate::state::{Action, Condition, Write};
 
-pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/batch" of "db", Access::Role(WRITE), Write, ["tx?"], "writes documents of any collections, all or none", batch),
-];
+pub(super) const ROUTES: &[Route] = &[route!(POST "/api/batch" of "db", Access::Role(WRITE), Write, ["tx?"], batch)];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -14,19 +14,19 @@ use crate::service::access::{ADMINISTER, READ};
 use crate::service::admin;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/cluster", Access::Role(READ), Plain, [], "the cluster as this node sees it", show),
-    route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], "makes the node at a URL a member; voter=false in the body: a read replica", register),
-    route!(POST "/api/cluster/promote", Access::Role(ADMINISTER), Membership, [], "makes a read replica a voter", promote),
-    route!(POST "/api/cluster/demote", Access::Role(ADMINISTER), Membership, [], "makes a voter a read replica", demote),
-    route!(POST "/api/cluster/deregister", Access::Role(ADMINISTER), Membership, [], "makes a node a member no more", deregister),
-    route!(POST "/api/cluster/stop", Access::Role(ADMINISTER), Membership, [], "ends a node's process", stop),
-    route!(POST "/api/cluster/pause", Access::Role(ADMINISTER), Membership, [], "lets a node lead no more; it stays a member and votes", pause),
-    route!(POST "/api/cluster/resume", Access::Role(ADMINISTER), Membership, [], "lets a paused node lead again", resume),
-    route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], "raises the feature level to what all members support", upgrade),
-    route!(GET "/api/cluster/settings", Access::Role(ADMINISTER), Read, [], "the replicated settings", settings),
-    route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], "changes those settings that the body names", change_settings),
-    route!(POST "/api/cluster/transfer", Access::Role(ADMINISTER), Membership, [], "hands leadership to a node", transfer),
-    route!(GET "/api/cluster/safe-to-stop", Access::Role(ADMINISTER), Plain, ["node"], "200 if a node may stop without cost to the majority, else 409", safe_to_stop),
+    route!(GET "/api/cluster", Access::Role(READ), Plain, [], show),
+    route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], register),
+    route!(POST "/api/cluster/promote", Access::Role(ADMINISTER), Membership, [], promote),
+    route!(POST "/api/cluster/demote", Access::Role(ADMINISTER), Membership, [], demote),
+    route!(POST "/api/cluster/deregister", Access::Role(ADMINISTER), Membership, [], deregister),
+    route!(POST "/api/cluster/stop", Access::Role(ADMINISTER), Membership, [], stop),
+    route!(POST "/api/cluster/pause", Access::Role(ADMINISTER), Membership, [], pause),
+    route!(POST "/api/cluster/resume", Access::Role(ADMINISTER), Membership, [], resume),
+    route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], upgrade),
+    route!(GET "/api/cluster/settings", Access::Role(ADMINISTER), Read, [], settings),
+    route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], change_settings),
+    route!(POST "/api/cluster/transfer", Access::Role(ADMINISTER), Membership, [], transfer),
+    route!(GET "/api/cluster/safe-to-stop", Access::Role(ADMINISTER), Plain, ["node"], safe_to_stop),
 ];
 
 async fn show(app: &Arc<App>, _: Request) -> Result<Response> {

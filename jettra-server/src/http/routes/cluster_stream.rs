@@ -20,9 +20,7 @@ use crate::service::access::{Grant, is_event_visible, visible_findings};
 use crate::service::quotas::QuotaPermit;
 use crate::service::stream::{Disconnected, Writer};
 
-pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/cluster/stream", Access::Role(READ), Plain, [], "the cluster as Server-Sent Events: cluster (the body of GET /api/cluster) when it changes, samples (15 minutes of figures) at the start and sample every 2 s, events and doctor when they change", stream),
-];
+pub(super) const ROUTES: &[Route] = &[route!(GET "/api/cluster/stream", Access::Role(READ), Plain, [], stream)];
 
 /// A client that reads nothing for this long is disconnected.
 const IDLE: Duration = Duration::from_secs(10);

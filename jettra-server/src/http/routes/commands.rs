@@ -19,9 +19,7 @@ use crate::service::query::JsonArray;
 use crate::service::statements::{self, StatementResult, WriteSummary};
 use crate::service::update_many::UpdateResult;
 
-pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/command", Access::Role(READ), Read, ["db", "tx?"], "SQL, JQL or Mongo shell text: {\"command\":\"…\",\"params\":[…]}", command),
-];
+pub(super) const ROUTES: &[Route] = &[route!(POST "/api/command", Access::Role(READ), Read, ["db", "tx?"], command)];
 
 #[derive(Deserialize)]
 struct Body {

@@ -15,14 +15,14 @@ use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, READ};
 use crate::service::catalog;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/dbs", Access::Role(READ), Read, [], "the databases, by name", list),
-    route!(POST "/api/dbs", Access::Role(ADMINISTER), Write, [], "makes a database", create),
-    route!(DELETE "/api/dbs", Access::Role(ADMINISTER), Write, ["name"], "drops a database", delete),
-    route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], "renames a database", rename),
-    route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], "a database's collections", collections),
-    route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], "makes a collection", create_collection),
-    route!(DELETE "/api/cols", Access::Role(CHANGE_SCHEMA), Write, ["database", "collection"], "drops a collection", delete_collection),
-    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], "renames a collection", rename_collection),
+    route!(GET "/api/dbs", Access::Role(READ), Read, [], list),
+    route!(POST "/api/dbs", Access::Role(ADMINISTER), Write, [], create),
+    route!(DELETE "/api/dbs", Access::Role(ADMINISTER), Write, ["name"], delete),
+    route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], rename),
+    route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], collections),
+    route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection),
+    route!(DELETE "/api/cols", Access::Role(CHANGE_SCHEMA), Write, ["database", "collection"], delete_collection),
+    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection),
 ];
 
 async fn list(app: &Arc<App>, request: Request) -> Result<Response> {

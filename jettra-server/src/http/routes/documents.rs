@@ -21,15 +21,15 @@ use crate::service::documents::{self, Lookup, Written, fresh_id};
 use crate::state::{Action, Version, Write};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "tx?"], "saves a document under its own _id or a fresh one", save),
-    route!(GET "/api/doc", Access::Role(READ), Read, ["db", "col", "id", "tx?"], "a document", get),
-    route!(PUT "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], "replaces or creates a document", put),
-    route!(PATCH "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], "merges a patch (RFC 7396) into a document", patch),
-    route!(DELETE "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], "deletes a document", delete),
-    route!(POST "/api/docs", Access::Role(WRITE), Write, ["db", "col", "tx?"], "saves many documents, all or none: NDJSON or an array", bulk),
-    route!(GET "/api/versions", Access::Role(READ), Read, ["db", "col", "id"], "a document's superseded states, newest first", versions),
-    route!(GET "/api/version", Access::Role(READ), Read, ["db", "col", "id", "version"], "one of them", version),
-    route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], "makes a superseded state the newest again", restore),
+    route!(POST "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "tx?"], save),
+    route!(GET "/api/doc", Access::Role(READ), Read, ["db", "col", "id", "tx?"], get),
+    route!(PUT "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], put),
+    route!(PATCH "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], patch),
+    route!(DELETE "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], delete),
+    route!(POST "/api/docs", Access::Role(WRITE), Write, ["db", "col", "tx?"], bulk),
+    route!(GET "/api/versions", Access::Role(READ), Read, ["db", "col", "id"], versions),
+    route!(GET "/api/version", Access::Role(READ), Read, ["db", "col", "id", "version"], version),
+    route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], restore),
 ];
 
 fn document(app: &App, request: &Request) -> Result<Document> {

@@ -13,19 +13,19 @@ use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, READ};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/federated", Access::Role(READ), Plain, [], "the cluster, in the shape that old clients read", federated),
-    route!(GET "/api/federated/node-leader", Access::Role(READ), Plain, [], "the leader's entry of it", node_leader),
-    route!(GET "/api/federated/config", Access::Role(READ), Plain, [], "the URLs of the members", federated_config),
-    route!(GET "/federated/status", Access::Role(READ), Plain, [], "the same as GET /api/federated, with Raft states in raftPeerStates", status),
-    route!(GET "/federated/node-leader", Access::Role(READ), Plain, [], "the same as GET /api/federated/node-leader", node_leader),
-    route!(POST "/federated/login", Access::Public, Plain, [], "the same as POST /api/login", sessions::login),
-    route!(POST "/federated/addPeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/register", cluster::register),
-    route!(POST "/federated/removePeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
-    route!(POST "/federated/stop", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/stop; without a body, stops this node", stop),
-    route!(POST "/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/register", cluster::register),
-    route!(POST "/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
-    route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/register", cluster::register),
-    route!(POST "/api/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], "the same as POST /api/cluster/deregister", cluster::deregister),
+    route!(GET "/api/federated", Access::Role(READ), Plain, [], federated),
+    route!(GET "/api/federated/node-leader", Access::Role(READ), Plain, [], node_leader),
+    route!(GET "/api/federated/config", Access::Role(READ), Plain, [], federated_config),
+    route!(GET "/federated/status", Access::Role(READ), Plain, [], status),
+    route!(GET "/federated/node-leader", Access::Role(READ), Plain, [], node_leader),
+    route!(POST "/federated/login", Access::Public, Plain, [], sessions::login),
+    route!(POST "/federated/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register),
+    route!(POST "/federated/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister),
+    route!(POST "/federated/stop", Access::Role(ADMINISTER), Membership, [], stop),
+    route!(POST "/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register),
+    route!(POST "/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister),
+    route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register),
+    route!(POST "/api/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister),
 ];
 
 /// JettraDBVM's Java programs read `raftPeerStates` of this route as Raft states, and the Rust client can decode only

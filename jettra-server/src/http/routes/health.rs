@@ -18,8 +18,8 @@ use crate::storage::Order;
 pub const EVENTS: &str = "/api/cluster/events";
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/cluster/doctor", Access::Role(READ), Plain, [], "what is wrong with the cluster, in sentences, with the next step", doctor),
-    route!(GET "/api/cluster/events", Access::Role(READ), Read, ["limit?", "offset?", "order?", "after?"], "the journal, oldest first; order=desc: newest first; after: only revisions above it", events),
+    route!(GET "/api/cluster/doctor", Access::Role(READ), Plain, [], doctor),
+    route!(GET "/api/cluster/events", Access::Role(READ), Read, ["limit?", "offset?", "order?", "after?"], events),
 ];
 
 /// The default number of events per response.

@@ -24,8 +24,8 @@ use crate::service::export::{self, Export, FileOptions};
 use crate::service::import::{self, DryRun, ImportSpec, Mode, RowError};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/export", Access::Role(READ), Read, ["db", "col", "format?", "filter?", "sort?", "fields?", "typed?", "raw?"], "a collection as a file: format=json, ndjson or csv; typed=true writes CSV that imports as the same documents", export),
-    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "trim?", "typed?", "raw?"], "writes the documents of a file: mode=upsert, insert or merge; on_error=stop or skip; dry_run=true reports what would happen; the encoding and the layout of CSV are detected unless they are set", import),
+    route!(GET "/api/export", Access::Role(READ), Read, ["db", "col", "format?", "filter?", "sort?", "fields?", "typed?", "raw?"], export),
+    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "trim?", "typed?", "raw?"], import),
 ];
 
 async fn export(app: &Arc<App>, request: Request) -> Result<Response> {

@@ -18,9 +18,9 @@ use crate::service::indexes::{self, IndexCreation, IndexList};
 use crate::state::{Index, IndexBy, IndexState};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/index", Access::Role(READ), Read, ["db", "col"], "the indexes of a collection, beside that by _id", list),
-    route!(POST "/api/index" of "database", Access::Role(CHANGE_SCHEMA), Write, ["dry_run?"], "creates an index and waits up to 30 s until it is ready; reports what a TTL index expires", create),
-    route!(DELETE "/api/index", Access::Role(CHANGE_SCHEMA), Write, ["db", "col", "field?", "name?"], "drops an index", delete),
+    route!(GET "/api/index", Access::Role(READ), Read, ["db", "col"], list),
+    route!(POST "/api/index" of "database", Access::Role(CHANGE_SCHEMA), Write, ["dry_run?"], create),
+    route!(DELETE "/api/index", Access::Role(CHANGE_SCHEMA), Write, ["db", "col", "field?", "name?"], delete),
 ];
 
 async fn list(app: &Arc<App>, request: Request) -> Result<Response> {

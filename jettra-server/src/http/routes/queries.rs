@@ -18,12 +18,12 @@ use crate::service::query::{self, CountSpec, FindSpec, JsonArray, NEWEST};
 use crate::service::{Namespace, violations};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], "documents that pass a filter, by _id unless sort says otherwise; limit ≤ 0: all; after: X-Jettra-Next of the page before", query),
-    route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], "the same, with what is asked for in the body", query_of_body),
-    route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], "how a query is answered, and what that takes", explained),
-    route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "at?", "tx?"], "how many documents pass a filter", counted),
-    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "tx?"], "what a pipeline makes of a collection", aggregate),
-    route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], "the documents that break these rules, or without a body those of the database; changes nothing", check_rules),
+    route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], query),
+    route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], query_of_body),
+    route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], explained),
+    route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "at?", "tx?"], counted),
+    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "tx?"], aggregate),
+    route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], check_rules),
 ];
 
 /// The body of `POST /api/query`.

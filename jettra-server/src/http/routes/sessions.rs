@@ -13,11 +13,11 @@ use crate::service::access::{ADMINISTER, READ};
 use crate::service::users;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/login", Access::Public, Plain, [], "gives a token for a name and a password", login),
-    route!(POST "/api/logout", Access::Role(READ), Plain, [], "ends the token that it is sent with, on every node; with {\"everywhere\":true} all tokens of the user", logout),
-    route!(GET "/api/tokens", Access::Role(ADMINISTER), Read, ["limit?"], "who is logged in, newest first", logins),
-    route!(DELETE "/api/tokens", Access::Role(ADMINISTER), Write, ["id"], "ends the login with this id, on every node; id=all ends all, and replaces the key that signs tokens", end_login),
-    route!(POST "/api/change-password", Access::Role(READ), Plain, [], "sets a password", change_password),
+    route!(POST "/api/login", Access::Public, Plain, [], login),
+    route!(POST "/api/logout", Access::Role(READ), Plain, [], logout),
+    route!(GET "/api/tokens", Access::Role(ADMINISTER), Read, ["limit?"], logins),
+    route!(DELETE "/api/tokens", Access::Role(ADMINISTER), Write, ["id"], end_login),
+    route!(POST "/api/change-password", Access::Role(READ), Plain, [], change_password),
 ];
 
 #[derive(Deserialize)]

@@ -18,12 +18,12 @@ use crate::service::{admin, health};
 pub const LIVEZ: &str = "/livez";
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/livez", Access::Public, Page, [], "200 while the process serves", livez),
-    route!(GET "/readyz", Access::Public, Page, [], "200 when the node can serve requests, else 503; a line a check", readyz),
-    route!(GET "/metrics", Access::Machine, Plain, [], "Prometheus text", prometheus),
-    route!(GET "/api/metrics", Access::Machine, Plain, [], "the machine that the node runs on", machine),
-    route!(GET "/api/config", Access::Role(ADMINISTER), Plain, [], "the effective configuration, secrets masked", config),
-    route!(GET "/api/openapi.json", Access::Public, Plain, [], "this API as an OpenAPI document", document),
+    route!(GET "/livez", Access::Public, Page, [], livez),
+    route!(GET "/readyz", Access::Public, Page, [], readyz),
+    route!(GET "/metrics", Access::Machine, Plain, [], prometheus),
+    route!(GET "/api/metrics", Access::Machine, Plain, [], machine),
+    route!(GET "/api/config", Access::Role(ADMINISTER), Plain, [], config),
+    route!(GET "/api/openapi.json", Access::Public, Plain, [], document),
 ];
 
 const TEXT: &str = "text/plain; charset=utf-8";

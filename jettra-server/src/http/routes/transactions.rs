@@ -13,9 +13,9 @@ use crate::service::access::READ;
 use crate::service::transactions;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/tx/begin", Access::Role(READ), Write, [], "begins a transaction", begin),
-    route!(POST "/api/tx/commit", Access::Role(READ), Write, ["txID"], "carries a transaction out, if nothing that it read has changed", commit),
-    route!(POST "/api/tx/rollback", Access::Role(READ), Write, ["txID"], "ends a transaction without a trace", rollback),
+    route!(POST "/api/tx/begin", Access::Role(READ), Write, [], begin),
+    route!(POST "/api/tx/commit", Access::Role(READ), Write, ["txID"], commit),
+    route!(POST "/api/tx/rollback", Access::Role(READ), Write, ["txID"], rollback),
 ];
 
 async fn begin(app: &Arc<App>, request: Request) -> Result<Response> {

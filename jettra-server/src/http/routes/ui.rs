@@ -15,10 +15,8 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 
-pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/", Access::Public, Page, [], "the management page", page),
-    route!(GET "/ui/{*file}", Access::Public, Page, [], "a file of the management page", file),
-];
+pub(super) const ROUTES: &[Route] =
+    &[route!(GET "/", Access::Public, Page, [], page), route!(GET "/ui/{*file}", Access::Public, Page, [], file)];
 
 #[derive(Embed)]
 #[folder = "ui/"]

@@ -16,11 +16,11 @@ use crate::service::access::{ADMINISTER, READ};
 use crate::service::users;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/users", Access::Role(ADMINISTER), Read, [], "the users, never their passwords", list),
-    route!(POST "/api/users", Access::Role(ADMINISTER), Write, [], "makes a user: {\"username\",\"password\",\"role\"?,\"allowed_dbs\"?}", create),
-    route!(PUT "/api/users", Access::Role(ADMINISTER), Write, ["id"], "changes a user: {\"role\"?,\"allowed_dbs\"?,\"password\"?}", change),
-    route!(DELETE "/api/users", Access::Role(ADMINISTER), Write, ["id"], "removes a user; tokens and streams end", delete),
-    route!(GET "/api/whoami", Access::Role(READ), Plain, [], "who asks, and what for", whoami),
+    route!(GET "/api/users", Access::Role(ADMINISTER), Read, [], list),
+    route!(POST "/api/users", Access::Role(ADMINISTER), Write, [], create),
+    route!(PUT "/api/users", Access::Role(ADMINISTER), Write, ["id"], change),
+    route!(DELETE "/api/users", Access::Role(ADMINISTER), Write, ["id"], delete),
+    route!(GET "/api/whoami", Access::Role(READ), Plain, [], whoami),
 ];
 
 async fn list(app: &Arc<App>, request: Request) -> Result<Response> {

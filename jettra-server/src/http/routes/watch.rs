@@ -14,9 +14,8 @@ use crate::http::route::{Access, Route, route};
 use crate::service::access::READ;
 use crate::service::watch::WatchSpec;
 
-pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/watch", Access::Role(READ), Read, ["db", "col?", "from?", "filter?"], "committed changes as Server-Sent Events, in log order; filter: of saved documents only those that pass; from, or the header Last-Event-ID: after this position (<rev> or <rev>.<n>), from now on without; timeout: for the start", watch),
-];
+pub(super) const ROUTES: &[Route] =
+    &[route!(GET "/api/watch", Access::Role(READ), Read, ["db", "col?", "from?", "filter?"], watch)];
 
 async fn watch(app: &Arc<App>, request: Request) -> Result<Response> {
     let spec = WatchSpec {

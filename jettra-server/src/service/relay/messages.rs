@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::service::context::{Context, ReadOptions};
 use crate::service::query::spec::{CountSpec, FindSpec};
 use crate::service::shared::internal;
-use crate::state::{Command, Op, RequestKey};
+use crate::state::{Command, Op, RequestKey, stamp};
 
 /// The maximum time that a node works on a relayed request.
 const MAX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -139,7 +139,7 @@ pub enum Operation {
 
 impl Operation {
     pub(in crate::service) fn write(op: Op) -> Result<Self> {
-        json_of(&Command::new(op).encode(0)).map(Operation::Write)
+        json_of(&stamp(&Command::new(op).encode_unstamped(None), 0)?).map(Operation::Write)
     }
 
     /// Whether the outcome is unknown if the owner does not respond.

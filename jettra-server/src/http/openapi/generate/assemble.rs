@@ -10,8 +10,8 @@ use super::parameters::{self, Parameter};
 use super::schemas::Schemas;
 use super::{headers, operations};
 use crate::http::openapi::path_template;
-use crate::http::route::Route;
-use crate::http::{Access, Kind, routes};
+use crate::http::route::{Kind, Route};
+use crate::http::{Access, routes};
 
 /// The OpenAPI document without the version and the access rules.
 pub fn description() -> Value {

@@ -25,16 +25,16 @@ use crate::service::backups;
 use crate::service::restore::{RestoreOptions, Restored};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/backup", Access::Role(ADMINISTER), Plain, ["db?"], "writes a backup of a database, or of all, on this node", create),
-    route!(GET "/api/backups", Access::Role(ADMINISTER), Plain, ["detail?", "here?"], "the backups on all nodes, newest last", list),
-    route!(GET "/api/backup/download", Access::Role(ADMINISTER), Plain, ["file", "here?"], "a backup's bytes; takes Range", download),
-    route!(POST "/api/backup/verify", Access::Role(ADMINISTER), Plain, ["file", "here?"], "reads a backup to its end and checks all of it", verify),
-    route!(DELETE "/api/backup", Access::Role(ADMINISTER), Plain, ["file", "here?"], "removes a backup", delete),
-    route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], "when backups of all are made by themselves, and the last one", schedule::get),
-    route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], "has them made: {\"every\":\"6h\",\"keep\":28,\"to\":\"dir\"}, or copied to \"s3://bucket/folder\"; \"every\": null ends it", schedule::set),
-    route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], "puts a database of a backup in the place of the one that is there, in one step: {\"file\",\"db\",\"from\"?}; or one collection beside the others: \"col\", \"as\"?; as it was before: \"at\"; without TTL indexes: \"ttl\": false", restore),
-    route!(GET "/api/restore", Access::Role(ADMINISTER), Plain, [], "what is being restored: how many documents of each are there", restoring),
-    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], "the same from a backup that is sent", upload),
+    route!(POST "/api/backup", Access::Role(ADMINISTER), Plain, ["db?"], create),
+    route!(GET "/api/backups", Access::Role(ADMINISTER), Plain, ["detail?", "here?"], list),
+    route!(GET "/api/backup/download", Access::Role(ADMINISTER), Plain, ["file", "here?"], download),
+    route!(POST "/api/backup/verify", Access::Role(ADMINISTER), Plain, ["file", "here?"], verify),
+    route!(DELETE "/api/backup", Access::Role(ADMINISTER), Plain, ["file", "here?"], delete),
+    route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], schedule::get),
+    route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set),
+    route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore),
+    route!(GET "/api/restore", Access::Role(ADMINISTER), Plain, [], restoring),
+    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], upload),
 ];
 
 async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
