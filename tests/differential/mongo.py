@@ -21,7 +21,8 @@ import pymongo.errors
 import servers
 from comparison import Failure, Tally, Unordered, outcome, same
 from mongo_differences import DIFFERENCES, Case, Data
-from mongo_generator import Generator, Statement, script
+from mongo_features import FeatureGenerator
+from mongo_generator import Statement, script
 
 STATEMENTS_PER_DATA_SET = 50
 INDEXES = [
@@ -52,6 +53,10 @@ def normalized(value: Any) -> Any:
     if type(value).__name__ == "ObjectId" or (isinstance(value, str) and re.fullmatch(r"[0-9a-f-]{20,}", value)):
         return "generated id"
     return value
+
+
+def snake_case(name: str) -> str:
+    return re.sub("[A-Z]", lambda letter: "_" + letter[0].lower(), name)
 
 
 class Pair:
@@ -103,8 +108,8 @@ class Pair:
     def on_mongo(self, statement: Statement) -> Any:
         collection, arguments = self.mongo.c, copy.deepcopy(statement.arguments)
         options = arguments.pop() if statement.writes() and len(arguments) == 3 else {}
-        method = getattr(collection, re.sub("[A-Z]", lambda letter: "_" + letter[0].lower(), statement.method))
-        result = method(*arguments, **options)
+        method = getattr(collection, snake_case(statement.method))
+        result = method(*arguments, **{snake_case(name): value for name, value in options.items()})
         for name, value in statement.cursor.items():
             result = getattr(result, name)(list(value.items()) if name == "sort" else value)
         if statement.writes():
@@ -115,7 +120,7 @@ class Pair:
 def smaller(data: Data, statement: Statement) -> Iterator[Data]:
     """Variants of the data with less in them, the boldest first."""
     words = {"_id", *re.findall(r"\w+", statement.text())}
-    if data["d"] and "lookup" not in words:
+    if data["d"] and not words & {"lookup", "unionWith"}:
         yield {**data, "d": []}
     for name, documents in data.items():
         needed = [{field: value for field, value in one.items() if field in words} for one in documents]
@@ -151,7 +156,7 @@ def main() -> int:
     parser.add_argument("--statements", type=int, default=5000)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     options = parser.parse_args()
-    tally, generator = Tally("MongoDB", DIFFERENCES), Generator(options.seed)
+    tally, generator = Tally("MongoDB", DIFFERENCES), FeatureGenerator(options.seed)
     with servers.jettra(options.server) as node, servers.mongod(options.mongod) as port:
         pair = Pair(node, port)
         print(f"MongoDB {pair.mongo.client.server_info()['version']}, seed {options.seed}", flush=True)

@@ -134,9 +134,14 @@ DIFFERENCES = {
         lambda case: case.only_mongodb_rejects("$expr is not allowed in the query predicate for an upsert"),
         Statement("updateOne", [{"$expr": "$a"}, {"$set": {"b": 1}}, {"upsert": True}], {}), [],
     ),
-    "rename-through-scalar": Difference(
-        lambda case: bool(case.operands("$rename")) and case.only_mongodb_rejects("to traverse the element"),
+    "path-through-scalar": Difference(
+        lambda case: bool(case.operands("$rename", "$pop", "$pull", "$pullAll"))
+        and case.only_mongodb_rejects("to traverse the element"),
         Statement("updateOne", [{}, {"$rename": {"a.x": "b"}}], {}), documents({"a": 2}),
+    ),
+    "pull-with-not": Difference(
+        lambda case: bool(case.operands("$pull")) and case.only_mongodb_rejects("unknown top level operator: $not"),
+        Statement("updateOne", [{}, {"$pull": {"a": {"$not": {"$gt": 1}}}}], {}), documents({"a": [1, 2]}),
     ),
     "null-in-array": Difference(null_in_array, find({"l.x": None}), documents({"l": [{"x": 1}, {"y": 2}]})),
     "nested-array-position": Difference(nested_array_position, find({"a.0": 3}), documents({"a": [[3, 4]]})),

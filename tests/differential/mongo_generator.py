@@ -8,6 +8,7 @@ from __future__ import annotations
 import datetime
 import json
 import random
+import re
 from dataclasses import dataclass
 from typing import Any
 
@@ -15,6 +16,8 @@ NUMBERS = [0, 1, 1, 2, 2, 3, -1, 7, 2.5, -0.5, 1.0]
 STRINGS = ["", "x", "y", "xy", "X", "a b", " x ", "10"]
 EPOCH = datetime.datetime(2024, 5, 1)
 DATES = [EPOCH + datetime.timedelta(milliseconds=ms) for ms in (-1, 0, 250, 1000, 36_000_000, 86_400_000, 10**10)]
+# The end of a month, and the days around changes of daylight saving time in Europe and the United States.
+DATES += [datetime.datetime(2024, *parts) for parts in ((1, 31, 23), (3, 30, 1, 30), (10, 27, 0, 30), (11, 3, 6, 30))]
 PATHS = ["a", "a", "b", "n", "n", "s", "l", "l", "a.x", "a.0", "l.1", "o.x", "o.y", "o.0.x", "b.x.y"]
 COMPARISONS = ["$eq", "$ne", "$gt", "$gte", "$lt", "$lte"]
 
@@ -39,6 +42,8 @@ def script(value: Any) -> str:
     """A value as mongosh text."""
     if isinstance(value, datetime.datetime):
         return f'ISODate("{value.isoformat()}Z")'
+    if isinstance(value, re.Pattern):
+        return f"/{value.pattern}/{'i' if value.flags & re.IGNORECASE else ''}"
     if isinstance(value, dict):
         names = (name if name.lstrip("$").isidentifier() else json.dumps(name) for name in value)
         return "{" + ", ".join(f"{name}: {script(value[key])}" for name, key in zip(names, value)) + "}"
@@ -65,6 +70,9 @@ class Generator(random.Random):
     def date(self) -> datetime.datetime:
         return self.choice(DATES)
 
+    def pattern(self) -> re.Pattern[str]:
+        return re.compile(self.one("^x", "y$", "x|b", r"\d"), self.one(0, re.IGNORECASE))
+
     def scalar(self) -> Any:
         return self.one(self.number, self.number, self.number, self.string, self.string, None, True, False)
 
@@ -87,7 +95,9 @@ class Generator(random.Random):
         options: list[Any] = [lambda: {self.choice(COMPARISONS): self.value(1)}] * 5 + [
             lambda: {"$gte": self.number(), "$lt": self.number()},
             lambda: {self.one("$in", "$in", "$nin", "$all"): self.some(lambda: self.value(1), 0, 3)},
-            lambda: {"$exists": self.one(True, False)},
+            lambda: {"$exists": self.one(True, False, 1, 0)},
+            lambda: {self.one("$in", "$nin", "$all"): [self.pattern(), self.one(self.pattern, self.scalar)]},
+            lambda: {self.one("$regex", "$not"): self.pattern()},
             lambda: {"$type": self.one("null", "bool", "number", "string", "object", "array")},
             lambda: {"$size": self.randint(0, 3)},
             lambda: {"$mod": [self.one(2, 3, -2), self.one(0, 1, -1)]},

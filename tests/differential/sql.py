@@ -17,12 +17,16 @@ import servers
 from comparison import Failure, Tally, Unordered, outcome, same
 
 STATEMENTS_PER_DATA_SET = 50
-COLUMNS = {"_id": "TEXT", "a": "INTEGER", "b": "INTEGER", "x": "REAL", "s": "TEXT", "g": "TEXT"}
+COLUMNS = {"_id": "TEXT", "a": "INTEGER", "b": "INTEGER", "x": "REAL", "s": "TEXT", "g": "TEXT", "d": "TEXT"}
 INTEGERS = [0, 1, 1, 2, 2, 3, 5, -1, -4, 10]
 # Exact in binary and in decimal.
 REALS = [0.5, 1.5, 2.5, -0.25, 2.0, -1.5, 10.75]
 STRINGS = ["", "a", "ab", "Ab", "b", "a b", " a ", "a%", "it's", "10"]
+TIMES = ["2024-01-31", "2024-02-29 23:59:59", "2023-12-31T22:30:00.250Z", "2024-05-01T01:00:00+02:00", "13:45", "soon"]
+MODIFIERS = ["+1 day", "-36 hours", "1.5 minutes", "+1 month", "-13 months", "+1 year", "weekday 1", "+30 seconds"]
+MODIFIERS += ["start of day", "start of month", "start of year"]
 INDEXES = ["a", "b DESC", "x", "s", "g, a", "a, b DESC"]
+SUBQUERY_ORDER = " ORDER BY v._id LIMIT 2"
 COMPARISONS = ["=", "=", "<>", "<", "<=", ">", ">="]
 
 # The allow-list: for each difference in docs/differences.md, an expression that shows it on EXAMPLE_ROW.
@@ -38,6 +42,9 @@ DIFFERENCES = {
     "type-conversion": "s + 1",
     "mixed-comparison": "a = '5'",
     "number-as-condition": "CASE WHEN a THEN 1 ELSE 0 END",
+    "number-as-date": "DATE(a + 2460000)",
+    "invalid-day": "DATE('2023-02-30')",
+    "unknown-modifier": "DATE('2024-05-01', 'tomorrow')",
 }
 EXAMPLE_ROW = {"_id": "0", "a": 5, "b": 2, "x": 2.5, "s": "Ab", "g": "a"}
 
@@ -53,6 +60,8 @@ class Generator(random.Random):
 
     tables = [""]
     label: str | None = None
+    # A write takes a subquery only inside a transaction.
+    has_subqueries = False
 
     def one(self, *options: Any) -> Any:
         """Picks an option, and calls it if it is a function."""
@@ -61,6 +70,7 @@ class Generator(random.Random):
 
     def row(self, name: str) -> dict[str, Any]:
         pools: dict[str, list[Any]] = {"a": INTEGERS, "b": INTEGERS, "x": REALS, "s": STRINGS, "g": list("ab01")}
+        pools["d"] = TIMES
         values = {column: self.choice(pool) if self.random() < 0.85 else None for column, pool in pools.items()}
         present = {key: value for key, value in values.items() if value is not None or self.random() < 0.5}
         return {"_id": name, **present}
@@ -115,7 +125,30 @@ class Generator(random.Random):
             lambda: f"{self.one('LOWER', 'UPPER', 'TRIM', 'LTRIM', 'RTRIM')}({self.text(inner)})",
             lambda: f"SUBSTR({self.text(inner)}, {self.randint(0, 3)}{self.one('', ', 0', ', 1', ', 2')})",
             lambda: f"CAST({self.column('a', 'b')} AS TEXT)",
+            lambda: f"REPLACE({self.text(inner)}, {literal(self.one('a', ' ', 'ab'))}, {self.text(0)})",
+            lambda: f"{self.one('LTRIM', 'RTRIM')}({self.text(inner)}, 'a ')",
             lambda: self.choice_of(self.text, inner),
+        ))
+
+    def date(self) -> str:
+        start = self.one(self.column("d"), self.column("d"), f"{self.column('a')} * 40000000, 'unixepoch'")
+        time = ", ".join([start, *map(literal, self.sample(MODIFIERS, self.randint(0, 2)))])
+        return str(self.one(
+            f"{self.one('DATE', 'TIME', 'DATETIME', 'UNIXEPOCH', 'JULIANDAY')}({time})",
+            f"STRFTIME({literal(self.one('%Y/%m/%d %j', '%H%M%S %f', '%s %w %W %%'))}, {time})",
+        ))
+
+    def subquery(self) -> str:
+        """A condition with an uncorrelated subquery on `u`."""
+        outer, inner = self.one(("a", "a"), ("a", "b"), ("x", "a"), ("s", "s"), ("g", "_id"), ("_id", "g"))
+        operand, negation = self.column(outer), self.one("", "NOT ")
+        tables, self.tables = self.tables, ["v."]
+        tail = self.one("", f" WHERE {self.truth(0)}", f" WHERE {self.truth(0)}", SUBQUERY_ORDER)
+        self.tables = tables
+        return str(self.one(
+            *[f"{operand} {negation}IN (SELECT v.{inner} FROM u AS v{tail})"] * 2,
+            f"{operand} {negation}IN (SELECT MAX(v.{inner}) FROM u AS v)",
+            f"{negation}EXISTS (SELECT 1 FROM u AS v{tail})",
         ))
 
     def truth(self, depth: int) -> str:
@@ -135,6 +168,7 @@ class Generator(random.Random):
                 lambda: f"{self.truth(inner)} {self.one('AND', 'OR')} {negation}{self.truth(inner)}",
                 lambda: f"({self.truth(inner)} OR {self.truth(inner)}) AND {self.truth(inner)}",
                 lambda: f"NOT ({self.truth(inner)})",
+                *([self.subquery] * 2 if self.has_subqueries else []),
                 lambda: f"({self.truth(inner)}) IS {negation}{self.one('TRUE', 'FALSE')}",
             ]
         return str(self.one(*options))
@@ -142,7 +176,7 @@ class Generator(random.Random):
     def value(self) -> str:
         # Inexact quotients appear only at the top of a column, where the comparison tolerates their rounding.
         inexact = f"{self.number(1)} / 3.0 * 1.19 + 100"
-        return str(self.one(self.number(2), self.number(2), self.text(2), f"({self.truth(1)})", inexact))
+        return str(self.one(self.number(2), self.number(2), self.text(2), f"({self.truth(1)})", inexact, self.date))
 
     def aggregate(self) -> str:
         distinct = self.one("", "", "DISTINCT ")
@@ -187,20 +221,26 @@ class Generator(random.Random):
 
     def statement(self) -> str:
         self.tables, self.label = [""], None
-        draw = self.random()
+        draw, returning = self.random(), self.one("", " RETURNING _id, a + 1 AS n, s")
+        self.has_subqueries = draw >= 0.18
         if draw < 0.02:
             self.label = self.choice(list(DIFFERENCES))
             return f"SELECT _id, {DIFFERENCES[self.label]} AS v FROM t WHERE {self.truth(1)}"
         if draw < 0.1:
             makers = {"a": self.integer, "b": self.integer, "x": self.number, "s": self.text}
             changes = [f"{column} = {make(2)}" for column, make in makers.items()]
-            return f"UPDATE t SET {', '.join(self.sample(changes, self.randint(1, 3)))} WHERE {self.truth(1)}"
+            assignments = ", ".join(self.sample(changes, self.randint(1, 3)))
+            return f"UPDATE t SET {assignments} WHERE {self.truth(1)}{returning}"
         if draw < 0.14:
-            return f"DELETE FROM t WHERE {self.truth(2)}"
-        if draw < 0.16:
+            return f"DELETE FROM t WHERE {self.truth(2)}{returning}"
+        if draw < 0.17:
             rows = (self.row(name) for name in self.one(["new"], ["new", "other"], ["new", "0"]))
             values = ", ".join(f"({', '.join(literal(row.get(column)) for column in COLUMNS)})" for row in rows)
-            return f"INSERT INTO t ({', '.join(COLUMNS)}) VALUES {values}"
+            verb = self.one("INSERT", "REPLACE", "INSERT OR REPLACE")
+            return f"{verb} INTO t ({', '.join(COLUMNS)}) VALUES {values}{returning}"
+        if draw < 0.18:
+            column = self.one("1 + 2 * 3", "COUNT(*)", "UPPER('a') || 1", f"DATE({literal(self.choice(TIMES))})")
+            return f"SELECT {column} AS v{self.one('', ' WHERE 1 > 2', ' WHERE 2 IN (SELECT a FROM u)')}"
         return self.select()
 
 
@@ -221,19 +261,23 @@ class Pair:
         self.sqlite.executemany(f"INSERT INTO {table} VALUES ({', '.join('?' * len(COLUMNS))})", values)
 
     def run(self, statement: str) -> tuple[Any, Any]:
-        """The outcomes on JettraDB and SQLite. That of a write is the number of rows and then the table."""
+        """The outcomes on JettraDB and SQLite. That of a write is its count or its rows, and then the table."""
         writes = not statement.startswith("SELECT")
         query = f"SELECT {', '.join(COLUMNS)} FROM t" if writes else statement
-        collect: Any = list if "ORDER BY" in query else Unordered
+        collect: Any = list if "ORDER BY" in query.replace(SUBQUERY_ORDER, "") else Unordered
 
         def on_jettra() -> Any:
-            count = [self.node.command(statement)["count"]] if writes else []
+            result = self.node.command(statement) if writes else []
+            count = [result["count"]] if isinstance(result, dict) else [list(row.values()) for row in result]
             # SQLite has no booleans.
             rows = [[int(v) if isinstance(v, bool) else v for v in row.values()] for row in self.node.command(query)]
             return collect(count + rows)
 
         def on_sqlite() -> Any:
-            count: list[Any] = [self.sqlite.execute(statement).rowcount] if writes else []
+            count: list[Any] = []
+            if writes:
+                cursor = self.sqlite.execute(statement)
+                count = [list(row) for row in cursor] if "RETURNING" in statement else [cursor.rowcount]
             return collect(count + [list(row) for row in self.sqlite.execute(query)])
 
         return outcome(on_jettra), outcome(on_sqlite, sqlite3.Error)

@@ -3,13 +3,14 @@
 //! - `sql`: all of SQL, and `FIND` of JQL, over the syntax tree of `sqlparser`
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
 //!   `parameters`: what stands for `?` in all of them
-//! - `statement`: what they all become; `ambiguity`: words whose meaning depends on the documents
+//! - `statement`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `select`: runs a `SELECT` over the collections, `scalar`: its expressions
 //!
 //! Pure: what a statement reads comes through [`Collections`](crate::query::Collections), and what it writes is done by
-//! who asked for it. Nothing is ignored: what is not served is refused by name.
+//! who asked for it. Nothing is ignored: what is not supported is refused by name.
 
 mod ambiguity;
+mod change;
 mod jql;
 mod mongo;
 mod parameters;
@@ -25,7 +26,8 @@ mod text;
 
 use serde_json::value::RawValue;
 
-pub use statement::{Change, Condition, IndexChoice, Statement};
+pub use change::Change;
+pub use statement::{Condition, Index, IndexChoice, Returning, Statement};
 
 use crate::document::json;
 use crate::error::{Error, Result};
@@ -37,13 +39,12 @@ const LONGEST: usize = 64 << 10;
 /// The most parameters that a command can use: each takes a character and a separator.
 pub const MAX_PARAMETERS: usize = LONGEST / 2;
 
-/// What begins legal SQL that is not served, and what to do instead.
-const NOT_SERVED: [(&str, &str); 14] = [
+/// What begins legal SQL that is not supported, and what to do instead.
+const UNSUPPORTED: [(&str, &str); 13] = [
     ("WITH", "use JOIN"),
     ("ALTER", "documents of a collection may have any fields"),
     ("TRUNCATE", "use DELETE FROM c WHERE TRUE"),
     ("MERGE", "use db.c.updateOne(…, …, {upsert: true})"),
-    ("REPLACE", "use db.c.replaceOne(…, …, {upsert: true})"),
     ("BEGIN", "use POST /api/tx/begin"),
     ("START", "use POST /api/tx/begin"),
     ("COMMIT", "use POST /api/tx/commit"),
@@ -51,7 +52,7 @@ const NOT_SERVED: [(&str, &str); 14] = [
     ("GRANT", "use POST /api/users"),
     ("REVOKE", "use PUT /api/users"),
     ("SHOW", "use GET /api/dbs, /api/dbs/{db}/cols or /api/index"),
-    ("CALL", "there is no stored code"),
+    ("CALL", "there are no stored procedures"),
     ("VALUES", "use SELECT … FROM c"),
 ];
 
@@ -62,7 +63,7 @@ const NOT_SERVED: [(&str, &str); 14] = [
 /// `bad_request` with `line` and `column`, `too_large` beyond 64 KiB, `invalid_name` for a collection's name.
 pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64) -> Result<Statement> {
     if text.len() > LONGEST {
-        return Err(Error::too_large(format!("the command has {} bytes and {LONGEST} are the most", text.len())));
+        return Err(Error::too_large(format!("the command has {} bytes; the limit is {LONGEST}", text.len())));
     }
     let parameters =
         parameters.iter().enumerate().map(|(n, json)| parameter(n + 1, json)).collect::<Result<Vec<_>>>()?;
@@ -73,17 +74,17 @@ pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64) -> Result<St
     match &*first {
         "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(text, &parameters, now_ms),
         "AGGREGATE" => jql::aggregate(text, &parameters, now_ms),
-        "FIND" => sql::parse(text, &parameters, Way::Find),
+        "FIND" => sql::parse(text, &parameters, now_ms, Way::Find),
         "INSERT" => match jql::insert(text, &parameters, now_ms)? {
             Some(statement) => Ok(statement),
-            None => sql::parse(text, &parameters, Way::Sql),
+            None => sql::parse(text, &parameters, now_ms, Way::Sql),
         },
-        "SELECT" | "UPDATE" | "DELETE" | "EXPLAIN" => sql::parse(text, &parameters, Way::Sql),
+        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => sql::parse(text, &parameters, now_ms, Way::Sql),
         "CREATE" | "DROP" => match &*reader.word().to_ascii_uppercase() {
-            "INDEX" | "UNIQUE" => sql::parse(text, &parameters, Way::Sql),
+            "INDEX" | "UNIQUE" => sql::parse(text, &parameters, now_ms, Way::Sql),
             what => Err(start.error(match &*first {
-                "CREATE" => format!("CREATE {what} is not served; a collection begins with its first document"),
-                _ => format!("DROP {what} is not served; use db.c.drop() for a collection"),
+                "CREATE" => format!("CREATE {what} is not supported; a collection is created by its first document"),
+                _ => format!("DROP {what} is not supported; use db.c.drop() for a collection"),
             })),
         },
         first => Err(not_a_command(start, first)),
@@ -96,10 +97,10 @@ fn parameter(number: usize, json: &RawValue) -> Result<Vec<u8>> {
 }
 
 fn not_a_command(start: Place, first: &str) -> Error {
-    match NOT_SERVED.iter().find(|(name, _)| *name == first) {
-        Some((name, instead)) => start.error(format!("{name} is not served; {instead}")),
+    match UNSUPPORTED.iter().find(|(name, _)| *name == first) {
+        Some((name, instead)) => start.error(format!("{name} is not supported; {instead}")),
         None => start.error(
-            "a command begins with SELECT, INSERT, UPDATE, DELETE, CREATE INDEX, DROP INDEX or EXPLAIN (SQL), \
+            "a command begins with SELECT, INSERT, REPLACE, UPDATE, DELETE, CREATE INDEX, DROP INDEX or EXPLAIN (SQL), \
              FIND or AGGREGATE (JQL), or db. (Mongo)",
         ),
     }

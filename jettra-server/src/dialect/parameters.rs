@@ -29,7 +29,7 @@ impl<'a> Parameters<'a> {
             name.strip_prefix('$').and_then(|number| number.parse().ok()).filter(|number| *number > 0)
         };
         let Some(number) = number else {
-            return Err(format!("{name} is no parameter; there are ?, or $1, $2 and so on"));
+            return Err(format!("{name} is not a parameter; use ?, or $1, $2 and so on"));
         };
         let (Some(value), Some(used)) = (self.values.get(number - 1), self.used.get_mut(number - 1)) else {
             return Err(format!("parameter {number} is missing: params has {}", self.values.len()));

@@ -1,6 +1,9 @@
 //! JSON as people type it into a Mongo shell: names without quotes, both kinds of quotes, commas at the end, comments,
 //! `ISODate("…")`, `/regex/i`, and parameters. What comes out is strict, checked and compact.
 
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use super::parameters::Dollars;
 use super::scalar::number;
 use super::text::Reader;
@@ -38,7 +41,7 @@ impl Position {
     /// The position of an object's member.
     fn of_member(self, name: &str) -> Position {
         match (self, name) {
-            (Position::Update, "$pull" | "$addToSet" | "$min" | "$max") => Position::Query,
+            (Position::Update, "$pull" | "$pullAll" | "$addToSet" | "$min" | "$max") => Position::Query,
             (Position::Update, _) | (Position::Query, "$literal") => Position::Document,
             (position, _) => position,
         }
@@ -66,7 +69,12 @@ fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates)
         Some('{') => write_object(reader, out, depth, dates),
         Some('[') => write_array(reader, out, depth, dates),
         Some('"' | '\'') => {
-            push_string(out, &reader.quoted()?);
+            let (place, text) = (reader.place(), reader.quoted()?);
+            if text == "$$NOW" && reader.dollars == Dollars::Paths {
+                // The same cluster time as `new Date()`, in every argument of the statement.
+                return write_date(&[], out, dates).map_err(|message| place.error(message));
+            }
+            push_string(out, &text);
             Ok(())
         }
         Some('/') => write_regex(reader, out),
@@ -143,7 +151,7 @@ fn write_array(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: 
 fn write_number(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
     let place = reader.place();
     let text = reader.run(|c| c.is_alphanumeric() || matches!(c, '.' | '-' | '+'));
-    let json = number(text).ok_or_else(|| place.error(format!("{text} is no number that is taken")))?;
+    let json = number(text).ok_or_else(|| place.error(format!("invalid number: {text}")))?;
     out.extend_from_slice(&json);
     Ok(())
 }
@@ -164,7 +172,7 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
         "NumberLong" | "NumberInt" | "NumberDecimal" => true,
         _ => {
             return Err(place.error(format!(
-                "{word} is no value that is taken; there are true, false, null, ISODate(\"…\"), ObjectId(\"…\"), \
+                "{word} is not a supported value; use true, false, null, ISODate(\"…\"), ObjectId(\"…\"), \
                  NumberLong(…), NumberInt(…) and NumberDecimal(…)"
             )));
         }
@@ -178,6 +186,10 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
     if let "ISODate" | "Date" = word {
         return write_date(&inside, out, dates).map_err(|message| place.error(message));
     }
+    if word == "ObjectId" && inside.is_empty() {
+        push_string(out, &new_object_id(dates.now_ms));
+        return Ok(());
+    }
     match (value::kind(&inside), wants_number) {
         (Kind::String, false) | (Kind::Number, true) => out.extend_from_slice(&inside),
         (Kind::String, true) => {
@@ -185,11 +197,19 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
             out.extend_from_slice(&json.ok_or_else(|| place.error(format!("{word} takes a number")))?);
         }
         _ => {
-            let wanted = if wants_number { "a number" } else { "a text: write the value itself" };
+            let wanted = if wants_number { "a number" } else { "a string" };
             return Err(place.error(format!("{word} takes {wanted}")));
         }
     }
     Ok(())
+}
+
+/// An id in MongoDB's layout, as hex: four bytes of seconds, five that are random for this process, and a counter.
+fn new_object_id(now_ms: u64) -> String {
+    static PROCESS: LazyLock<String> = LazyLock::new(crate::sys::random::hex::<5>);
+    static COUNTER: AtomicU32 = AtomicU32::new(0);
+    let count = COUNTER.fetch_add(1, Ordering::Relaxed) & 0xff_ffff;
+    format!("{:08x}{}{count:06x}", (now_ms / 1_000) & 0xffff_ffff, *PROCESS)
 }
 
 /// Writes the date for the argument of a constructor, which is empty for the current time.
@@ -216,7 +236,7 @@ fn write_regex(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
     let flags = reader.run(char::is_alphanumeric);
     if let Some(other) = flags.chars().find(|flag| !"imsx".contains(*flag)) {
         return Err(
-            place.error(format!("the flag {other} of a regular expression is not served; there are i, m, s and x"))
+            place.error(format!("the flag {other} of a regular expression is not supported; use i, m, s and x"))
         );
     }
     out.extend_from_slice(b"{\"$regex\":");

@@ -3,16 +3,17 @@
 use bytes::Bytes;
 
 use super::ambiguity::{Ambiguity, Exists};
-use super::scalar::Scalar;
-use super::select::Select;
+use super::change::Change;
+use super::scalar::{Scalar, superset};
+use super::select::{Output, Select, Subqueries};
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
-use crate::document::json::push_string;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
-use crate::document::projection::Projection;
+use crate::document::projection::QueryProjection;
 use crate::document::sort::Sort;
 use crate::error::Result;
+use crate::query::{Budget, Collections};
 
 /// A command, checked as far as it can be without the documents. JSON in it is compact and checked.
 #[derive(Debug, Clone)]
@@ -27,6 +28,7 @@ pub enum Statement {
     Count {
         collection: CollectionName,
         filter: Filter,
+        hint: Option<IndexChoice>,
     },
     /// The different values at a path, those of arrays one by one.
     Distinct {
@@ -44,6 +46,13 @@ pub enum Statement {
         collection: CollectionName,
         documents: Vec<Vec<u8>>,
     },
+    /// Documents that replace those with the same `_id`, or else are inserted.
+    Replace {
+        collection: CollectionName,
+        documents: Vec<Vec<u8>>,
+    },
+    /// An insert, replace, update or delete whose result is a row for each affected document.
+    Returning(Box<Statement>, Returning),
     /// Changes one document or all that are meant.
     Update {
         collection: CollectionName,
@@ -63,6 +72,14 @@ pub enum Statement {
         collection: CollectionName,
         index: Index,
     },
+    /// Several indexes, created one after the other.
+    CreateIndexes {
+        collection: CollectionName,
+        indexes: Vec<Index>,
+    },
+    ListIndexes {
+        collection: CollectionName,
+    },
     DropIndex {
         collection: CollectionName,
         index: IndexChoice,
@@ -81,8 +98,12 @@ impl Statement {
             | Statement::Find(_)
             | Statement::Count { .. }
             | Statement::Distinct { .. }
+            | Statement::ListIndexes { .. }
             | Statement::Aggregate { .. } => false,
             Statement::Insert { .. }
+            | Statement::Replace { .. }
+            | Statement::Returning(..)
+            | Statement::CreateIndexes { .. }
             | Statement::Update { .. }
             | Statement::Delete { .. }
             | Statement::CreateIndex { .. }
@@ -97,7 +118,8 @@ impl Statement {
 pub struct Find {
     pub collection: CollectionName,
     pub filter: Filter,
-    pub fields: Projection,
+    pub fields: QueryProjection,
+    pub hint: Option<IndexChoice>,
     pub sort: Sort,
     pub skip: usize,
     pub limit: Option<usize>,
@@ -114,11 +136,27 @@ pub struct Condition {
     /// What decides; `None` where the filter does.
     exact: Option<Scalar>,
     pub(super) ambiguities: Vec<Ambiguity>,
+    pub(super) subqueries: Subqueries,
 }
 
 impl Condition {
     pub(super) fn exact(filter: Filter, exact: Scalar) -> Condition {
-        Condition { filter, exact: Some(exact), ambiguities: Vec::new() }
+        Condition { filter, exact: Some(exact), ambiguities: Vec::new(), subqueries: Subqueries::default() }
+    }
+
+    /// Whether the condition reads collections itself, and therefore needs [`Condition::resolved`].
+    pub fn has_subqueries(&self) -> bool {
+        !self.subqueries.is_empty()
+    }
+
+    /// The condition with the results of its subqueries in their place.
+    ///
+    /// # Errors
+    /// Those of the subqueries.
+    pub fn resolved<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<Condition> {
+        let Some(mut exact) = self.exact.clone() else { return Ok(self.clone()) };
+        self.subqueries.resolve([&mut exact], collections, budget)?;
+        Ok(Condition { ambiguities: self.ambiguities.clone(), ..Condition::exact(superset(&exact, 0), exact) })
     }
 
     /// Checks the ambiguous words of the statement against the documents of its collection.
@@ -149,56 +187,23 @@ impl Condition {
 
 impl From<Filter> for Condition {
     fn from(filter: Filter) -> Self {
-        Condition { filter, exact: None, ambiguities: Vec::new() }
+        Condition { filter, exact: None, ambiguities: Vec::new(), subqueries: Subqueries::default() }
     }
 }
 
-/// What becomes of a document.
+/// The list after `RETURNING`.
 #[derive(Debug, Clone)]
-pub enum Change {
-    /// Operators as in MongoDB: `{"$set":{"a":1}}`.
-    Operators(Vec<u8>),
-    /// Another document, under the same `_id`.
-    Replacement(Vec<u8>),
-    /// `SET` with values that depend on the document.
-    Assignments(Assignments),
-}
+pub struct Returning(pub(super) Output);
 
-/// The fields that are set, and to what.
-#[derive(Debug, Clone)]
-pub struct Assignments(Vec<(Path, Scalar)>);
-
-impl Assignments {
-    pub(super) fn new(assignments: Vec<(Path, Scalar)>) -> Assignments {
-        Assignments(assignments)
-    }
-
-    /// The same operators for all documents, where none is needed for the values.
-    pub(super) fn into_change(self) -> Change {
-        let is_constant = self.0.iter().all(|(_, value)| matches!(value, Scalar::Literal(_)));
-        match self.operators(&Bytes::new()) {
-            Ok(operators) if is_constant => Change::Operators(operators),
-            _ => Change::Assignments(self),
-        }
-    }
-
-    /// The operators that set the fields of this document. All values are worked out of the document as it was.
+impl Returning {
+    /// The row for a document, as a JSON object.
     ///
     /// # Errors
-    /// `bad_request` for what cannot be worked out.
-    pub fn operators(&self, document: &Bytes) -> Result<Vec<u8>> {
-        let row = std::slice::from_ref(document);
-        let mut operators = b"{\"$set\":{".to_vec();
-        for (n, (path, value)) in self.0.iter().enumerate() {
-            if n > 0 {
-                operators.push(b',');
-            }
-            push_string(&mut operators, path.text());
-            operators.push(b':');
-            operators.extend_from_slice(value.value(row)?.as_deref().unwrap_or(b"null"));
-        }
-        operators.extend_from_slice(b"}}");
-        Ok(operators)
+    /// `bad_request` if a column cannot be evaluated; `too_large` if the rows exceed the budget, which keeps them.
+    pub fn row(&self, document: &Bytes, budget: &Budget<'_>) -> Result<Bytes> {
+        let row = self.0.write(std::slice::from_ref(document))?;
+        budget.take(row.len(), || "the result of RETURNING".to_owned())?;
+        Ok(row)
     }
 }
 
@@ -223,7 +228,7 @@ impl Index {
     }
 }
 
-/// Which index is dropped.
+/// The index that a statement drops or hints at.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IndexChoice {
     Name(String),

@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
         match self.dollars.meant_in(value) {
             None => Ok(value),
             Some(meant) => Err(place.error(format!(
-                "a parameter is a value, and {} would be more than that here: write it in the text",
+                "a parameter is a value, but {} would be an operator or a path here: write it in the statement",
                 shown(&meant)
             ))),
         }
@@ -213,7 +213,7 @@ impl<'a> Reader<'a> {
     /// The text between two quotes, with the escapes of JavaScript; the first quote comes next.
     pub fn quoted(&mut self) -> Result<String> {
         let length = syntax::quoted_len(self.rest(), Language::JavaScript);
-        let end = self.at + length.ok_or_else(|| self.place().error("a text without its closing quote"))?;
+        let end = self.at + length.ok_or_else(|| self.place().error("a string without its closing quote"))?;
         self.advance();
         let mut text = String::new();
         while let Some(c) = self.advance().filter(|_| self.at < end) {
@@ -254,7 +254,7 @@ impl<'a> Reader<'a> {
             Some('\n') => {}
             Some('\r') => self.at += usize::from(self.rest().starts_with('\n')),
             Some(c) if !c.is_alphanumeric() => text.push(c),
-            _ => return Err(place.error("an unknown escape in a text")),
+            _ => return Err(place.error("an unknown escape in a string")),
         }
         Ok(())
     }
@@ -284,7 +284,7 @@ impl<'a> Reader<'a> {
         match self.peek() {
             None => self.parameters.finish().map_err(|message| self.place().error(message)),
             Some(_) if has_ended => {
-                Err(self.place().error("one statement at a time: leave out what stands behind the semicolon"))
+                Err(self.place().error("one statement at a time: remove the text after the semicolon"))
             }
             Some(_) => Err(self.unexpected("the end")),
         }

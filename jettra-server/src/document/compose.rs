@@ -1,5 +1,7 @@
 //! Objects and arrays put together from raw values.
 
+use std::collections::HashMap;
+
 use super::json::{MAX_DEPTH, push_string};
 use crate::error::{Error, Result};
 
@@ -80,6 +82,63 @@ impl<'o> ArrayWriter<'o> {
     }
 }
 
+/// An object under construction. A repeated name keeps its first position and takes its last value.
+#[derive(Default)]
+pub(crate) struct MergedObject {
+    positions: HashMap<Box<str>, usize>,
+    members: Vec<(Box<str>, Box<[u8]>)>,
+    /// The length of all names and values.
+    length: usize,
+}
+
+impl MergedObject {
+    /// Memory for one member in addition to its text.
+    const MEMBER_BYTES: usize = 96;
+
+    /// Adds or replaces a member.
+    ///
+    /// # Errors
+    /// `too_large`.
+    pub fn set(&mut self, name: &str, value: &[u8]) -> Result<()> {
+        self.length += value.len();
+        match self.positions.get(name).and_then(|position| self.members.get_mut(*position)) {
+            Some((_, old)) => self.length -= std::mem::replace(old, value.into()).len(),
+            None => {
+                self.length += name.len();
+                self.positions.insert(name.into(), self.members.len());
+                self.members.push((name.into(), value.into()));
+            }
+        }
+        check_count(self.members.len())?;
+        check_length(self.length)
+    }
+
+    /// Approximate memory use in bytes.
+    pub fn memory(&self) -> usize {
+        self.length + self.members.len() * Self::MEMBER_BYTES
+    }
+
+    pub fn to_json(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(self.length + 4 * self.members.len() + 2);
+        let mut object = ObjectWriter::new(&mut out);
+        self.members.iter().for_each(|(name, value)| object.key(name).extend_from_slice(value));
+        object.end();
+        out
+    }
+}
+
+/// Checks the number of values that are hashed or sorted in memory, where each takes far more than its text.
+///
+/// # Errors
+/// `too_large`.
+pub(crate) fn check_count(values: usize) -> Result<()> {
+    const MAX_VALUES: usize = 250_000;
+    if values <= MAX_VALUES {
+        return Ok(());
+    }
+    Err(Error::too_large(format!("more than {MAX_VALUES} values would have to be merged or sorted in memory")))
+}
+
 /// Checks what was put together from checked values: it may be neither longer nor nested deeper than what is read.
 ///
 /// # Errors
@@ -122,7 +181,7 @@ pub(crate) fn check_length(bytes: usize) -> Result<()> {
     if bytes <= LONGEST {
         return Ok(());
     }
-    Err(Error::too_large(format!("a value would have more than {} MiB", LONGEST >> 20)))
+    Err(Error::too_large(format!("a value would exceed {} MiB", LONGEST >> 20)))
 }
 
 #[cfg(test)]

@@ -28,6 +28,19 @@ impl Moment {
         in_range.then(|| Moment { ms: days_of(months.div_euclid(12), months.rem_euclid(12) + 1, 1) * DAY })
     }
 
+    /// The same time so many months later. A day that the month lacks becomes its last day.
+    pub fn plus_months(self, months: i64) -> Option<Moment> {
+        let (year, month, day) = self.date();
+        let start = Moment::of_month(year, month.checked_add(months)?.max(-i64::MAX))?;
+        let (year, month, _) = start.date();
+        Moment::of_ms(start.ms + (day.min(days_in(year, month)) - 1) * DAY + self.within(DAY, 1))
+    }
+
+    /// The moment so many milliseconds later.
+    pub fn plus(self, ms: i64) -> Option<Moment> {
+        Moment::of_ms(self.ms.checked_add(ms)?)
+    }
+
     /// Reads a `date-time` of RFC 3339, such as `2024-05-01T12:30:00.5+02:00`; what is finer than a millisecond is
     /// dropped.
     pub fn parse(text: &str) -> Option<Moment> {
@@ -107,6 +120,16 @@ impl Moment {
     /// From 1 on.
     pub fn day_of_year(self) -> i64 {
         self.days() - days_of(self.date().0, 1, 1) + 1
+    }
+
+    /// From 1, Monday, to 7.
+    pub fn iso_day_of_week(self) -> i64 {
+        (self.day_of_week() + 6) % 7 + 1
+    }
+
+    /// The week of the year from 0 to 53. Week 1 begins on the first Sunday.
+    pub fn sunday_week(self) -> i64 {
+        (self.day_of_year() + 6 - self.day_of_week()) / 7
     }
 
     /// Year and week of ISO 8601: a week belongs to the year of its Thursday.

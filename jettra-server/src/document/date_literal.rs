@@ -7,8 +7,8 @@ use std::convert::Infallible;
 
 use super::compose::{ArrayWriter, ObjectWriter};
 use super::date::Moment;
-use super::filter::quoted;
 use super::number::Number;
+use super::place::quoted;
 use super::value::{self, Kind};
 
 /// The operand of `{"$date":…}`; `None` for any other value.

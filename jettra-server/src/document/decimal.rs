@@ -307,7 +307,7 @@ fn digit_count(coefficient: i128) -> u32 {
 }
 
 fn too_long() -> Error {
-    Error::bad_request(format!("a number needs more than {DIGITS} digits, beyond which nothing is worked out exactly"))
+    Error::bad_request(format!("a number needs more than {DIGITS} digits, the limit of exact arithmetic"))
 }
 
 #[cfg(test)]

@@ -10,13 +10,15 @@
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
 //! - [`path`]: where something stands in it
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
-//! - [`sort`], [`projection`]: in which order an answer has them, and which of their fields it shows
+//! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
-//! - [`steps`]: the work budget of a replicated command; `regex_cost`: what a pattern takes of it
+//! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
-//! - [`compose`]: objects and arrays that are made of others
+//! - [`compose`]: objects and arrays that are made of others; [`statistics`]: sums and deviations; `zone`: time zones
+//! - [`table`]: operator tables; [`place`]: positions in error messages; `pattern`: regular expressions
 
+pub mod array_projection;
 mod body;
 pub mod compose;
 pub mod date;
@@ -26,6 +28,7 @@ mod expiry;
 pub mod expression;
 pub mod filter;
 pub mod index;
+mod index_cost;
 pub mod index_key;
 pub mod json;
 pub mod names;
@@ -34,15 +37,20 @@ pub mod numeric_id;
 pub mod order_key;
 mod patch;
 pub mod path;
+mod pattern;
+pub mod place;
 pub mod projection;
 mod regex_cost;
 pub mod rule;
 pub mod schema;
 pub mod sort;
+pub mod statistics;
 pub mod steps;
+pub mod table;
 pub mod update;
 pub mod value;
 mod work;
+mod zone;
 
 pub use body::{Document, IdentifiedDocument, too_large};
 pub use filter::Filter;

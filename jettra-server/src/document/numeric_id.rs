@@ -6,8 +6,8 @@
 use std::borrow::Cow;
 
 use super::compose::ArrayWriter;
-use super::filter::quoted;
 use super::number::Number;
+use super::place::quoted;
 use super::value::{self, Kind};
 
 /// The id that a number stands for, as a JSON string. Other values are unchanged.

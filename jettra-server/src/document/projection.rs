@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use bytes::{BufMut, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 
+use super::array_projection::ArrayProjection;
+use super::filter::Filter;
 use super::json::{self, Fields};
 use super::names::shown;
 use super::path::Path;
+use super::place::Place;
 use super::value::{self, Kind};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -70,11 +73,7 @@ impl Projection {
     /// # Errors
     /// As [`Projection::parse`].
     pub fn of_json(json: &[u8]) -> Result<Self> {
-        let paths = value::members(json).map(|(path, choice)| match (value::kind(choice), choice) {
-            (Kind::Number, choice) => Ok((path.into_owned(), !super::number::Number::of(choice).is_zero())),
-            (Kind::True | Kind::False, choice) => Ok((path.into_owned(), choice == b"true")),
-            _ => Err(Error::bad_request(format!("fields: {} takes 1 (shown) or 0 (left out)", shown(&path)))),
-        });
+        let paths = value::members(json).map(|(path, choice)| Ok((path.to_string(), is_included(&path, choice)?)));
         Self::of_paths(paths.collect::<Result<_>>()?)
     }
 
@@ -91,9 +90,7 @@ impl Projection {
         let mut fields = Tree::default();
         for (path, is_shown) in others {
             if is_shown != are_shown {
-                return Err(Error::bad_request(
-                    "fields: either name what is shown, or what is left out; only _id may differ",
-                ));
+                return Err(Error::bad_request("fields: cannot mix included and excluded fields; only _id may differ"));
             }
             fields.insert(&Path::parse(path)?)?;
         }
@@ -118,9 +115,83 @@ impl Projection {
     }
 }
 
+/// The projection of a query, which may also return parts of arrays.
+#[derive(Debug, Default, Clone)]
+pub struct QueryProjection {
+    /// Applied first.
+    pub arrays: ArrayProjections,
+    pub fields: Projection,
+}
+
+/// The array operators of a projection.
+#[derive(Debug, Default, Clone)]
+pub struct ArrayProjections(Vec<ArrayProjection>);
+
+impl QueryProjection {
+    /// Parses what [`Projection::parse`] does, and the operators of [`QueryProjection::of_json`].
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn parse(text: Option<&str>) -> Result<Self> {
+        match text.map(|text| json::compact(text.as_bytes())) {
+            Some(Ok(json)) if value::kind(&json) == Kind::Object => Self::of_json(&json),
+            _ => Ok(QueryProjection { fields: Projection::parse(text)?, arrays: ArrayProjections::default() }),
+        }
+    }
+
+    /// Reads a checked JSON object such as `{"a":1,"tags":{"$slice":2},"lines.$":1}`.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn of_json(json: &[u8]) -> Result<Self> {
+        check_count(value::members(json).count())?;
+        let (mut paths, mut arrays, mut named, top) = (Vec::new(), Vec::new(), Tree::default(), Place::default());
+        for (name, choice) in value::members(json) {
+            match ArrayProjection::parse(&name, choice, &top)? {
+                Some(array) => {
+                    named.insert(&array.path)?;
+                    arrays.push(array);
+                }
+                None => {
+                    paths.push((name.to_string(), is_included(&name, choice)?));
+                    named.insert(&Path::parse(&name)?)?;
+                }
+            }
+        }
+        let has_positional = arrays.iter().any(ArrayProjection::is_positional);
+        if has_positional && arrays.iter().filter(|array| array.includes()).count() > 1 {
+            return Err(Error::bad_request("fields: the positional $ cannot be combined with another $ or $elemMatch"));
+        }
+        let excludes = paths.iter().any(|(path, is_shown)| !is_shown && path != "_id");
+        let includes = paths.iter().any(|(_, is_shown)| *is_shown) || arrays.iter().any(ArrayProjection::includes);
+        if has_positional || (includes && !excludes) {
+            paths.extend(arrays.iter().map(|array| (array.path.text().to_owned(), true)));
+        }
+        Ok(QueryProjection { fields: Projection::of_paths(paths)?, arrays: ArrayProjections(arrays) })
+    }
+}
+
+impl ArrayProjections {
+    /// Applies the array operators to a document that `filter` selected.
+    ///
+    /// # Errors
+    /// `bad_request` if the filter selects no element for `$`.
+    pub fn narrow(&self, document: Bytes, filter: &Filter) -> Result<Bytes> {
+        self.0.iter().try_fold(document, |document, array| array.apply(&document, filter).map(Bytes::from))
+    }
+}
+
+fn is_included(path: &str, choice: &[u8]) -> Result<bool> {
+    match value::kind(choice) {
+        Kind::Number => Ok(!super::number::Number::of(choice).is_zero()),
+        Kind::True | Kind::False => Ok(choice == b"true"),
+        _ => Err(Error::bad_request(format!("fields: {} takes 1 (include) or 0 (exclude)", shown(path)))),
+    }
+}
+
 fn check_count(names: usize) -> Result<()> {
     if names > limits::FIELDS {
-        return Err(Error::bad_request(format!("fields: {names} names, {} are the most", limits::FIELDS)));
+        return Err(Error::bad_request(format!("fields: {names} names; the limit is {}", limits::FIELDS)));
     }
     Ok(())
 }
@@ -139,7 +210,7 @@ impl Tree {
     fn insert(&mut self, path: &Path) -> Result<()> {
         let mut tree = self;
         let mut names = path.names().peekable();
-        let twice = || Error::bad_request(format!("fields: {path} is named twice, or inside another one"));
+        let twice = || Error::bad_request(format!("fields: {path} is named twice, or overlaps another path"));
         while let Some(name) = names.next() {
             if names.peek().is_none() {
                 return if tree.0.insert(name.to_owned(), None).is_some() { Err(twice()) } else { Ok(()) };

@@ -46,7 +46,7 @@ impl Sort {
                 });
             if is_other {
                 return Err(Error::bad_request(format!(
-                    "sort: {} is no path: write age:desc,name or {{\"age\":-1,\"name\":1}}",
+                    "sort: {} is not a path: write age:desc,name or {{\"age\":-1,\"name\":1}}",
                     shown(part)
                 )));
             }
@@ -81,12 +81,12 @@ impl Sort {
 
     fn of_parts(parts: Vec<(Path, bool)>) -> Result<Sort> {
         if parts.len() > MOST {
-            return Err(Error::bad_request(format!("sort: {} paths, {MOST} are the most", parts.len())));
+            return Err(Error::bad_request(format!("sort: {} paths; the limit is {MOST}", parts.len())));
         }
         if let Some((_, (path, _))) =
             parts.iter().enumerate().find(|(n, part)| parts[..*n].iter().any(|one| one.0 == part.0))
         {
-            return Err(Error::bad_request(format!("sort: {path} is there twice")));
+            return Err(Error::bad_request(format!("sort: {path} is listed twice")));
         }
         Ok(Sort(parts.into_iter().map(|(path, is_descending)| SortPart { path, is_descending }).collect()))
     }
@@ -133,6 +133,35 @@ impl Sort {
         }
         out.push(b'}');
         out
+    }
+}
+
+/// The order of array elements: by the elements themselves (`1` or `-1`), or by paths inside them.
+#[derive(Debug, Clone)]
+pub(crate) enum ElementOrder {
+    Whole { is_descending: bool },
+    By(Sort),
+}
+
+impl ElementOrder {
+    /// Parses `1`, `-1` or an object such as `{"age":-1}`.
+    ///
+    /// # Errors
+    /// As [`Sort::parse`].
+    pub fn of_json(json: &[u8]) -> Result<ElementOrder> {
+        match json {
+            b"1" | b"-1" => Ok(ElementOrder::Whole { is_descending: json == b"-1" }),
+            _ => Sort::of_json(json).map(ElementOrder::By),
+        }
+    }
+
+    /// Sorts elements. Equal ones keep their order.
+    pub fn sort(&self, elements: &mut [&[u8]]) {
+        match self {
+            ElementOrder::Whole { is_descending: false } => elements.sort_by(|a, b| value::compare(a, b)),
+            ElementOrder::Whole { is_descending: true } => elements.sort_by(|a, b| value::compare(b, a)),
+            ElementOrder::By(sort) => elements.sort_by_cached_key(|element| sort.values(element)),
+        }
     }
 }
 

@@ -8,7 +8,6 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use super::index::IndexDefinition;
 use super::path::Path;
 use crate::error::{Error, Result};
 use crate::feature;
@@ -152,22 +151,6 @@ pub fn charge_path(budget: &StepBudget, path: &Path, (document, shape): (&[u8], 
     budget.charge(shape.walk(path))?;
     let found = Shape::at(path, document);
     budget.charge(found.scan() * (1 + found.depth) + found.values.saturating_mul(per_value))
-}
-
-impl IndexDefinition {
-    /// Charges for computing the keys and the expiry time of a document that has this shape.
-    ///
-    /// # Errors
-    /// `too_large`.
-    pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
-        for _ in 0..if self.expire_after.is_some() { 2 } else { 1 } {
-            if let Some(filter) = &self.filter {
-                filter.charge(budget, document, shape)?;
-            }
-            self.keys.iter().try_for_each(|part| charge_path(budget, &part.path, (document, shape), VALUE_STEPS))?;
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]

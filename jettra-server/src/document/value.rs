@@ -87,6 +87,11 @@ pub(crate) fn text(value: &[u8]) -> Cow<'_, str> {
     unquote(value).unwrap_or_default()
 }
 
+/// The value as an integer; `None` for a fraction, a number beyond 64 bits, or another type.
+pub(crate) fn integer(value: &[u8]) -> Option<i64> {
+    (kind(value) == Kind::Number).then(|| number::Number::of(value).to_i64()).flatten()
+}
+
 /// The members of an object, by key; none of other values.
 pub(crate) fn members(value: &[u8]) -> impl Iterator<Item = (Cow<'_, str>, &[u8])> {
     Fields::of_object(value).into_iter().flatten().map_while(Result::ok).map(|field| (field.key(), field.value))

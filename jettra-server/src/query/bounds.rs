@@ -124,9 +124,12 @@ impl Bounds {
             Condition::Remainder { .. } => {
                 Some(Bounds { ranges: vec![Range::of_kind(Kind::Number)], are_exact: false, are_points: false })
             }
-            Condition::In(_) | Condition::Size(_) | Condition::All(_) | Condition::Not(_) | Condition::Element(_) => {
-                None
-            }
+            Condition::In(_)
+            | Condition::Size(_)
+            | Condition::All(_)
+            | Condition::Any(_)
+            | Condition::Not(_)
+            | Condition::Element(_) => None,
         }
     }
 

@@ -78,7 +78,7 @@ impl Cursor {
             return Ok(Cursor { values: Values::Whole(Vec::new()), id: text.to_owned() });
         }
         Err(Error::bad_request(format!(
-            "after: {} does not belong to this filter and sort: take X-Jettra-Next of an answer to the same query",
+            "after: {} does not belong to this filter and sort: use X-Jettra-Next from a response to the same query",
             shown(text)
         )))
     }
@@ -95,7 +95,8 @@ impl Cursor {
         let values = document(&self.id)?.map(|document| sort.values(&document));
         values.filter(|values| hash(&[values]) == *known).ok_or_else(|| {
             let id = shown(&self.id);
-            let message = format!("document {id}, with which the last page ended, has changed: begin anew");
+            let message =
+                format!("document {id}, which ended the previous page, has changed: restart from the first page");
             Error::new(ErrorCode::Compacted, message)
         })
     }

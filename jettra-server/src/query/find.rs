@@ -345,7 +345,7 @@ impl<'a> Run<'a> {
             ids.push(id);
         }
         let mut held = self.budget.held();
-        held.take(bytes, || "putting documents in order".to_owned())?;
+        held.take(bytes, || "sorting documents".to_owned())?;
         ids.sort_unstable();
         ids.dedup();
         self.source.announce(ids.len().min(self.most));
@@ -437,10 +437,7 @@ impl<'a> Run<'a> {
     fn too_many(&self) -> String {
         let paths: Vec<&str> = self.sort.0.iter().map(|part| part.path.text()).collect();
         let sort = String::from_utf8_lossy(&self.sort.to_json()).into_owned();
-        format!(
-            "sorting so many documents by {sort} without an index on ({}), which would give that order,",
-            paths.join(", ")
-        )
+        format!("sorting by {sort} without an index on ({})", paths.join(", "))
     }
 }
 
@@ -509,9 +506,7 @@ impl Groups<'_> {
             self.run.budget.step()?;
             if let Some(found) = self.run.document(&self.access, &entry)? {
                 let taken = found.body.len() + ITEM;
-                self.run
-                    .budget
-                    .take(taken, || "putting so many documents with the same long value in order".to_owned())?;
+                self.run.budget.take(taken, || "sorting documents with the same long value".to_owned())?;
                 bytes += taken;
                 self.held.push(found);
             }

@@ -10,7 +10,6 @@
 //! - [`collections`]: what pipelines and statements read
 
 pub mod aggregate;
-mod assumptions;
 mod bounds;
 pub mod budget;
 pub mod collections;
@@ -32,4 +31,4 @@ pub use collections::Collections;
 pub use cursor::Cursor;
 pub use explain::explain;
 pub use find::{Find, count, exists, find};
-pub use view::{Database, Held, Pinned};
+pub use view::{Database, Held, Pinned, Sources};

@@ -4,7 +4,6 @@
 use std::cmp::Reverse;
 use std::ops::Bound;
 
-use super::assumptions;
 use super::bounds::{self, Bounds, Range};
 use super::source::{Index, Source};
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test};
@@ -92,12 +91,29 @@ pub(super) fn plan(
     hint: Option<&str>,
 ) -> Result<Plan> {
     let plan = choose(source, filter, sort, is_limited, hint)?;
-    assumptions::declare(source, &plan.access, plan.is_in_order, filter, sort);
+    declare_assumptions(source, &plan.access, plan.is_in_order, filter, sort);
     Ok(plan)
 }
 
+/// Tells `source` if `access` covers the query only because no document has several keys in its index.
+///
+/// With an array, each condition on a path may be met by a different element, and the element that decides the order may
+/// lie outside the bounds. Such a document matches without having a key in the ranges that the plan reads.
+fn declare_assumptions(source: &dyn Source, access: &Access, is_in_order: bool, filter: &Filter, sort: &Sort) {
+    let Access::Index(access) = access else { return };
+    if access.index.is_multikey || !source.tracks_reads() {
+        return;
+    }
+    let multikey = Index { is_multikey: true, ..access.index.clone() };
+    match offered_ranges(&multikey, filter, sort) {
+        Some((ranges, sorts)) if ranges == access.ranges && (sorts || !is_in_order) => {}
+        Some((ranges, _)) => source.assume_single_key(multikey.id, &ranges),
+        None => source.assume_single_key(multikey.id, &[(Vec::new(), None)]),
+    }
+}
+
 /// The key ranges that `index` would read for a query, and whether it gives the order; `None` if it cannot serve.
-pub(super) fn offered_ranges(index: &Index, filter: &Filter, sort: &Sort) -> Option<(Vec<KeyRange>, bool)> {
+fn offered_ranges(index: &Index, filter: &Filter, sort: &Sort) -> Option<(Vec<KeyRange>, bool)> {
     let Offer { access, sorts, .. } = offer(index, filter, &filter.conjuncts(), sort, false).ok()?;
     if let Access::Index(access) = access { Some((access.ranges, sorts)) } else { None }
 }
@@ -193,7 +209,7 @@ fn hinted(
     Err(Error::bad_request(match candidates.iter().find(|candidate| candidate.index == hint) {
         Some(candidate) => format!("hint: the index {} cannot serve this query: {}", shown(hint), candidate.why),
         None => format!(
-            "hint: there is no index {}; there are {}",
+            "hint: there is no index {}; the indexes are {}",
             shown(hint),
             known.chain([PRIMARY]).collect::<Vec<_>>().join(", ")
         ),
@@ -491,7 +507,7 @@ fn union(source: &dyn Source, conjuncts: &[&Test]) -> Option<Vec<Access>> {
                 source.indexes().iter().filter_map(|index| offer(index, &filter, &parts, &Sort::default(), false).ok());
             let best = indexes.chain(primary(&parts, &Sort::default(), false)).max_by(|a, b| a.rank.cmp(&b.rank));
             let best = best.filter(|best| best.rank.1 > 0 || best.rank.3)?;
-            assumptions::declare(source, &best.access, false, &filter, &Sort::default());
+            declare_assumptions(source, &best.access, false, &filter, &Sort::default());
             Some(best.access)
         };
         branches.iter().map(serve).collect()

@@ -174,9 +174,30 @@ impl Database {
         limit: Option<usize>,
         budget: &'a Budget<'a>,
     ) -> Result<Documents<'a>> {
-        let query = Find { limit, ..Find::of(filter, sort) };
-        let found = find(self.source(collection), &query, budget)?;
-        Ok(Box::new(found.map(|found| found.map(|found| found.body))))
+        documents(self.source(collection), &Find { limit, ..Find::of(filter, sort) }, budget)
+    }
+}
+
+fn documents<'a>(source: Rc<dyn Source>, query: &Find<'_>, budget: &'a Budget<'a>) -> Result<Documents<'a>> {
+    Ok(Box::new(find(source, query, budget)?.map(|found| found.map(|found| found.body))))
+}
+
+/// Collections that a function opens by name, such as those of a transaction.
+pub struct Sources<F>(pub F);
+
+impl<F: Fn(&str) -> Result<Rc<dyn Source>>> Collections for Sources<F> {
+    fn find<'a>(
+        &'a self,
+        collection: &str,
+        filter: &Filter,
+        sort: &Sort,
+        budget: &'a Budget<'a>,
+    ) -> Result<Documents<'a>> {
+        documents((self.0)(collection)?, &Find::of(filter, sort), budget)
+    }
+
+    fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
+        super::plan::access(&*(self.0)(collection)?, filter, sort)
     }
 }
 

@@ -16,15 +16,14 @@ use super::context::{Context, Namespace};
 use super::documents::{fresh_id, unexpected_result};
 use super::shared::{Service, blocking};
 use super::{access, rules, transactions};
-use crate::dialect::{Change, Condition};
+use crate::dialect::{Change, Condition, Returning};
 use crate::document::names::shown;
-use crate::document::update::Update;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Sort};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::query::source::Source;
-use crate::query::{Budget, Find, Pinned, exists, find};
+use crate::query::{Budget, Find, Pinned, Sources, exists, find};
 use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, RequestKey, Search, State, Write};
 
 /// Between two attempts at documents that somebody else has changed.
@@ -63,13 +62,23 @@ pub struct UpdateResult {
     pub rev: Option<u64>,
     /// The log index that the result reflects.
     pub index: u64,
+    /// The rows of `RETURNING`; `None` if the result is that of an earlier attempt.
+    #[serde(skip)]
+    pub rows: Option<Vec<Bytes>>,
 }
 
 impl UpdateResult {
     fn new(matched: u64, written: &[state::WriteResult], index: u64) -> Self {
         let first = written.first();
         let upserted = first.filter(|_| matched == 0).map(|result| result.id.clone());
-        UpdateResult { matched, written: written.len() as u64, upserted, rev: first.map(|result| result.rev), index }
+        UpdateResult {
+            matched,
+            written: written.len() as u64,
+            upserted,
+            rev: first.map(|result| result.rev),
+            index,
+            rows: None,
+        }
     }
 }
 
@@ -80,6 +89,7 @@ pub(super) struct UpdateSpec {
     pub change: Option<Change>,
     pub is_many: bool,
     pub is_upsert: bool,
+    pub returning: Option<Returning>,
 }
 
 /// Updates or deletes the documents that `spec` selects, atomically.
@@ -97,13 +107,22 @@ pub(super) async fn run(
         let done = blocking(move || {
             let (session, place) = (entered.session(), (db, col));
             let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
-            session.once(key.as_ref(), || {
-                let gathered = task.gather(session.source(&place), &rev_of, &place, now_ms, until, limit)?;
+            let source = |name: &str| Ok(session.source(&(place.0.clone(), CollectionName::parse(name)?)));
+            let mut rows = None;
+            let (matched, written) = session.once(key.as_ref(), || {
+                let gathered = task.gather(&Sources(source), &rev_of, &place, now_ms, until, limit)?;
+                rows = Some(gathered.rows);
                 Ok((gathered.matched, session.write(&gathered.writes)?))
-            })
+            })?;
+            Ok(UpdateResult { rows, ..UpdateResult::new(matched, &written, index) })
         });
-        let (matched, written) = done.await?;
-        return Ok(UpdateResult::new(matched, &written, index));
+        return done.await;
+    }
+    if spec.condition.has_subqueries() {
+        // The command below validates only the collection that it writes.
+        return Err(Error::bad_request(
+            "a subquery in UPDATE or DELETE requires a transaction, which validates its reads: begin one first",
+        ));
     }
     loop {
         if attempts > 0 && context.call.left() < MIN_ATTEMPT_TIME {
@@ -145,7 +164,14 @@ async fn attempt(
             let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
             Ok(found.map_or(0, |(rev, _)| rev))
         };
-        let mut gathered = task.gather(source, &rev_of, &place, now_ms, until, limit)?;
+        let mut gathered = task.gather(
+            &Sources(|_: &str| Ok(Rc::clone(&source) as Rc<dyn Source>)),
+            &rev_of,
+            &place,
+            now_ms,
+            until,
+            limit,
+        )?;
         if state.feature_level() >= feature::TRANSACTIONS {
             gathered.add_checks();
         }
@@ -153,22 +179,23 @@ async fn attempt(
         Ok((gathered, search))
     });
     let key = context.key()?;
-    let (Gathered { matched, writes, .. }, search) = match gathered.await {
+    let (Gathered { matched, writes, rows, .. }, search) = match gathered.await {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.
         Err(error) => return earlier_result(service, key).await?.ok_or(error),
     };
     // With a key it is the log that says whether this was done before, and found something then.
     if writes.is_empty() && key.is_none() {
-        return Ok(UpdateResult::new(matched, &[], service.cluster.state()?.applied().index.unwrap_or(0)));
+        let index = service.cluster.state()?.applied().index.unwrap_or(0);
+        return Ok(UpdateResult { rows: Some(rows), ..UpdateResult::new(matched, &[], index) });
     }
     rules::prepare_new(service, &context.call, &writes).await?;
     let op = Op::Amend { matched, writes, search };
     let done = service.cluster.write(&context.call, &Command { request: key, op }).await?;
-    let rev = done.outcome.rev;
+    let (rev, rows) = (done.outcome.rev, (!done.outcome.replayed).then_some(rows));
     match done.outcome.into_result()? {
         state::Answer::Amended { matched, written } => {
-            Ok(UpdateResult::new(matched, &without_checks(written, rev), done.index))
+            Ok(UpdateResult { rows, ..UpdateResult::new(matched, &without_checks(written, rev), done.index) })
         }
         _ => Err(unexpected_result()),
     }
@@ -188,6 +215,8 @@ struct Gathered {
     stored_bytes: u64,
     /// A check for each document that matches and stays the same, with its size.
     unchanged: Vec<(Write, u64)>,
+    /// The rows of `RETURNING`.
+    rows: Vec<Bytes>,
 }
 
 impl Gathered {
@@ -210,7 +239,7 @@ impl UpdateSpec {
     /// Finds the documents, and makes the writes of them. Blocks.
     fn gather(
         &self,
-        source: Rc<dyn Source>,
+        sources: &Sources<impl Fn(&str) -> Result<Rc<dyn Source>>>,
         rev_of: &dyn Fn(&str) -> Result<u64>,
         (db, col): &(DatabaseName, CollectionName),
         now_ms: u64,
@@ -224,21 +253,29 @@ impl UpdateSpec {
         };
         let budget = Budget::new(|| if Instant::now() > until { Err(late()) } else { Ok(()) });
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
-        let update = self.update()?;
-        self.condition.check_names(col, &|filter, sample| exists(Rc::clone(&source), filter, sample, &budget))?;
-        for found in find(Rc::clone(&source), &Find::of(self.condition.filter(), &Sort::default()), &budget)? {
+        let editor = self.change.as_ref().map(Change::editor).transpose()?;
+        let resolved =
+            self.condition.has_subqueries().then(|| self.condition.resolved(sources, &budget)).transpose()?;
+        let (condition, source) = (resolved.as_ref().unwrap_or(&self.condition), (sources.0)(col.as_str())?);
+        condition.check_names(col, &|filter, sample| exists(Rc::clone(&source), filter, sample, &budget))?;
+        for found in find(Rc::clone(&source), &Find::of(condition.filter(), &Sort::default()), &budget)? {
             let found = found?;
-            if !self.condition.holds(&found.body)? {
+            if !condition.holds(&found.body)? {
                 continue;
             }
             gathered.matched += 1;
             check_count(gathered.matched as usize)?;
             let id = DocumentId::parse(&found.id)?;
             let rev = rev_of(&found.id)?;
-            let action = match self.changed(&update, &found.body, now_ms)? {
+            let changed = editor.as_ref().map(|editor| editor.apply(&found.body, condition.filter(), now_ms));
+            let changed = changed.transpose()?.map(Bytes::from);
+            if let Some(returning) = &self.returning {
+                gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), &budget)?);
+            }
+            let action = match changed {
                 None => Action::Delete { id },
                 Some(body) if body == found.body => Action::Check { id },
-                Some(body) => Action::Save(Document::parse(&body.into(), max_bytes)?.with_id(id)?),
+                Some(body) => Action::Save(Document::parse(&body, max_bytes)?.with_id(id)?),
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
             if matches!(write.action, Action::Check { .. }) {
@@ -260,9 +297,9 @@ impl UpdateSpec {
         }
         if gathered.matched == 0
             && self.is_upsert
-            && let Some(update) = &update
+            && let Some(editor) = &editor
         {
-            let body = update.upserted(self.condition.filter(), now_ms)?;
+            let body = editor.upserted(condition.filter(), now_ms)?;
             let document = Document::parse(&body.into(), max_bytes)?.with_own_id(fresh_id)?;
             let id = document.id.as_str();
             if source.document(id)?.is_some() {
@@ -309,26 +346,6 @@ impl UpdateSpec {
             position = through;
         }
         Ok(Some(Search::new(upto, &filter)))
-    }
-
-    /// The update, where it is the same for all documents.
-    fn update(&self) -> Result<Option<Update>> {
-        match &self.change {
-            Some(Change::Operators(json) | Change::Replacement(json)) => Update::parse(json).map(Some),
-            Some(Change::Assignments(_)) | None => Ok(None),
-        }
-    }
-
-    /// What becomes of a document; `None`: it goes.
-    fn changed(&self, update: &Option<Update>, body: &Bytes, now_ms: u64) -> Result<Option<Vec<u8>>> {
-        match (&self.change, update) {
-            (None, _) => Ok(None),
-            (Some(Change::Assignments(assignments)), _) => {
-                Update::parse(&assignments.operators(body)?)?.apply(body, now_ms).map(Some)
-            }
-            (Some(_), Some(update)) => update.apply(body, now_ms).map(Some),
-            (Some(_), None) => Err(unexpected_result()),
-        }
     }
 }
 

@@ -7,6 +7,7 @@ mod dates;
 mod documents;
 mod import_export;
 mod indexes;
+mod language;
 mod openapi;
 mod queries;
 mod query_semantics;

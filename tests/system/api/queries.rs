@@ -477,9 +477,9 @@ async fn pipelines_answer_as_written_here() {
     assert_eq!(node.post("/api/aggregate?db=t&col=nothing", "[]").await.body, "[]");
 
     for (pipeline, at, told) in [
-        (r#"[{"$out":"x"}]"#, "0.$out", "not served"),
-        (r#"[{"$match":{}},{"$merge":{}}]"#, "1.$merge", "not served"),
-        (r#"[{"$geoNear":{}}]"#, "0.$geoNear", "no stage"),
+        (r#"[{"$out":"x"}]"#, "0.$out", "not supported"),
+        (r#"[{"$match":{}},{"$merge":{}}]"#, "1.$merge", "not supported"),
+        (r#"[{"$geoNear":{}}]"#, "0.$geoNear", "unknown stage"),
         (r#"[{"$match":{"a":{"$where":1}}}]"#, "0.$match.a.$where", "unknown operator $where"),
         (r#"[{"$group":{"_id":1,"n":{"$median":1}}}]"#, "0.$group.n.$median", "unknown operator"),
         (r#"[{"$set":{"a":{"$nope":1}}}]"#, "0.$set.a.$nope", "unknown operator"),
@@ -515,7 +515,7 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
         (r#"{"a":{"$in":[{"$gt":1}]}}"#, "a.$in", "$gt"),
         (r#"{"a":{"$all":[{"$elemMatch":{}}]}}"#, "a.$all", "$elemMatch"),
         (r#"{"$and":[]}"#, "$and", "at least|one"),
-        (r#"{"a":{"$mod":[0,1]}}"#, "a.$mod", "not 0"),
+        (r#"{"a":{"$mod":[0,1]}}"#, "a.$mod", "non-zero"),
         (r#"{"a":{"$regex":"(?=x)"}}"#, "a.$regex", "look-around"),
         (r#"{"a":{"$regex":"(x)\\1"}}"#, "a.$regex", "backreferences"),
         (r#"{"a":{"$regex":"((((a{99}){99}){99}){99}){99}"}}"#, "a.$regex", "size"),
@@ -544,7 +544,7 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
         ("sort", r#"[["v",-1]]"#, "age:desc"),
         ("fields", r#"["v"]"#, "fields"),
         ("fields", r#"{"a":1,"b":0}"#, "_id"),
-        ("fields", r#"{"a":{"$slice":1}}"#, "fields"),
+        ("fields", r#"{"a":"x"}"#, "fields"),
         ("fields", r#"{"a..b":1}"#, "a..b"),
         ("explain", "maybe", "explain"),
         ("offset", "-1", "offset"),

@@ -3,10 +3,9 @@
 use crate::document::decimal::{Decimal, Rounding};
 use crate::document::json::{self, push_string};
 use crate::document::number::Number;
+use crate::document::place::quoted;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
-
-use super::quoted;
 
 /// What a value is turned into.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +29,7 @@ impl Type {
     /// # Errors
     /// `bad_request` where it says nothing of the kind.
     pub fn of(self, value: &[u8]) -> Result<Vec<u8>> {
-        let refused = |what: &str| Error::bad_request(format!("CAST: {} is no {what}", quoted(value)));
+        let refused = |what: &str| Error::bad_request(format!("CAST: {} is not a {what}", quoted(value)));
         let as_number = || match value::kind(value) {
             Kind::Number => Some(value.to_vec()),
             Kind::String => number(value::text(value).trim()),
@@ -62,7 +61,7 @@ impl Type {
                 let rounded = Decimal::of(&number)?.rounded(places.into(), Rounding::HalfUp).to_json();
                 let before_point = Number::of(&rounded).magnitude();
                 if before_point > i128::from(digits.saturating_sub(places)) {
-                    return Err(refused(&format!("number of {digits} digits with {places} behind the point")));
+                    return Err(refused(&format!("number of {digits} digits with {places} decimal places")));
                 }
                 Ok(rounded)
             }
@@ -73,7 +72,7 @@ impl Type {
                     Kind::Number => !Number::of(value).is_zero(),
                     _ if text.trim().eq_ignore_ascii_case("true") => true,
                     _ if text.trim().eq_ignore_ascii_case("false") => false,
-                    _ => return Err(refused("truth value")),
+                    _ => return Err(refused("boolean")),
                 };
                 Ok(truth.to_string().into_bytes())
             }

@@ -78,10 +78,7 @@ impl Like {
 
     fn pattern(&self, pattern: &str) -> Result<Pattern> {
         if pattern.len() > LONGEST {
-            return Err(Error::bad_request(format!(
-                "the pattern has {} bytes and {LONGEST} are the most",
-                pattern.len()
-            )));
+            return Err(Error::bad_request(format!("the pattern has {} bytes; the limit is {LONGEST}", pattern.len())));
         }
         let mut parts = vec![Vec::new()];
         let mut characters = pattern.chars();
@@ -166,7 +163,7 @@ impl Part {
             }
             if *steps > MOST_STEPS {
                 return Err(Error::too_large(
-                    "LIKE with _ takes too long with so long a text: use fewer of them, or a shorter pattern",
+                    "LIKE with _ takes too long on text of this length: use fewer _ wildcards, or a shorter pattern",
                 ));
             }
         }

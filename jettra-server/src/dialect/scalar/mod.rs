@@ -4,11 +4,14 @@
 //! nor what is missing is one. Logic has three values: true, false, and unknown, which is NULL.
 //!
 //! - `test`: comparisons and logic; `like`: patterns
-//! - `function`: arithmetic and functions; `cast`: types
+//! - `function`: arithmetic and calls; `library`, `dates`: the named functions, with their `arguments`; `cast`: types
 //! - `superset`: the filter that every document passes for which an expression is true, for the sake of indexes
 
+mod arguments;
 mod cast;
+mod dates;
 mod function;
+mod library;
 mod like;
 mod superset;
 mod test;
@@ -18,7 +21,8 @@ use std::borrow::Cow;
 use bytes::Bytes;
 
 pub(super) use cast::{Type, number};
-pub(super) use function::{Function, Operator, Side};
+pub(super) use function::{Function, Operator};
+pub(super) use library::FUNCTIONS;
 pub(super) use like::Like;
 pub(super) use superset::superset;
 pub(super) use test::{Constants, Relation, Test};
@@ -124,9 +128,9 @@ impl Scalar {
         matches!(self, Scalar::Field { path, .. } if path.is_id())
     }
 
-    /// Whether its value depends on the row.
+    /// Whether its value depends on the row or on a subquery.
     pub fn reads_row(&self) -> bool {
-        self.has(&|part| matches!(part, Scalar::Field { .. } | Scalar::Whole(_)))
+        self.has(&|part| matches!(part, Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Test(Test::Subquery(_), _)))
     }
 
     /// The same, worked out already where it does not depend on the row.
@@ -139,16 +143,5 @@ impl Scalar {
         }
         let value = self.value(&[])?.map(|value| value.into_owned().into());
         Ok(Scalar::Literal(value))
-    }
-}
-
-/// A value for a message, cut where it is long.
-fn quoted(value: &[u8]) -> String {
-    const LONGEST: usize = 64;
-    let text = String::from_utf8_lossy(value);
-    if text.chars().count() <= LONGEST {
-        text.into_owned()
-    } else {
-        text.chars().take(LONGEST).chain(['…']).collect()
     }
 }

@@ -30,6 +30,9 @@ pub(in crate::dialect) enum Test {
     Is(Option<bool>),
     /// The first one is so to an element of the second one, an array.
     AnyOf(Relation),
+    /// The subquery with this number returns the operand (`IN`), or without an operand any row (`EXISTS`). It is replaced
+    /// by its result before the statement runs.
+    Subquery(usize),
 }
 
 /// How two values are to each other.

@@ -160,7 +160,7 @@ impl<'a> Partners<'a> {
                     if self.join.is_value_id { order_key::of(&numeric_id::of(value)) } else { order_key::of(value) };
                 let bytes = document.len() + key.len() + OVERHEAD;
                 self.budget
-                    .take(bytes, || format!("JOIN {name} ON {}, which has no index that helps,", self.join.field))?;
+                    .take(bytes, || format!("JOIN {name} ON {}, which has no usable index,", self.join.field))?;
                 taken += bytes;
                 kept.entry(key).or_default().push(document);
             }

@@ -8,6 +8,9 @@ mod group;
 mod join;
 mod order;
 mod output;
+mod subquery;
+
+use std::borrow::Cow;
 
 use bytes::Bytes;
 
@@ -15,9 +18,10 @@ pub(super) use group::{Aggregate, Groups, Summary};
 pub(super) use join::Join;
 pub(super) use order::Order;
 pub(super) use output::{Column, Output};
+pub(super) use subquery::{Subqueries, Subquery};
 
 use super::ambiguity::Ambiguity;
-use super::scalar::Scalar;
+use super::scalar::{Scalar, Test, superset};
 use crate::document::filter::Filter;
 use crate::document::json::push_string;
 use crate::document::names::CollectionName;
@@ -33,7 +37,7 @@ type Rows<'a> = Box<dyn Iterator<Item = Result<Row>> + 'a>;
 /// A `SELECT`, ready to be run.
 #[derive(Debug, Clone)]
 pub struct Select {
-    /// The first is that of `FROM`, the others are joined to it. Their places in a row are their places here.
+    /// Empty without `FROM`. The first is that of `FROM`, the others are joined to it. Their places in a row are their places here.
     pub(super) sources: Vec<Source>,
     /// `WHERE`
     pub(super) condition: Option<Scalar>,
@@ -47,6 +51,7 @@ pub struct Select {
     pub(super) offset: usize,
     pub(super) limit: Option<usize>,
     pub(super) ambiguities: Vec<Ambiguity>,
+    pub(super) subqueries: Subqueries,
 }
 
 /// A collection that is read.
@@ -60,6 +65,50 @@ pub(super) struct Source {
 }
 
 impl Select {
+    /// The statement with the results of its subqueries in their place, which [`Select::rows`] requires.
+    ///
+    /// # Errors
+    /// As [`Select::rows`].
+    pub fn resolved<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<Cow<'_, Select>> {
+        if self.subqueries.is_empty() {
+            return Ok(Cow::Borrowed(self));
+        }
+        let mut select = self.clone();
+        std::mem::take(&mut select.subqueries).resolve(select.scalars(), collections, budget)?;
+        select.derive_filters();
+        Ok(Cow::Owned(select))
+    }
+
+    /// All expressions of the statement.
+    fn scalars(&mut self) -> Vec<&mut Scalar> {
+        let mut all: Vec<&mut Scalar> = self.condition.iter_mut().chain(&mut self.having).collect();
+        all.extend(self.order.iter_mut().map(|part| &mut part.by));
+        for join in self.sources.iter_mut().filter_map(|source| source.join.as_mut()) {
+            all.extend([&mut join.value, &mut join.condition]);
+        }
+        if let Some(Groups { keys, aggregates }) = &mut self.groups {
+            all.extend(keys.iter_mut().chain(aggregates.iter_mut().map(|aggregate| &mut aggregate.of)));
+        }
+        if let Output::Columns(columns) = &mut self.output {
+            all.extend(
+                columns
+                    .iter_mut()
+                    .filter_map(|column| if let Column::Named(_, scalar) = column { Some(scalar) } else { None }),
+            );
+        }
+        all
+    }
+
+    /// Derives the filter of each collection from `ON` and `WHERE`.
+    pub(super) fn derive_filters(&mut self) {
+        for (place, Source { filter, join, .. }) in self.sources.iter_mut().enumerate() {
+            // A left join keeps rows without a partner, so `WHERE` applies only after it.
+            let condition = self.condition.as_ref().filter(|_| join.as_ref().is_none_or(|join| !join.keeps_all));
+            let on = join.as_ref().map(|join| &join.condition);
+            *filter = superset(&Scalar::Test(Test::And, on.into_iter().chain(condition).cloned().collect()), place);
+        }
+    }
+
     /// The rows, as JSON objects. What has to wait for the last document is done before this returns.
     ///
     /// # Errors
@@ -90,7 +139,7 @@ impl Select {
             return Ok(window(shown.map(|row| row.map(|(_, row)| row)), self.offset, self.limit));
         }
         Ok(window(
-            order::sorted(shown, self.most(), budget, "ORDER BY, which no index gives here,")?.map(Ok),
+            order::sorted(shown, self.most(), budget, "ORDER BY without a usable index")?.map(Ok),
             self.offset,
             self.limit,
         ))
@@ -152,7 +201,9 @@ impl Select {
     /// The rows of the first collection, and whether they are in the order that is asked for. Where there is no other
     /// collection, `WHERE` has been looked at.
     fn documents<'a>(&'a self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<(Rows<'a>, bool)> {
-        let Some((collection, filter, sort)) = self.first() else { return Ok((Box::new(std::iter::empty()), true)) };
+        let Some((collection, filter, sort)) = self.first() else {
+            return Ok((kept(Box::new(std::iter::once(Ok(Row::new()))), self.condition.as_ref()), true));
+        };
         let name = collection.as_str();
         let is_ordered = !sort.0.is_empty() && collections.access(name, filter, &sort)?.is_ordered;
         let sort = if is_ordered { sort } else { Sort::default() };

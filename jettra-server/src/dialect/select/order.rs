@@ -124,7 +124,7 @@ pub(super) fn with_equal_nulls<'a>(
             let row = row?;
             Ok((key(&order, &row)?, row.into_iter().next().unwrap_or_default()))
         });
-        together = sorted(keyed, most, budget, "ORDER BY, of rows that are NULL there, which LIMIT would bound,")?;
+        together = sorted(keyed, most, budget, "ORDER BY without LIMIT, for the rows whose key is NULL,")?;
         Ok(together.next().map(|document| vec![document]))
     };
     Box::new(std::iter::from_fn(move || next().transpose()))

@@ -9,7 +9,7 @@ use super::syntax;
 use crate::dialect::ambiguity::{Ambiguity, Usage};
 use crate::dialect::parameters::Parameters;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::Aggregate;
+use crate::dialect::select::{Aggregate, Subqueries};
 use crate::dialect::text::Place;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
@@ -48,11 +48,22 @@ pub(super) struct Binder<'a> {
     pub ambiguities: Vec<Ambiguity>,
     /// Whether a field was named in double quotes, which suggests that other double-quoted words are names too.
     pub quotes_names: bool,
+    /// The time of the statement, in milliseconds since 1970.
+    pub now_ms: u64,
+    /// The subqueries of the current `SELECT`.
+    pub subqueries: Subqueries,
+    /// The number of subqueries at any depth.
+    pub subquery_count: usize,
+    /// Inside a subquery, the collections of the enclosing statements.
+    pub outer: Vec<Named>,
+    /// Inside a subquery, the fields that are named without a collection.
+    unqualified: Vec<(Path, Place)>,
     /// The last place that is known.
     here: Place,
 }
 
 /// A collection and the name that it has in the statement.
+#[derive(Clone)]
 pub(super) struct Named {
     pub name: String,
     pub collection: CollectionName,
@@ -80,6 +91,7 @@ pub(super) enum Clause {
     /// `VALUES`, `LIMIT`: no documents are there.
     Constant,
     Set,
+    Returning,
 }
 
 impl Clause {
@@ -93,7 +105,7 @@ impl Clause {
 }
 
 impl<'a> Binder<'a> {
-    pub fn new(text: &'a str, parameters: &'a [Vec<u8>], is_jql: bool) -> Self {
+    pub fn new(text: &'a str, parameters: &'a [Vec<u8>], is_jql: bool, now_ms: u64) -> Self {
         Binder {
             text,
             is_jql,
@@ -109,8 +121,29 @@ impl<'a> Binder<'a> {
             grouped: Vec::new(),
             ambiguities: Vec::new(),
             quotes_names: false,
+            now_ms,
+            subqueries: Subqueries::default(),
+            subquery_count: 0,
+            outer: Vec::new(),
+            unqualified: Vec::new(),
             here: Place::START,
         }
+    }
+
+    /// Binds a subquery in a scope of its own. Also returns the fields that it names without a collection.
+    pub fn nested<T>(&mut self, inside: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, Vec<(Path, Place)>)> {
+        let mut inner = Binder {
+            parameters: std::mem::replace(&mut self.parameters, Parameters::new(&[])),
+            outer: self.sources.iter().chain(&self.outer).cloned().collect(),
+            depth: self.depth,
+            subquery_count: self.subquery_count,
+            here: self.here,
+            ..Binder::new(self.text, &[], self.is_jql, self.now_ms)
+        };
+        let result = inside(&mut inner);
+        (self.parameters, self.subquery_count) = (inner.parameters, inner.subquery_count);
+        self.seen += inner.seen;
+        Ok((result?, inner.unqualified))
     }
 
     /// Fails where a parameter was given that nothing asks for.
@@ -132,19 +165,19 @@ impl<'a> Binder<'a> {
     pub fn refuse(&mut self, clauses: &[(bool, &str, &str)]) -> Result<()> {
         match clauses.iter().find(|(is_there, ..)| *is_there) {
             None => Ok(()),
-            Some((_, clause, instead)) => Err(self.not_served(clause, instead)),
+            Some((_, clause, instead)) => Err(self.unsupported(clause, instead)),
         }
     }
 
     /// The error for what would be legal SQL.
-    pub fn not_served(&mut self, clause: &str, instead: &str) -> Error {
+    pub fn unsupported(&mut self, clause: &str, instead: &str) -> Error {
         let keyword = clause.split(' ').next().unwrap_or_default();
         if keyword.bytes().all(|byte| byte.is_ascii_uppercase()) {
             self.see(syntax::place_of(self.text, keyword));
         }
         let instead = if instead.is_empty() { String::new() } else { format!("; {instead}") };
-        let are = if matches!(clause, "subqueries" | "window functions") { "are" } else { "is" };
-        self.error(format!("{clause} {are} not served{instead}"))
+        let are = if clause == "window functions" { "are" } else { "is" };
+        self.error(format!("{clause} {are} not supported{instead}"))
     }
 
     /// Goes one expression deeper; `inside` is done there.
@@ -184,7 +217,8 @@ impl<'a> Binder<'a> {
                 self.placed(CollectionName::parse(&name.value))
             }
             _ => {
-                Err(self.error(format!("{name} is no collection of this database; quote a name that has a dot in it")))
+                Err(self
+                    .error(format!("{name} is not a collection of this database; quote a name that has a dot in it")))
             }
         }
     }
@@ -222,8 +256,14 @@ impl<'a> Binder<'a> {
             }
         }
         self.quotes_names |= names.last().is_some_and(|name| name.quote_style == Some('"'));
-        let (place, names) = self.source_of(names)?;
-        Ok(Scalar::Field { place, path: self.path(names)? })
+        let (place, inner) = self.source_of(names)?;
+        let path = self.path(inner)?;
+        let is_new =
+            || self.unqualified.len() < MAX_AMBIGUITIES && self.unqualified.iter().all(|(known, _)| *known != path);
+        if !self.outer.is_empty() && inner.len() == names.len() && !path.is_id() && is_new() {
+            self.unqualified.push((path.clone(), self.here));
+        }
+        Ok(Scalar::Field { place, path })
     }
 
     /// Whether `name` is an alias that this clause cannot see, and not also a field that its expression reads.
@@ -286,7 +326,7 @@ impl<'a> Binder<'a> {
 
     /// Fails where a list is longer than anybody needs.
     pub fn check_length(&self, what: &str, length: usize) -> Result<()> {
-        if length > MOST { Err(self.error(format!("{length} {what}; {MOST} are the most"))) } else { Ok(()) }
+        if length > MOST { Err(self.error(format!("{length} {what}; the limit is {MOST}"))) } else { Ok(()) }
     }
 
     /// The place of the collection that has this name here. Its case counts only where it is quoted.
@@ -304,6 +344,11 @@ impl<'a> Binder<'a> {
         {
             if let Some(place) = self.place_of(first) {
                 return Ok((place, path));
+            }
+            if self.outer.iter().any(|source| source.name.eq_ignore_ascii_case(&first.value)) {
+                let message =
+                    "refers to the enclosing statement, and correlated subqueries are not supported; use JOIN";
+                return Err(self.error(format!("{} {message}", written())));
             }
             if let Some(source) = self.sources.iter().find(|source| source.collection.as_str() == first.value) {
                 let path: Vec<&str> = path.iter().map(|name| &*name.value).collect();
@@ -327,7 +372,7 @@ impl<'a> Binder<'a> {
                 written()
             ))),
             _ => Err(self.error(format!(
-                "{} is a name, and a constant is wanted here; text stands in single quotes",
+                "{} is a name, but a constant is required here; write text in single quotes",
                 written()
             ))),
         }
@@ -343,7 +388,7 @@ impl<'a> Binder<'a> {
         match quoted.next().filter(|_| has_plain && !self.is_jql) {
             Some(word) => {
                 let source = self.sources.first().map_or("c", |source| &source.name);
-                Err(self.error(format!("\"{word}\" may be a text or a field: write '{word}', or {source}.\"{word}\"")))
+                Err(self.error(format!("\"{word}\" could be text or a field: write '{word}', or {source}.\"{word}\"")))
             }
             None => Ok(scalars),
         }

@@ -1,5 +1,6 @@
 //! Calls of functions and aggregates, and casts.
 
+use jettra_client::nearest;
 use sqlparser::ast::{
     CastKind, CeilFloorKind, CharacterLength, DataType, DateTimeField, DuplicateTreatment, ExactNumberInfo, Expr,
     Function as Call, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, ObjectNamePart,
@@ -7,23 +8,33 @@ use sqlparser::ast::{
 };
 
 use super::binder::{Binder, Clause};
-use crate::dialect::scalar::{Function, Scalar, Side, Type};
+use crate::dialect::scalar::{FUNCTIONS, Function, Scalar, Type};
 use crate::dialect::select::{Aggregate, Summary};
+use crate::document::date_literal;
+use crate::document::table::{self, Entry, entry};
 use crate::error::Result;
 
-/// The names of what can be called.
-const KNOWN: &str =
-    "COUNT SUM AVG MIN MAX, LOWER UPPER LENGTH SUBSTRING TRIM CONCAT, ROUND FLOOR CEIL ABS, COALESCE NULLIF CAST";
+pub(in crate::dialect) static AGGREGATES: &[Entry<Summary>] = &[
+    entry("COUNT", "`(*)`: the number of rows; `(value)`: the number of values that are not NULL", Summary::Count),
+    entry("SUM", "The exact sum of the numbers, or NULL if there are none", Summary::Sum),
+    entry("AVG", "The mean of the numbers", Summary::Average),
+    entry("MIN", "The least value", Summary::Least),
+    entry("MAX", "The greatest value", Summary::Greatest),
+];
+
+/// The fields of `EXTRACT`. Each is also a function.
+const DATE_PARTS: [&str; 6] = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND"];
 
 impl Binder<'_> {
     /// What is called, in brackets or with words of its own.
     pub fn call(&mut self, expression: &Expr) -> Result<Scalar> {
-        let (function, operands): (Function, Vec<&Expr>) = match expression {
+        let (name, operands): (&str, Vec<&Expr>) = match expression {
             Expr::Function(call) => return self.named(call),
             Expr::Cast { kind, expr, data_type, format } => {
                 self.refuse(&[(format.is_some(), "FORMAT", "")])?;
                 let is_lenient = matches!(kind, CastKind::TryCast | CastKind::SafeCast);
-                (Function::Cast { to: self.type_of(data_type)?, is_lenient }, vec![expr])
+                let cast = Function::Cast { to: self.type_of(data_type)?, is_lenient };
+                return Ok(Scalar::Call(cast, vec![self.scalar(expr)?]));
             }
             Expr::Substring { expr, substring_from, substring_for, special: _, shorthand: _ } => {
                 let mut operands = vec![self.scalar(expr)?];
@@ -32,26 +43,32 @@ impl Binder<'_> {
                 if let Some(count) = substring_for {
                     operands.push(self.scalar(count)?);
                 }
-                return Ok(Scalar::Call(Function::Substring, operands));
+                return self.function("SUBSTRING", operands);
             }
             Expr::Trim { trim_where, trim_what, expr, trim_characters: None } => {
-                let side = match trim_where {
-                    None | Some(TrimWhereField::Both) => Side::Both,
-                    Some(TrimWhereField::Leading) => Side::Start,
-                    Some(TrimWhereField::Trailing) => Side::End,
+                let name = match trim_where {
+                    None | Some(TrimWhereField::Both) => "TRIM",
+                    Some(TrimWhereField::Leading) => "LTRIM",
+                    Some(TrimWhereField::Trailing) => "RTRIM",
                 };
-                (Function::Trim(side), std::iter::once(&**expr).chain(trim_what.as_deref()).collect())
+                (name, std::iter::once(&**expr).chain(trim_what.as_deref()).collect())
             }
             Expr::Ceil { expr, field: CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) } => {
-                (Function::Ceiling, vec![expr])
+                ("CEILING", vec![expr])
             }
             Expr::Floor { expr, field: CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) } => {
-                (Function::Floor, vec![expr])
+                ("FLOOR", vec![expr])
             }
-            _ => return Err(self.not_served("this form of a function", "")),
+            Expr::Extract { field, syntax: _, expr } => {
+                match DATE_PARTS.iter().find(|part| **part == field.to_string()) {
+                    Some(part) => (part, vec![expr]),
+                    None => return Err(self.unsupported(&format!("EXTRACT of {field}"), "use STRFTIME")),
+                }
+            }
+            _ => return Err(self.unsupported("this form of a function", "")),
         };
         let operands = operands.into_iter().map(|operand| self.scalar(operand)).collect::<Result<_>>()?;
-        Ok(Scalar::Call(function, operands))
+        self.function(name, operands)
     }
 
     fn named(&mut self, call: &Call) -> Result<Scalar> {
@@ -69,44 +86,46 @@ impl Binder<'_> {
         ])?;
         let list = match args {
             FunctionArguments::List(list) => list,
-            FunctionArguments::Subquery(query) => return Err(self.subquery(query)),
-            FunctionArguments::None => {
-                return Err(self.error(format!("{name} is no function that is served; there are {KNOWN}")));
-            }
+            FunctionArguments::Subquery(query) => return Err(self.misplaced_subquery(query)),
+            FunctionArguments::None => return self.function(&name.value.to_ascii_uppercase(), Vec::new()),
         };
         let FunctionArgumentList { duplicate_treatment, args, clauses } = list;
         self.refuse(&[(!clauses.is_empty(), "a clause in a function", "")])?;
         let upper = name.value.to_ascii_uppercase();
         let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
-        if let Some(summary) = summary(&upper) {
-            return self.aggregate(&upper, summary, args, is_distinct);
+        if let Some(summary) = table::find(AGGREGATES, &upper) {
+            return self.aggregate(&upper, summary.value, args, is_distinct);
         }
         self.refuse(&[(duplicate_treatment.is_some(), "DISTINCT in such a function", "")])?;
         let expressions = args.iter().map(|arg| self.argument(&upper, arg)).collect::<Result<Vec<_>>>()?;
         let operands = self.beside(&expressions, false)?;
         self.at(name);
-        let function = match (&*upper, operands.len()) {
-            ("LOWER" | "LCASE", 1) => Function::Lower,
-            ("UPPER" | "UCASE", 1) => Function::Upper,
-            ("LENGTH" | "CHAR_LENGTH" | "CHARACTER_LENGTH", 1) => Function::Length,
-            ("CONCAT", 1..) => Function::Joined,
-            ("LTRIM", 1) => Function::Trim(Side::Start),
-            ("RTRIM", 1) => Function::Trim(Side::End),
-            ("ROUND", 1 | 2) => Function::Round,
-            ("CEILING", 1) => Function::Ceiling,
-            ("ABS", 1) => Function::Absolute,
-            ("COALESCE", 1..) | ("IFNULL", 2) => Function::Coalesce,
-            ("NULLIF", 2) => Function::NullIf,
-            (
-                "LOWER" | "UPPER" | "LENGTH" | "CONCAT" | "ROUND" | "CEILING" | "ABS" | "COALESCE" | "NULLIF"
-                | "IFNULL",
-                count,
-            ) => {
-                return Err(self.error(format!("{upper} does not take {count} values")));
-            }
-            _ => return Err(self.error(format!("{name} is no function that is served; there are {KNOWN}"))),
+        self.function(&upper, operands)
+    }
+
+    /// A call of a function of the library, by its name in uppercase.
+    pub fn function(&self, name: &str, mut operands: Vec<Scalar>) -> Result<Scalar> {
+        let Some(function) = table::find(FUNCTIONS, name) else {
+            let known = [table::names(AGGREGATES), table::names(FUNCTIONS)].concat();
+            let hint = match nearest(name, known.iter().copied()) {
+                Some(near) => format!("did you mean {near}?"),
+                None => format!("expected one of {}", known.join(" ")),
+            };
+            return Err(self.error(format!("the function {name} is not supported; {hint}")));
         };
-        Ok(Scalar::Call(function, operands))
+        if !(function.value.min_arguments..=function.value.max_arguments).contains(&operands.len()) {
+            return Err(self.error(format!("{name} does not take {} values", operands.len())));
+        }
+        if let Some(position) = function.value.time_argument {
+            let now = date_literal::parse(self.now_ms.to_string().as_bytes()).map_err(|message| self.error(message))?;
+            let now = Scalar::literal(now.to_json());
+            match operands.get(position) {
+                None => operands.push(now),
+                Some(Scalar::Literal(Some(text))) if text.eq_ignore_ascii_case(b"\"now\"") => operands[position] = now,
+                Some(_) => {}
+            }
+        }
+        Ok(Scalar::Call(Function::Named(function), operands))
     }
 
     fn argument<'a>(&self, name: &str, argument: &'a FunctionArg) -> Result<&'a Expr> {
@@ -127,10 +146,10 @@ impl Binder<'_> {
         if !self.clause.takes_aggregates() {
             return Err(self.error(match self.clause {
                 Clause::Where | Clause::On => {
-                    format!("{name} is not known yet in WHERE and ON, where there are no groups; use HAVING")
+                    format!("{name} is not allowed in WHERE or ON, which apply before grouping; use HAVING")
                 }
-                Clause::Aggregate => format!("{name} cannot stand inside an aggregate"),
-                _ => format!("{name} cannot stand here: there are no groups"),
+                Clause::Aggregate => format!("{name} cannot be nested in an aggregate"),
+                _ => format!("{name} is not allowed here: there are no groups"),
             }));
         }
         let of = match arguments {
@@ -182,7 +201,7 @@ impl Binder<'_> {
             other => {
                 let other = other.to_string();
                 return Err(self.error(format!(
-                    "CAST to {other} is not served; there are TEXT, INTEGER, DECIMAL, DOUBLE and BOOLEAN"
+                    "CAST to {other} is not supported; use TEXT, INTEGER, DECIMAL, DOUBLE and BOOLEAN"
                 )));
             }
         })
@@ -191,18 +210,8 @@ impl Binder<'_> {
     fn decimal(&self, digits: u64, places: i64) -> Result<Type> {
         match (u8::try_from(digits), u8::try_from(places)) {
             (Ok(digits @ 1..=34), Ok(places)) if places <= digits => Ok(Type::Decimal { digits, places }),
-            _ => Err(self.error("DECIMAL takes 1 to 34 digits, and of them some behind the point: DECIMAL(10, 2)")),
+            _ => Err(self
+                .error("DECIMAL takes a precision from 1 to 34 and a scale of at most the precision: DECIMAL(10, 2)")),
         }
     }
-}
-
-fn summary(name: &str) -> Option<Summary> {
-    Some(match name {
-        "COUNT" => Summary::Count,
-        "SUM" => Summary::Sum,
-        "AVG" => Summary::Average,
-        "MIN" => Summary::Least,
-        "MAX" => Summary::Greatest,
-        _ => return None,
-    })
 }

@@ -1,6 +1,6 @@
 //! Expressions of the syntax tree as [`Scalar`]s.
 
-use sqlparser::ast::{BinaryOperator, CaseWhen, Expr, InTarget, Query, SetExpr, UnaryOperator, Value, ValueWithSpan};
+use sqlparser::ast::{BinaryOperator, CaseWhen, Expr, InTarget, UnaryOperator, Value, ValueWithSpan};
 
 use super::binder::{Binder, Clause};
 use crate::dialect::ambiguity::Usage;
@@ -64,7 +64,9 @@ impl Binder<'_> {
             Expr::Case { case_token: _, end_token: _, operand, conditions, else_result } => {
                 self.case(operand.as_deref(), conditions, else_result.as_deref())
             }
+            Expr::Exists { subquery, negated } => self.subquery(subquery, None).map(|test| negated_if(*negated, test)),
             Expr::Cast { .. }
+            | Expr::Extract { .. }
             | Expr::Substring { .. }
             | Expr::Trim { .. }
             | Expr::Ceil { .. }
@@ -87,14 +89,15 @@ impl Binder<'_> {
             Value::Boolean(truth) => Ok(Scalar::literal(truth.to_string().into_bytes())),
             Value::Null => Ok(Scalar::Literal(None)),
             Value::Placeholder(name) => self.parameter(name),
-            other => Err(self.error(format!(
-                "{other} is no constant that is served; there are numbers, 'text', TRUE, FALSE and NULL"
-            ))),
+            other => {
+                Err(self
+                    .error(format!("the constant {other} is not supported; use a number, 'text', TRUE, FALSE or NULL")))
+            }
         }
     }
 
     fn number(&self, digits: &str) -> Result<Scalar> {
-        number(digits).map(Scalar::literal).ok_or_else(|| self.error(format!("{digits} is no number")))
+        number(digits).map(Scalar::literal).ok_or_else(|| self.error(format!("invalid number: {digits}")))
     }
 
     fn unary(&mut self, operator: &UnaryOperator, operand: &Expr) -> Result<Scalar> {
@@ -106,7 +109,7 @@ impl Binder<'_> {
             }
             (UnaryOperator::Minus, _) => Ok(Scalar::Call(Function::Negated, vec![self.scalar(operand)?])),
             (UnaryOperator::Plus, _) => self.scalar(operand),
-            _ => Err(self.error(format!("the operator {operator} is not served"))),
+            _ => Err(self.error(format!("the operator {operator} is not supported"))),
         }
     }
 
@@ -119,7 +122,8 @@ impl Binder<'_> {
             BinaryOperator::StringConcat => {
                 let (first, others) = chain(|operator| *operator == BinaryOperator::StringConcat);
                 let operands = std::iter::once(first).chain(others.into_iter().map(|(_, operand)| operand));
-                Ok(Scalar::Call(Function::Joined, self.beside(&operands.collect::<Vec<_>>(), false)?))
+                let operands = self.beside(&operands.collect::<Vec<_>>(), false)?;
+                self.function("CONCAT", operands)
             }
             operator if arithmetic(operator).is_some() => {
                 let (first, others) = chain(|operator| arithmetic(operator).is_some());
@@ -130,7 +134,7 @@ impl Binder<'_> {
             }
             operator => match (relation(operator), expression) {
                 (Some(relation), Expr::BinaryOp { left, right, .. }) => self.comparison(relation, left, right),
-                _ => Err(self.error(format!("the operator {operator} is not served"))),
+                _ => Err(self.error(format!("the operator {operator} is not supported"))),
             },
         }
     }
@@ -204,9 +208,12 @@ impl Binder<'_> {
     fn among(&mut self, expression: &Expr, target: &InTarget) -> Result<Scalar> {
         let items = match target {
             InTarget::List(items) => items,
-            InTarget::Subquery(query) => return Err(self.subquery(query)),
+            InTarget::Subquery(query) => {
+                let one = self.scalar(expression)?;
+                return self.subquery(query, Some(one));
+            }
             InTarget::Unnest(_) | InTarget::Table { .. } => {
-                return Err(self.not_served("IN without a list", "use x = ANY(path)"));
+                return Err(self.unsupported("IN without a list", "use x = ANY(path)"));
             }
         };
         let one = self.scalar(expression)?;
@@ -266,30 +273,19 @@ impl Binder<'_> {
         Ok(Scalar::Call(function, operands))
     }
 
-    /// The error for a query inside another one.
-    pub fn subquery(&mut self, query: &Query) -> Error {
-        if let SetExpr::Select(select) = &*query.body {
-            self.see(Place::of(select.select_token.0.span.start));
-        }
-        self.not_served("subqueries", "use JOIN")
-    }
-
-    /// The error for an expression that is not served.
+    /// The error for an expression that is not supported.
     fn refused(&mut self, expression: &Expr) -> Error {
         let (name, instead) = match expression {
-            Expr::Subquery(query) | Expr::Exists { subquery: query, .. } => return self.subquery(query),
+            Expr::Subquery(query) => return self.misplaced_subquery(query),
             Expr::AllOp { .. } => ("ALL", ""),
-            Expr::AnyOp { .. } | Expr::Like { .. } | Expr::ILike { .. } => {
-                ("this form of ANY", "there is x = ANY(path)")
-            }
+            Expr::AnyOp { .. } | Expr::Like { .. } | Expr::ILike { .. } => ("this form of ANY", "use x = ANY(path)"),
             Expr::SimilarTo { .. } => ("SIMILAR TO", "use LIKE"),
             Expr::RLike { .. } => ("REGEXP", "use LIKE, or $regex in db.c.find()"),
             Expr::IsDistinctFrom(..) | Expr::IsNotDistinctFrom(..) => ("DISTINCT FROM", "use = and IS NULL"),
-            Expr::Interval(_) => ("INTERVAL", ""),
-            Expr::Extract { .. } => ("EXTRACT", "AGGREGATE IN c PIPELINE has $year, $month and so on"),
-            Expr::TypedString(_) => ("a typed constant", "dates are texts: write '2026-01-31'"),
+            Expr::Interval(_) => ("INTERVAL", "use DATETIME(x, '+1 day')"),
+            Expr::TypedString(_) => ("a typed constant", "dates are text: write '2026-01-31'"),
             Expr::AtTimeZone { .. } => ("AT TIME ZONE", ""),
-            Expr::Collate { .. } => ("COLLATE", "texts compare by code point"),
+            Expr::Collate { .. } => ("COLLATE", "text compares by code point"),
             Expr::Array(_) => ("ARRAY", "give the array as a parameter"),
             Expr::Tuple(_) => ("a list in brackets", "compare one by one"),
             Expr::CompoundFieldAccess { .. } | Expr::JsonAccess { .. } => {
@@ -307,7 +303,7 @@ impl Binder<'_> {
         if let Expr::TypedString(typed) = expression {
             self.see(Place::of(typed.value.span.start));
         }
-        self.not_served(name, instead)
+        self.unsupported(name, instead)
     }
 }
 

@@ -4,8 +4,9 @@ use sqlparser::ast::{Expr, Join as JoinClause, JoinConstraint, JoinOperator, Tab
 
 use super::binder::{Binder, Clause, Named};
 use super::syntax::Way;
-use crate::dialect::scalar::{Function, Relation, Scalar, Test, superset};
+use crate::dialect::scalar::{Function, Relation, Scalar, Test};
 use crate::dialect::select::{Join, Source};
+use crate::document::filter::Filter;
 use crate::error::Result;
 
 /// Collections in one statement.
@@ -19,13 +20,13 @@ impl Binder<'_> {
     pub fn from<'e>(&mut self, from: &'e [TableWithJoins], way: Way) -> Result<Vec<Constraint<'e>>> {
         let TableWithJoins { relation, joins } = match from {
             [one] => one,
-            [] => return Err(self.error("SELECT takes a collection: SELECT … FROM c")),
-            _ => return Err(self.not_served("FROM with a comma", "use JOIN … ON")),
+            [] => return Ok(Vec::new()),
+            _ => return Err(self.unsupported("FROM with a comma", "use JOIN … ON")),
         };
         self.source(relation)?;
         self.refuse(&[(way == Way::Find && !joins.is_empty(), "JOIN in FIND", "use SELECT")])?;
         if joins.len() >= COLLECTIONS {
-            return Err(self.error(format!("{COLLECTIONS} collections in one statement are the most")));
+            return Err(self.error(format!("a statement can read at most {COLLECTIONS} collections")));
         }
         joins.iter().map(|join| self.joined(join)).collect()
     }
@@ -47,15 +48,15 @@ impl Binder<'_> {
         } = factor
         else {
             return Err(match factor {
-                TableFactor::Derived { subquery, .. } => self.subquery(subquery),
-                TableFactor::UNNEST { .. } => self.not_served("UNNEST", "AGGREGATE IN c PIPELINE has $unwind"),
-                _ => self.not_served("this form of FROM", "name a collection"),
+                TableFactor::Derived { subquery, .. } => self.misplaced_subquery(subquery),
+                TableFactor::UNNEST { .. } => self.unsupported("UNNEST", "AGGREGATE IN c PIPELINE has $unwind"),
+                _ => self.unsupported("this form of FROM", "name a collection"),
             });
         };
         let collection = self.collection(name)?;
         self.refuse(&[
             (args.is_some(), "a function in FROM", "name a collection"),
-            (!with_hints.is_empty() || !index_directives.is_empty(), "a hint", "EXPLAIN says which index is taken"),
+            (!with_hints.is_empty() || !index_directives.is_empty(), "a hint", "EXPLAIN shows which index is used"),
             (version.is_some(), "a version in FROM", ""),
             (*with_ordinality, "WITH ORDINALITY", ""),
             (!partitions.is_empty(), "PARTITION", ""),
@@ -66,7 +67,7 @@ impl Binder<'_> {
         let name = match alias {
             None => collection.as_str().to_owned(),
             Some(TableAlias { explicit: _, name, columns, at }) => {
-                self.refuse(&[(!columns.is_empty() || at.is_some(), "a list behind a collection's name", "")])?;
+                self.refuse(&[(!columns.is_empty() || at.is_some(), "a column list after a collection name", "")])?;
                 self.at(name);
                 name.value.clone()
             }
@@ -87,18 +88,18 @@ impl Binder<'_> {
             JoinOperator::Join(constraint) | JoinOperator::Inner(constraint) => (false, constraint),
             JoinOperator::Left(constraint) | JoinOperator::LeftOuter(constraint) => (true, constraint),
             JoinOperator::Right(_) | JoinOperator::RightOuter(_) => {
-                return Err(self.not_served("RIGHT JOIN", "use LEFT JOIN the other way round"));
+                return Err(self.unsupported("RIGHT JOIN", "use LEFT JOIN the other way round"));
             }
-            JoinOperator::FullOuter(_) => return Err(self.not_served("FULL JOIN", "use LEFT JOIN")),
-            JoinOperator::CrossJoin(_) => return Err(self.not_served("CROSS JOIN", "use JOIN … ON a.x = b.y")),
-            _ => return Err(self.not_served("this form of JOIN", "there are JOIN and LEFT JOIN")),
+            JoinOperator::FullOuter(_) => return Err(self.unsupported("FULL JOIN", "use LEFT JOIN")),
+            JoinOperator::CrossJoin(_) => return Err(self.unsupported("CROSS JOIN", "use JOIN … ON a.x = b.y")),
+            _ => return Err(self.unsupported("this form of JOIN", "use JOIN or LEFT JOIN")),
         };
         match constraint {
             JoinConstraint::On(on) => Ok((keeps_all, on)),
             JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) => {
-                Err(self.not_served("USING", "use ON a.x = b.x"))
+                Err(self.unsupported("USING", "use ON a.x = b.x"))
             }
-            JoinConstraint::Natural => Err(self.not_served("NATURAL JOIN", "use ON a.x = b.x")),
+            JoinConstraint::Natural => Err(self.unsupported("NATURAL JOIN", "use ON a.x = b.x")),
             JoinConstraint::None => Err(self.error("JOIN takes a condition: JOIN b ON a.x = b.y")),
         }
     }
@@ -138,16 +139,11 @@ impl Binder<'_> {
         Ok(Join { keeps_all, field, value, is_value_id, condition })
     }
 
-    /// The collections, each with the filter for its documents.
-    pub fn sources(&self, on: Vec<Join>, condition: Option<&Scalar>) -> Vec<Source> {
+    /// The collections with their joins. Their filters are derived later.
+    pub fn sources(&self, on: Vec<Join>) -> Vec<Source> {
         let joins = std::iter::once(None).chain(on.into_iter().map(Some));
-        let source = |(place, (source, join)): (usize, (&Named, Option<Join>))| {
-            // Who has no partner stays: what `WHERE` says of it is asked only after that.
-            let condition = condition.filter(|_| join.as_ref().is_none_or(|join| !join.keeps_all));
-            let on = join.as_ref().map(|join| &join.condition);
-            let both = Scalar::Test(Test::And, on.into_iter().chain(condition).cloned().collect());
-            Source { collection: source.collection.clone(), filter: superset(&both, place), join }
-        };
-        self.sources.iter().zip(joins).enumerate().map(source).collect()
+        let source =
+            |(source, join): (&Named, _)| Source { collection: source.collection.clone(), filter: Filter::all(), join };
+        self.sources.iter().zip(joins).map(source).collect()
     }
 }

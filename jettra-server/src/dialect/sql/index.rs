@@ -28,9 +28,9 @@ impl Binder<'_> {
             alter_options,
         } = create;
         self.refuse(&[
-            (using.is_some(), "USING", "there is one kind of index"),
+            (using.is_some(), "USING", "there is only one index type"),
             (*concurrently || *r#async, "CONCURRENTLY", "building an index never stops writes"),
-            (*if_not_exists, "IF NOT EXISTS", "the same index again is fine"),
+            (*if_not_exists, "IF NOT EXISTS", "creating an existing index succeeds"),
             (!include.is_empty(), "INCLUDE", ""),
             (nulls_distinct.is_some(), "NULLS", "use db.c.createIndex({a: 1}, {unique: true, sparse: true})"),
             (!with.is_empty(), "WITH", ""),
@@ -62,7 +62,7 @@ impl Binder<'_> {
         let names = match expr {
             Expr::Identifier(name) => std::slice::from_ref(name),
             Expr::CompoundIdentifier(names) => names,
-            _ => return Err(self.error("an index takes fields, no expressions")),
+            _ => return Err(self.error("an index takes fields, not expressions")),
         };
         if let Some(first) = names.first() {
             self.at(first);
@@ -70,7 +70,7 @@ impl Binder<'_> {
         let is_descending = match sort {
             None | Some(OrderBySort::Asc) => false,
             Some(OrderBySort::Desc) => true,
-            Some(OrderBySort::Using(_)) => return Err(self.not_served("USING", "use ASC or DESC")),
+            Some(OrderBySort::Using(_)) => return Err(self.unsupported("USING", "use ASC or DESC")),
         };
         Ok(SortPart { path: self.path(names)?, is_descending })
     }
@@ -78,7 +78,7 @@ impl Binder<'_> {
     fn index_name(&mut self, name: &ObjectName) -> Result<String> {
         match &self.names(name)?[..] {
             [name] => Ok(name.value.clone()),
-            _ => Err(self.error(format!("{name} is no name of an index; quote one that has a dot in it"))),
+            _ => Err(self.error(format!("{name} is not an index name; quote a name that has a dot in it"))),
         }
     }
 
@@ -90,10 +90,10 @@ impl Binder<'_> {
         table: Option<&ObjectName>,
     ) -> Result<Statement> {
         let (ObjectType::Index, [name]) = (object, names) else {
-            return Err(self.not_served("this form of DROP", "there is DROP INDEX name ON c"));
+            return Err(self.unsupported("this form of DROP", "use DROP INDEX name ON c"));
         };
         let name = self.index_name(name)?;
-        let Some(table) = table else { return Err(self.error("say of which collection: DROP INDEX name ON c")) };
+        let Some(table) = table else { return Err(self.error("specify the collection: DROP INDEX name ON c")) };
         Ok(Statement::DropIndex { collection: self.collection(table)?, index: IndexChoice::Name(name) })
     }
 }

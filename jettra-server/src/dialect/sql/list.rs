@@ -48,7 +48,7 @@ impl Binder<'_> {
                     self.at(alias);
                     Known { name: alias.value.clone(), is_renamed: true, scalar }
                 }
-                SelectItem::ExprWithAliases { .. } => return Err(self.not_served("a list of names behind AS", "")),
+                SelectItem::ExprWithAliases { .. } => return Err(self.unsupported("a list of names after AS", "")),
             };
             columns.push(Column::Named(column.name.clone(), column.scalar.clone()));
             self.columns.push(column);
@@ -84,6 +84,9 @@ impl Binder<'_> {
             && opt_replace.is_none()
             && opt_rename.is_none()
             && opt_alias.is_none();
+        if self.sources.is_empty() {
+            return Err(self.error("SELECT * requires a collection: SELECT * FROM c"));
+        }
         self.has_star = true;
         self.refuse(&[(!is_plain, "* with a list of its own", "name the columns")])
     }
@@ -91,7 +94,7 @@ impl Binder<'_> {
     /// The collection of `a.*`.
     fn starred(&mut self, kind: &SelectItemQualifiedWildcardKind) -> Result<usize> {
         let SelectItemQualifiedWildcardKind::ObjectName(name) = kind else {
-            return Err(self.not_served("* behind an expression", "name the columns"));
+            return Err(self.unsupported("* after an expression", "name the columns"));
         };
         let place = match &name.0[..] {
             [ObjectNamePart::Identifier(name)] => self.place_of(name),

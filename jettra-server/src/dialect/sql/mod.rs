@@ -10,6 +10,7 @@ mod from;
 mod index;
 mod list;
 mod select;
+mod subquery;
 mod syntax;
 mod write;
 
@@ -19,15 +20,17 @@ use super::statement::Statement;
 use crate::error::Result;
 use binder::Binder;
 
+#[cfg(test)]
+pub(super) use call::AGGREGATES;
 pub(super) use syntax::Way;
 
 /// Reads one statement; `parameters` are compact JSON.
 ///
 /// # Errors
 /// `bad_request`, with line and column; what is legal SQL but not served is named.
-pub(super) fn parse(text: &str, parameters: &[Vec<u8>], way: Way) -> Result<Statement> {
+pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, way: Way) -> Result<Statement> {
     let tree = syntax::parse(text, way)?;
-    let mut binder = Binder::new(text, parameters, way == Way::Find);
+    let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms);
     let statement = match &tree {
         Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
         Tree::Explain { describe_alias, analyze, verbose, query_plan, estimate, statement, format, options } => {
@@ -35,9 +38,9 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], way: Way) -> Result<Stat
                 && !(*analyze || *verbose || *query_plan || *estimate)
                 && format.is_none()
                 && options.is_none();
-            binder.refuse(&[(!is_plain, "this form of EXPLAIN", "there is EXPLAIN SELECT …, which runs it")])?;
+            binder.refuse(&[(!is_plain, "this form of EXPLAIN", "use EXPLAIN SELECT …, which runs the query")])?;
             let Tree::Query(query) = &**statement else {
-                return Err(binder.not_served("EXPLAIN of what writes", "use EXPLAIN SELECT"));
+                return Err(binder.unsupported("EXPLAIN of a write", "use EXPLAIN SELECT"));
             };
             Statement::Explain(Box::new(binder.select(query, way)?))
         }
@@ -49,11 +52,11 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], way: Way) -> Result<Stat
             binder.refuse(&[(
                 *cascade || *restrict || *purge || *temporary,
                 "this form of DROP",
-                "there is DROP INDEX name ON c",
+                "use DROP INDEX name ON c",
             )])?;
             binder.drop_index(*object_type, names, table.as_ref())?
         }
-        _ => return Err(binder.not_served("this statement", "")),
+        _ => return Err(binder.unsupported("this statement", "")),
     };
     binder.finish()?;
     Ok(statement)

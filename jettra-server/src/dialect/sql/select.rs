@@ -8,7 +8,7 @@ use sqlparser::ast::{
 use super::binder::{Binder, Clause};
 use super::syntax::Way;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::{Column, Groups, Join, Order, Output, Select};
+use crate::dialect::select::{Column, Groups, Join, Order, Output, Select, Subqueries};
 use crate::document::number::Number;
 use crate::error::Result;
 
@@ -30,7 +30,7 @@ impl Binder<'_> {
         self.refuse(&[
             (with.is_some(), "WITH", "use JOIN"),
             (fetch.is_some(), "FETCH", "use LIMIT"),
-            (!locks.is_empty(), "FOR UPDATE", "a transaction notes what it reads"),
+            (!locks.is_empty(), "FOR UPDATE", "a transaction validates its reads at commit"),
             (for_clause.is_some(), "FOR", ""),
             (settings.is_some(), "SETTINGS", ""),
             (format_clause.is_some(), "FORMAT", ""),
@@ -38,26 +38,26 @@ impl Binder<'_> {
         ])?;
         let clauses = match &**body {
             SetExpr::Select(clauses) => clauses,
-            SetExpr::Query(_) => return Err(self.not_served("a SELECT in brackets", "leave them out")),
+            SetExpr::Query(_) => return Err(self.unsupported("a SELECT in brackets", "remove the brackets")),
             SetExpr::SetOperation { op, .. } => {
                 let (name, instead) = match op {
                     SetOperator::Union => ("UNION", "use OR, or two commands"),
                     SetOperator::Except | SetOperator::Minus => ("EXCEPT", "use NOT IN or a LEFT JOIN"),
                     SetOperator::Intersect => ("INTERSECT", "use AND or a JOIN"),
                 };
-                return Err(self.not_served(name, instead));
+                return Err(self.unsupported(name, instead));
             }
-            SetExpr::Values(_) => return Err(self.not_served("VALUES by itself", "")),
-            SetExpr::Table(_) => return Err(self.not_served("TABLE", "use SELECT * FROM c")),
+            SetExpr::Values(_) => return Err(self.unsupported("VALUES by itself", "")),
+            SetExpr::Table(_) => return Err(self.unsupported("TABLE", "use SELECT * FROM c")),
             SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_) => {
-                return Err(self.not_served("a statement inside another one", ""));
+                return Err(self.unsupported("a statement inside another one", ""));
             }
         };
         let mut select = self.clauses(clauses, way)?;
         if let Some(OrderBy { kind, interpolate }) = order_by {
             self.refuse(&[(interpolate.is_some(), "INTERPOLATE", "")])?;
             let OrderByKind::Expressions(parts) = kind else {
-                return Err(self.not_served("ORDER BY ALL", "name the columns"));
+                return Err(self.unsupported("ORDER BY ALL", "name the columns"));
             };
             self.check_length("parts of an order", parts.len())?;
             select.order =
@@ -67,6 +67,8 @@ impl Binder<'_> {
         self.check_distinct(&select)?;
         (select.offset, select.limit) = self.within(Clause::Constant, |binder| binder.limits(limit_clause.as_ref()))?;
         select.ambiguities = std::mem::take(&mut self.ambiguities);
+        select.subqueries = std::mem::take(&mut self.subqueries);
+        select.derive_filters();
         Ok(select)
     }
 
@@ -99,11 +101,11 @@ impl Binder<'_> {
             flavor,
         } = clauses;
         let (grouped, grouping) = match group_by {
-            GroupByExpr::All(_) => return Err(self.not_served("GROUP BY ALL", "name the fields")),
+            GroupByExpr::All(_) => return Err(self.unsupported("GROUP BY ALL", "name the fields")),
             GroupByExpr::Expressions(keys, modifiers) => (keys, modifiers),
         };
         self.refuse(&[
-            (!optimizer_hints.is_empty(), "a hint", "EXPLAIN says which index is taken"),
+            (!optimizer_hints.is_empty(), "a hint", "EXPLAIN shows which index is used"),
             (select_modifiers.is_some(), "a modifier of SELECT", ""),
             (top.is_some(), "TOP", "use LIMIT"),
             (exclude.is_some(), "EXCLUDE", "name the columns"),
@@ -123,7 +125,7 @@ impl Binder<'_> {
         let is_distinct = match distinct {
             None | Some(Distinct::All) => false,
             Some(Distinct::Distinct) => true,
-            Some(Distinct::On(_)) => return Err(self.not_served("DISTINCT ON", "use GROUP BY")),
+            Some(Distinct::On(_)) => return Err(self.unsupported("DISTINCT ON", "use GROUP BY")),
         };
         let constraints = self.from(from, way)?;
         let output = self.within(Clause::List, |binder| binder.list(projection))?;
@@ -138,7 +140,7 @@ impl Binder<'_> {
         let having =
             having.as_ref().map(|having| self.within(Clause::Having, |binder| binder.scalar(having))).transpose()?;
         let groups = (!keys.is_empty() || having.is_some()).then_some(Groups { keys, aggregates: Vec::new() });
-        let sources = self.sources(on, condition.as_ref());
+        let sources = self.sources(on);
         Ok(Select {
             sources,
             condition,
@@ -150,6 +152,7 @@ impl Binder<'_> {
             offset: 0,
             limit: None,
             ambiguities: Vec::new(),
+            subqueries: Subqueries::default(),
         })
     }
 
@@ -166,10 +169,10 @@ impl Binder<'_> {
             expression => self.scalar(expression)?,
         };
         if !scalar.reads_row() {
-            return Err(self.error("a constant puts nothing in order: name a field or a column"));
+            return Err(self.error("cannot order or group by a constant: name a field or a column"));
         }
         if self.clause == Clause::GroupBy && scalar.has(&|part| matches!(part, Scalar::Whole(_))) {
-            return Err(self.error("an aggregate is known only when the groups are made: it cannot stand in GROUP BY"));
+            return Err(self.error("an aggregate is not allowed in GROUP BY"));
         }
         Ok(scalar)
     }
@@ -191,7 +194,7 @@ impl Binder<'_> {
             return Ok(());
         }
         if self.has_star {
-            return Err(self.error("* cannot stand where rows are put into groups: name the columns"));
+            return Err(self.error("* is not allowed with GROUP BY or aggregates: name the columns"));
         }
         let mut groups = select.groups.take().unwrap_or(Groups { keys: Vec::new(), aggregates: Vec::new() });
         groups.aggregates = std::mem::take(&mut self.aggregates);
@@ -229,7 +232,7 @@ impl Binder<'_> {
             }),
         };
         if select.is_distinct && !select.order.iter().all(is_shown) {
-            return Err(self.error("SELECT DISTINCT is put in order by its columns: add this one to the list"));
+            return Err(self.error("SELECT DISTINCT can be ordered only by its columns: add this one to the list"));
         }
         Ok(())
     }
@@ -258,6 +261,6 @@ impl Binder<'_> {
         };
         count
             .and_then(|count| usize::try_from(count).ok())
-            .ok_or_else(|| self.error(format!("{clause} takes a whole number from 0 on")))
+            .ok_or_else(|| self.error(format!("{clause} takes a non-negative integer")))
     }
 }

@@ -85,6 +85,7 @@ pub(super) fn parse(text: &str, way: Way) -> Result<Statement> {
     if way == Way::Find {
         turn_into_select(text, &mut tokens)?;
     }
+    expand_replace(&mut tokens);
     let end = Place::after(text.trim_end());
     parse_tokens(tokens.clone(), end).map_err(|error| {
         // At its recursion limit the parser retries keywords such as NOT and CASE as names, and then reports a syntax error.
@@ -107,7 +108,7 @@ fn parse_tokens(tokens: Vec<TokenWithSpan>, end: Place) -> Result<Statement> {
     let place = Place::of(next.span.start).unwrap_or(end);
     match &next.token {
         Token::EOF => Ok(statement),
-        _ if has_ended => Err(place.error("one statement at a time: leave out what stands behind the semicolon")),
+        _ if has_ended => Err(place.error("one statement at a time: remove the text after the semicolon")),
         token => Err(place.error(format!("expected the end of the statement, found {}", cut(&token.to_string())))),
     }
 }
@@ -180,12 +181,23 @@ fn check(tokens: &[TokenWithSpan]) -> Result<()> {
         }
         if run.length > LONGEST_RUN {
             let place = Place::of(token.span.start).unwrap_or(Place::START);
-            return Err(place.error(format!(
-                "more than {LONGEST_RUN} words and signs in one expression: use IN (…) or parameters"
-            )));
+            return Err(
+                place.error(format!("more than {LONGEST_RUN} tokens in one expression: use IN (…) or parameters"))
+            );
         }
     }
     Ok(())
+}
+
+/// A leading `REPLACE` becomes `INSERT OR REPLACE`. The parser accepts the short form only in its own dialects.
+fn expand_replace(tokens: &mut Vec<TokenWithSpan>) {
+    let first = tokens.iter().find(|token| !matches!(token.token, Token::Whitespace(_)));
+    if let Some(TokenWithSpan { token: Token::Word(word), span }) = first
+        && word.keyword == Keyword::REPLACE
+    {
+        let prefix = ["INSERT", "OR"].map(|word| TokenWithSpan::new(Token::make_keyword(word), *span));
+        tokens.splice(..0, prefix);
+    }
 }
 
 /// `FIND IN` becomes `SELECT * FROM`, in the same places.

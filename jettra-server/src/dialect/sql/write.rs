@@ -2,13 +2,14 @@
 
 use sqlparser::ast::{
     Assignment, AssignmentTarget, Delete, Expr, FromTable, Ident, Insert, ObjectName, ObjectNamePart, Parens, Query,
-    SetExpr, TableObject, TableWithJoins, Update, Values,
+    SelectItem, SetExpr, SqliteOnConflict, TableObject, TableWithJoins, Update, Values,
 };
 
-use super::binder::{Binder, Clause};
+use super::binder::{Binder, Clause, Named};
 use crate::dialect::ambiguity::Usage;
+use crate::dialect::change::{Assignments, Change};
 use crate::dialect::scalar::{Scalar, superset};
-use crate::dialect::statement::{Assignments, Change, Condition, Statement};
+use crate::dialect::statement::{Condition, Returning, Statement};
 use crate::document::json::push_string;
 use crate::document::names::{CollectionName, shown};
 use crate::document::path::Path;
@@ -50,6 +51,7 @@ impl Binder<'_> {
             || !multi_table_into_clauses.is_empty()
             || !multi_table_when_clauses.is_empty()
             || multi_table_else_clause.is_some();
+        let is_replacing = *replace_into || *or == Some(SqliteOnConflict::Replace);
         let is_modified = !optimizer_hints.is_empty()
             || *by_name
             || *overwrite
@@ -61,25 +63,24 @@ impl Binder<'_> {
             || settings.is_some()
             || format_clause.is_some();
         self.refuse(&[
-            (*replace_into, "REPLACE", "use db.c.replaceOne(…, {upsert: true})"),
             (
-                or.is_some() || *ignore || on.is_some(),
-                "INSERT over what exists",
-                "use db.c.replaceOne(…, {upsert: true})",
+                (or.is_some() && !is_replacing) || *ignore || on.is_some(),
+                "this form of conflict handling",
+                "use REPLACE INTO",
             ),
-            (returning.is_some() || output.is_some(), "RETURNING", "the answer has the ids"),
-            (table_alias.is_some() || insert_alias.is_some(), "another name in INSERT", ""),
+            (output.is_some(), "OUTPUT", "use RETURNING"),
+            (table_alias.is_some() || insert_alias.is_some(), "an alias in INSERT", ""),
             (!assignments.is_empty(), "INSERT … SET", "use INSERT INTO c (a, b) VALUES (…)"),
             (has_many_tables, "INSERT into many collections", ""),
             (is_modified, "this form of INSERT", "use INSERT INTO c (a, b) VALUES (…)"),
         ])?;
         let TableObject::TableName(name) = table else {
-            return Err(self.not_served("this form of INSERT", "name a collection"));
+            return Err(self.unsupported("this form of INSERT", "name a collection"));
         };
         let collection = self.collection(name)?;
         let values = self.values(source.as_deref())?;
         if columns.is_empty() {
-            return Err(self.error("INSERT takes names: INSERT INTO c (a, b) VALUES (…)"));
+            return Err(self.error("INSERT requires column names: INSERT INTO c (a, b) VALUES (…)"));
         }
         self.check_length("names", columns.len())?;
         let mut form = Form(Vec::new());
@@ -87,11 +88,24 @@ impl Binder<'_> {
             let names = self.names(column)?;
             let path = self.path(&names)?;
             if !form.add(&mut path.names(), n) {
-                return Err(self.error(format!("{path} is there twice, or inside another one")));
+                return Err(self.error(format!("{path} is listed twice, or overlaps another path")));
             }
         }
-        let rows = values.iter().map(|row| self.row(row, columns.len(), &form)).collect::<Result<_>>()?;
-        Ok(Statement::Insert { collection, documents: rows })
+        let documents = values.iter().map(|row| self.row(row, columns.len(), &form)).collect::<Result<_>>()?;
+        self.sources.push(Named { name: collection.to_string(), collection: collection.clone() });
+        let statement = if is_replacing {
+            Statement::Replace { collection, documents }
+        } else {
+            Statement::Insert { collection, documents }
+        };
+        self.returning(statement, returning.as_deref())
+    }
+
+    /// Adds the list after `RETURNING`, if there is one.
+    fn returning(&mut self, statement: Statement, items: Option<&[SelectItem]>) -> Result<Statement> {
+        let Some(items) = items else { return Ok(statement) };
+        let output = self.within(Clause::Returning, |binder| binder.list(items))?;
+        Ok(Statement::Returning(Box::new(statement), Returning(output)))
     }
 
     fn values<'q>(&mut self, source: Option<&'q Query>) -> Result<&'q [Parens<Vec<Expr>>]> {
@@ -111,7 +125,7 @@ impl Binder<'_> {
             pipe_operators,
         } = query;
         let SetExpr::Values(Values { explicit_row, value_keyword: _, rows }) = &**body else {
-            return Err(self.not_served("INSERT … SELECT", "read first, then write, in a transaction"));
+            return Err(self.unsupported("INSERT … SELECT", "read first, then write, in a transaction"));
         };
         let is_plain = with.is_none()
             && order_by.is_none()
@@ -144,7 +158,7 @@ impl Binder<'_> {
             Some(text) => Scalar::text(text),
             None => self.within(Clause::Constant, |binder| binder.folded_scalar(expression))?,
         };
-        if let Scalar::Literal(value) = scalar { Ok(value) } else { Err(self.error("a constant is wanted here")) }
+        if let Scalar::Literal(value) = scalar { Ok(value) } else { Err(self.error("a constant is required here")) }
     }
 
     pub fn update(&mut self, update: &Update) -> Result<Statement> {
@@ -167,17 +181,20 @@ impl Binder<'_> {
             (!optimizer_hints.is_empty(), "a hint", ""),
             (on_cluster.is_some() || or.is_some() || settings.is_some(), "this form of UPDATE", ""),
             (from.is_some(), "FROM in UPDATE", "read first, then write, in a transaction"),
-            (returning.is_some() || output.is_some(), "RETURNING", ""),
+            (output.is_some(), "OUTPUT", "use RETURNING"),
             (!order_by.is_empty() || limit.is_some(), "LIMIT in UPDATE", "use db.c.updateOne(…)"),
         ])?;
         let collection = self.only_source(table)?;
         if collection.as_str().eq_ignore_ascii_case("in") {
-            return Err(self.error("leave IN out: UPDATE c SET …"));
+            return Err(self.error("remove IN: UPDATE c SET …"));
         }
         let mut condition = self.condition("update", selection.as_ref())?;
         let change = self.within(Clause::Set, |binder| binder.assignments(assignments))?;
         condition.ambiguities = std::mem::take(&mut self.ambiguities);
-        Ok(Statement::Update { collection, condition, change, is_many: true, is_upsert: false })
+        self.returning(
+            Statement::Update { collection, condition, change, is_many: true, is_upsert: false },
+            returning.as_deref(),
+        )
     }
 
     fn assignments(&mut self, assignments: &[Assignment]) -> Result<Change> {
@@ -185,7 +202,7 @@ impl Binder<'_> {
         let mut all: Vec<(Path, Scalar)> = Vec::with_capacity(assignments.len());
         for Assignment { target, value } in assignments {
             let AssignmentTarget::ColumnName(name) = target else {
-                return Err(self.not_served("SET (a, b) = …", "set one by one"));
+                return Err(self.unsupported("SET (a, b) = …", "set one by one"));
             };
             let names = self.names(name)?;
             let (_, names) = self.source_of(&names)?;
@@ -199,7 +216,7 @@ impl Binder<'_> {
                 is_inside(other.text(), path.text()) || is_inside(path.text(), other.text())
             };
             if all.iter().any(is_both) {
-                return Err(self.error(format!("{path} is set twice, or inside another one")));
+                return Err(self.error(format!("{path} is set twice, or overlaps another path")));
             }
             let value = match self.lone_quoted(value) {
                 Some(text) => {
@@ -239,17 +256,17 @@ impl Binder<'_> {
                 "use DELETE FROM c WHERE …",
             ),
             (using.is_some(), "USING", "read first, then write, in a transaction"),
-            (returning.is_some() || output.is_some(), "RETURNING", ""),
+            (output.is_some(), "OUTPUT", "use RETURNING"),
             (!order_by.is_empty() || limit.is_some(), "LIMIT in DELETE", "use db.c.deleteOne(…)"),
         ])?;
         let (FromTable::WithFromKeyword(from) | FromTable::WithoutKeyword(from)) = from;
         let [table] = &from[..] else {
-            return Err(self.not_served("DELETE from many collections", "use one command for each"));
+            return Err(self.unsupported("DELETE from many collections", "use one command for each"));
         };
         let collection = self.only_source(table)?;
         let mut condition = self.condition("delete", selection.as_ref())?;
         condition.ambiguities = std::mem::take(&mut self.ambiguities);
-        Ok(Statement::Delete { collection, condition, is_many: true })
+        self.returning(Statement::Delete { collection, condition, is_many: true }, returning.as_deref())
     }
 
     fn only_source(&mut self, TableWithJoins { relation, joins }: &TableWithJoins) -> Result<CollectionName> {
@@ -269,7 +286,9 @@ impl Binder<'_> {
             return Err(self.error(format!("{verb} without a condition; add WHERE, or WHERE TRUE for all")));
         };
         let exact = self.scalar(selection)?;
-        Ok(Condition::exact(superset(&exact, 0), exact))
+        let mut condition = Condition::exact(superset(&exact, 0), exact);
+        condition.subqueries = std::mem::take(&mut self.subqueries);
+        Ok(condition)
     }
 
     /// The names of a field in a list or behind `SET`.
@@ -279,7 +298,7 @@ impl Binder<'_> {
             ObjectNamePart::Function(_) => None,
         };
         let names: Option<Vec<Ident>> = name.0.iter().map(ident).collect();
-        let names = names.ok_or_else(|| self.error(format!("{} is no field", shown(&name.to_string()))))?;
+        let names = names.ok_or_else(|| self.error(format!("{} is not a field", shown(&name.to_string()))))?;
         if let Some(first) = names.first() {
             self.at(first);
         }

@@ -204,8 +204,8 @@ fn expressions_are_exact() {
         CAST(name AS INT) → "Alice" is no number
         9999999999999999999999999999999999 * 10.1 → 34 digits
         tags || 'x' → || takes text
-        CONCAT(name, " ", name) → " " may be a text or a field: write ' ', or users." "
-        name || "x" → "x" may be a text or a field
+        CONCAT(name, " ", name) → " " could be text or a field: write ' ', or users." "
+        name || "x" → "x" could be text or a field
         COALESCE(nick, "none") → write 'none'
         CASE WHEN age > 17 THEN "adult" ELSE "child" END → write 'adult'
         CAST(1234.5 AS DECIMAL(5, 2)) → number of 5 digits

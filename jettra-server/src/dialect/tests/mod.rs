@@ -4,6 +4,7 @@ mod conditions;
 mod mongo;
 mod parse;
 mod random;
+mod reference;
 mod rows;
 
 use std::cell::{Cell, RefCell};
@@ -92,6 +93,7 @@ pub(super) fn run_within(bytes: usize, memory: &Memory, text: &str, parameters: 
     let Statement::Select(select) = parsed(text, parameters)? else { panic!("{text} has no rows") };
     let budget = Budget::new(|| Ok(()));
     budget.take(crate::query::budget::MEMORY - bytes, String::new)?;
+    let select = select.resolved(memory, &budget)?;
     let rows = select.rows(memory, &budget)?.collect::<Result<Vec<Bytes>>>()?;
     let rows: Vec<String> = rows.iter().map(|row| String::from_utf8(row.to_vec()).unwrap()).collect();
     for row in &rows {

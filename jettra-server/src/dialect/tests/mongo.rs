@@ -29,7 +29,7 @@ fn documents_are_found() {
     ] {
         let statement = parsed(text, &[]).unwrap_or_else(|error| panic!("{text}: {error}"));
         let Statement::Find(find) = statement else { panic!("{text}") };
-        let Find { collection, filter, fields: _, sort, skip, limit, is_one, is_explained } = *find;
+        let Find { collection, filter, fields: _, hint: _, sort, skip, limit, is_one, is_explained } = *find;
         let found = format!(
             "{collection} {} {} {skip} {limit:?} {is_one} {is_explained}",
             shown(&filter.to_json()),
@@ -75,7 +75,7 @@ fn other_methods_are_those_of_the_contract() {
                 let change = match change {
                     Change::Operators(json) => format!("Operators {}", shown(&json)),
                     Change::Replacement(json) => format!("Replacement {}", shown(&json)),
-                    Change::Assignments(_) => panic!("{text}"),
+                    _ => panic!("{text}"),
                 };
                 format!("update {} {change} {is_many} {is_upsert}", shown(&condition.filter().to_json()))
             }
@@ -102,36 +102,35 @@ fn other_methods_are_those_of_the_contract() {
 fn whatever_is_wrong_is_named() {
     for (text, told) in table(
         r#"
-        db.c.update({}, {$set:{a:1}}) → update() is not served; use updateOne, updateMany or replaceOne
-        db.c.count() → use countDocuments
+        db.c.update({}, {$set:{a:1}}) → update() is not supported; use updateOne, updateMany or replaceOne
         db.c.findone() → did you mean findOne?
-        db.c.mapReduce() → mapReduce() is not served; there are find
-        db.dropDatabase() → db.dropDatabase() is not served
-        db.c.find().toArray() → toArray() is not served; there are sort skip limit explain
-        db.c.find().sort({a:1}).sort({b:1}) → sort() is there twice
-        db.c.find({}, {}, {}) → find takes no such argument
-        db.c.aggregate([], {allowDiskUse: true}) → aggregate takes no such argument
-        db.c.countDocuments({}).explain() → explain is not served behind countDocuments()
+        db.c.mapReduce() → mapReduce() is not supported; expected one of find
+        db.dropDatabase() → db.dropDatabase() is not supported
+        db.c.find().forEach() → forEach() is not supported; expected one of sort skip limit
+        db.c.find().sort({a:1}).sort({b:1}) → sort() is called twice
+        db.c.find({}, {}, {}) → find has too many arguments
+        db.c.aggregate([], {allowDiskUse: true}) → aggregate has too many arguments
+        db.c.countDocuments({}).explain() → explain is not supported after countDocuments()
         db.c.updateOne({}, {a:1}) → takes operators such as
-        db.c.updateOne({}, [{$set:{a:1}}]) → takes operators such as
+        db.c.replaceOne({}, [{$set:{a:1}}]) → takes a document
         db.c.replaceOne({}, {$set:{a:1}}) → replaceOne takes a whole document
         db.c.updateOne({}, {$set:{a:1}}, {multi:true})
-            → "multi" is no option of updateOne that is served; there are: upsert
+            → the option "multi" of updateOne is not supported; the options are: upsert
         db.c.deleteMany() → deleteMany takes a filter; {} is for all
         db.c.insertOne([{a:1}]) → insertOne takes a document here
-        db.c.insertMany([]) → one at least
+        db.c.insertMany([]) → non-empty
         db.c.createIndex({a:'text'}) → takes 1 (ascending) or -1
-        db.c.createIndex({a:1}, {background:true}) → "background" is no option
+        db.c.createIndex({a:1}, {background:true}) → the option "background"
         db.c.find({a: 1, a: 2}) → stands twice
-        db.c.find({a: NaN}) → NaN is no value that is taken
-        db.c.find({a: -Infinity}) → -Infinity is no number
-        db.c.find({a: ObjectId()}) → ObjectId takes a text
+        db.c.find({a: NaN}) → NaN is not a supported value
+        db.c.find({a: -Infinity}) → invalid number: -Infinity
+        db.c.find({a: ObjectId(5)}) → ObjectId takes a string
         db.c.find({a: /x/g}) → the flag g
         db.c.find({a: 1) → ',' or '}'
         db.c.find({a: 'x}) → without its closing quote
         db.c.find({$where: '1'}) → unknown operator $where
         db.c.find({a: '\ud800'}) → half a pair
-        db.c.find().limit(-5) → whole number from 0 on
+        db.c.find().limit(-5) → non-negative integer
         db.c.find() x → expected the end, found "x"
         db.c.find(); db.c.drop() → one statement at a time
         db.c → expected '.', found the end

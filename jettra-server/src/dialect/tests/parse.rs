@@ -17,6 +17,7 @@ fn written(text: &str, parameters: &[&str]) -> String {
             let change = match change {
                 Change::Operators(json) => shown(&json),
                 Change::Replacement(json) => format!("replace {}", shown(&json)),
+                Change::Filtered { .. } | Change::Pipeline(_) => panic!("SQL has no such change"),
                 Change::Assignments(assignments) => {
                     shown(&assignments.operators(&br#"{"_id":"x","a":1,"b":{"c":2}}"#.as_slice().into()).unwrap())
                 }
@@ -106,89 +107,89 @@ fn whatever_is_not_served_is_named() {
         r#"
         DELETE FROM users → delete without a condition; add WHERE, or WHERE TRUE for all
         UPDATE users SET a = 1 → update without a condition; add WHERE, or WHERE TRUE for all
-        SELECT a FROM c WHERE b IN (SELECT x FROM d) → subqueries are not served; use JOIN
-        SELECT a FROM c WHERE EXISTS (SELECT x FROM d) → subqueries are not served; use JOIN
-        SELECT a FROM (SELECT b FROM c) x → subqueries are not served; use JOIN
-        SELECT (SELECT 1 FROM d) AS x FROM c → subqueries are not served; use JOIN
-        SELECT a FROM c UNION SELECT b FROM d → UNION is not served
-        SELECT SUM(a) OVER (PARTITION BY b) FROM c → window functions are not served; use GROUP BY
-        ALTER TABLE c ADD x INT → ALTER is not served
-        CREATE TABLE c (a INT) → CREATE TABLE is not served; a collection begins with its first document
-        CREATE VIEW v AS SELECT 1 → CREATE VIEW is not served
-        DROP TABLE c → DROP TABLE is not served; use db.c.drop()
-        WITH x AS (SELECT 1) SELECT * FROM x → WITH is not served; use JOIN
+        SELECT a FROM c WHERE b IN (SELECT * FROM d) → exactly one column
+        SELECT a FROM c WHERE EXISTS (SELECT x FROM d WHERE x = c.a) → correlated subqueries are not supported
+        SELECT a FROM (SELECT b FROM c) x → subqueries are supported only in IN and EXISTS
+        SELECT (SELECT 1 FROM d) AS x FROM c → subqueries are supported only in IN and EXISTS
+        SELECT a FROM c UNION SELECT b FROM d → UNION is not supported
+        SELECT SUM(a) OVER (PARTITION BY b) FROM c → window functions are not supported; use GROUP BY
+        ALTER TABLE c ADD x INT → ALTER is not supported
+        CREATE TABLE c (a INT) → CREATE TABLE is not supported; a collection is created by its first document
+        CREATE VIEW v AS SELECT 1 → CREATE VIEW is not supported
+        DROP TABLE c → DROP TABLE is not supported; use db.c.drop()
+        WITH x AS (SELECT 1) SELECT * FROM x → WITH is not supported; use JOIN
         BEGIN → use POST /api/tx/begin
-        SELECT TOP 5 a FROM c → TOP is not served; use LIMIT
-        SELECT a FROM c FETCH FIRST 5 ROWS ONLY → FETCH is not served; use LIMIT
-        SELECT a FROM c FOR UPDATE → FOR UPDATE is not served
-        SELECT DISTINCT ON (a) a FROM c → DISTINCT ON is not served
-        SELECT a FROM c, d → FROM with a comma is not served; use JOIN
-        SELECT c.a FROM c RIGHT JOIN d ON c.a = d.b → RIGHT JOIN is not served
-        SELECT c.a FROM c FULL JOIN d ON c.a = d.b → FULL JOIN is not served
-        SELECT c.a FROM c CROSS JOIN d → CROSS JOIN is not served
-        SELECT c.a FROM c NATURAL JOIN d → NATURAL JOIN is not served
-        SELECT c.a FROM c JOIN d USING (a) → USING is not served
+        SELECT TOP 5 a FROM c → TOP is not supported; use LIMIT
+        SELECT a FROM c FETCH FIRST 5 ROWS ONLY → FETCH is not supported; use LIMIT
+        SELECT a FROM c FOR UPDATE → FOR UPDATE is not supported
+        SELECT DISTINCT ON (a) a FROM c → DISTINCT ON is not supported
+        SELECT a FROM c, d → FROM with a comma is not supported; use JOIN
+        SELECT c.a FROM c RIGHT JOIN d ON c.a = d.b → RIGHT JOIN is not supported
+        SELECT c.a FROM c FULL JOIN d ON c.a = d.b → FULL JOIN is not supported
+        SELECT c.a FROM c CROSS JOIN d → CROSS JOIN is not supported
+        SELECT c.a FROM c NATURAL JOIN d → NATURAL JOIN is not supported
+        SELECT c.a FROM c JOIN d USING (a) → USING is not supported
         SELECT c.a FROM c JOIN d ON c.a < d.b → JOIN takes an equality
         SELECT c.a FROM c JOIN d ON d.b = 5 → JOIN takes an equality
         SELECT c.a FROM c JOIN d ON c.a = e.b JOIN e ON e.x = d.x → ON names a collection that is joined only later
         SELECT a.x FROM c a JOIN d a ON a.x = a.y → two collections are called a
-        SELECT COUNT(*) FILTER (WHERE a > 1) FROM c → FILTER is not served
-        SELECT a FROM c GROUP BY ROLLUP (a) → this form of GROUP BY is not served
+        SELECT COUNT(*) FILTER (WHERE a > 1) FROM c → FILTER is not supported
+        SELECT a FROM c GROUP BY ROLLUP (a) → this form of GROUP BY is not supported
         SELECT a, COUNT(*) FROM c → a has many values in a group
-        SELECT * FROM c GROUP BY a → * cannot stand where rows are put into groups
+        SELECT * FROM c GROUP BY a → * is not allowed with GROUP BY or aggregates
         SELECT a FROM c GROUP BY COUNT(*) → there are no groups
         SELECT a FROM c WHERE COUNT(*) > 1 → use HAVING
-        SELECT SUM(COUNT(*)) FROM c → cannot stand inside an aggregate
+        SELECT SUM(COUNT(*)) FROM c → cannot be nested in an aggregate
         SELECT SUM(a, b) FROM c → SUM takes one value
-        SELECT a FROM c ORDER BY 'x' → a constant puts nothing in order
+        SELECT a FROM c ORDER BY 'x' → cannot order or group by a constant
         SELECT *, a FROM c ORDER BY 1 → there is no column 1
         SELECT a FROM c ORDER BY 2 → there is no column 2
-        SELECT a FROM c LIMIT -1 → LIMIT takes a whole number from 0 on
-        SELECT a FROM c LIMIT a → a constant is wanted here
+        SELECT a FROM c LIMIT -1 → LIMIT takes a non-negative integer
+        SELECT a FROM c LIMIT a → a constant is required here
         SELECT a, b AS a FROM c → two columns are called "a"
-        SELECT FOO(a) FROM c → FOO is no function that is served; there are COUNT
-        SELECT NOW() FROM c → NOW is no function
+        SELECT FOO(a) FROM c → the function FOO is not supported
+        SELECT NOW(1) FROM c → NOW does not take 1
         SELECT ROUND(1, 2, 3) FROM c → ROUND does not take 3 values
-        SELECT a[0] FROM c → a subscript is not served; places of arrays count from 0 in paths: lines.0.sku
-        SELECT a -> 'b' FROM c → operator -> is not served
-        SELECT a FROM c WHERE a SIMILAR TO 'x' → SIMILAR TO is not served
-        SELECT a FROM c WHERE a REGEXP 'x' → REGEXP is not served
-        SELECT DATE '2020-01-01' FROM c → dates are texts
-        SELECT a FROM c WHERE a > ALL(b) → ALL is not served
-        SELECT CAST(a AS UUID) FROM c → CAST to UUID is not served
+        SELECT a[0] FROM c → a subscript is not supported; places of arrays count from 0 in paths: lines.0.sku
+        SELECT a -> 'b' FROM c → operator -> is not supported
+        SELECT a FROM c WHERE a SIMILAR TO 'x' → SIMILAR TO is not supported
+        SELECT a FROM c WHERE a REGEXP 'x' → REGEXP is not supported
+        SELECT DATE '2020-01-01' FROM c → dates are text
+        SELECT a FROM c WHERE a > ALL(b) → ALL is not supported
+        SELECT CAST(a AS UUID) FROM c → CAST to UUID is not supported
         SELECT users.name FROM users u → users is called u here: write u.name
-        SELECT a FROM x.y → is no collection of this database
+        SELECT a FROM x.y → is not a collection of this database
         SELECT a FROM c WHERE b LIKE 'x\' → ends with its escape
         SELECT a FROM c WHERE b = 1 / 0 → division by 0
         SELECT a FROM c; DELETE FROM c WHERE TRUE → one statement at a time
         SELECT a b c FROM d → expected the end of the statement, found c
         SELECT a FROM → found the end
         SELECT a FROM c WHERE a = 'x → unterminated string
-        SELECT 1 → SELECT takes a collection
+        SELECT * → SELECT * requires a collection
         FIND users → FIND takes a collection: FIND IN c
-        FIND IN c GROUP BY a → GROUP BY in FIND is not served; use SELECT
-        FIND IN c JOIN d ON c.a = d.a → JOIN in FIND is not served; use SELECT
+        FIND IN c GROUP BY a → GROUP BY in FIND is not supported; use SELECT
+        FIND IN c JOIN d ON c.a = d.a → JOIN in FIND is not supported; use SELECT
         AGGREGATE IN c → expected PIPELINE, found the end
         AGGREGATE IN c PIPELINE {} → a list of stages
         INSERT INTO c DOC [1] → a document in braces
-        INSERT INTO c VALUES (1) → INSERT takes names
+        INSERT INTO c VALUES (1) → INSERT requires column names
         INSERT INTO c (a) VALUES (1, 2) → a row has 2 values for 1 names
-        INSERT INTO c (a) VALUES (b) → b is a name, and a constant is wanted here
-        INSERT INTO c (a, a.b) VALUES (1, 2) → a.b is there twice, or inside another one
-        INSERT INTO c (a) SELECT b FROM d → INSERT … SELECT is not served
-        INSERT INTO c (a) VALUES (1) ON CONFLICT DO NOTHING → INSERT over what exists is not served
-        INSERT INTO c (a) VALUES (1) RETURNING a → RETURNING is not served
+        INSERT INTO c (a) VALUES (b) → b is a name, but a constant is required here
+        INSERT INTO c (a, a.b) VALUES (1, 2) → a.b is listed twice, or overlaps another path
+        INSERT INTO c (a) SELECT b FROM d → INSERT … SELECT is not supported
+        INSERT INTO c (a) VALUES (1) ON CONFLICT DO NOTHING → conflict handling is not supported
+        INSERT INTO c (a) VALUES (1) RETURNING SUM(a) → there are no groups
         UPDATE c SET _id = 'x' WHERE TRUE → an _id never changes
-        UPDATE c SET a.b = 1, a = 2 WHERE TRUE → a is set twice, or inside another one
-        UPDATE c SET a = 1 WHERE TRUE LIMIT 1 → LIMIT in UPDATE is not served
-        UPDATE IN c SET a = 1 WHERE TRUE → leave IN out
-        UPDATE c JOIN d ON c.a = d.a SET a = 1 WHERE TRUE → JOIN in a statement that writes is not served
-        DELETE FROM c USING d WHERE c.a = d.a → USING is not served
-        DROP INDEX i → say of which collection
+        UPDATE c SET a.b = 1, a = 2 WHERE TRUE → a is set twice, or overlaps another path
+        UPDATE c SET a = 1 WHERE TRUE LIMIT 1 → LIMIT in UPDATE is not supported
+        UPDATE IN c SET a = 1 WHERE TRUE → remove IN
+        UPDATE c JOIN d ON c.a = d.a SET a = 1 WHERE TRUE → JOIN in a statement that writes is not supported
+        DELETE FROM c USING d WHERE c.a = d.a → USING is not supported
+        DROP INDEX i → specify the collection
         CREATE INDEX i ON c (LOWER(a)) → an index takes fields
-        CREATE INDEX IF NOT EXISTS i ON c (a) → IF NOT EXISTS is not served; the same index again is fine
+        CREATE INDEX IF NOT EXISTS i ON c (a) → IF NOT EXISTS is not supported; creating an existing index succeeds
         EXPLAIN ANALYZE SELECT a FROM c → this form of EXPLAIN
-        EXPLAIN DELETE FROM c WHERE TRUE → EXPLAIN of what writes is not served
+        EXPLAIN DELETE FROM c WHERE TRUE → EXPLAIN of a write is not supported
         HELLO → a command begins with SELECT
         "#,
     ) {

@@ -177,7 +177,7 @@ fn equal_rows_are_one() {
         SELECT DISTINCT a FROM c ORDER BY a → {"a":null} {"a":1}
         SELECT DISTINCT a FROM c ORDER BY a DESC LIMIT 1 → {"a":1}
         SELECT DISTINCT a, b FROM c WHERE a = 1 ORDER BY b → {"a":1.0,"b":1} {"a":1,"b":2}
-        SELECT DISTINCT a FROM c ORDER BY b → SELECT DISTINCT is put in order by its columns
+        SELECT DISTINCT a FROM c ORDER BY b → SELECT DISTINCT can be ordered only by its columns
         SELECT COUNT(DISTINCT a) AS n, SUM(DISTINCT a) AS s FROM c → {"n":1,"s":1}
         "#,
     ) {
@@ -200,7 +200,7 @@ fn parameters_are_values() {
         ("FIND IN users WHERE _id = ? AND FALSE", &["\"u1\""], ""),
         ("SELECT _id FROM users WHERE age = ?", &[], "parameter 1 is missing"),
         ("SELECT _id FROM users WHERE age = ?", &["1", "2"], "parameter 2 is not used"),
-        ("SELECT _id FROM users WHERE age = $0", &["1"], "$0 is no parameter"),
+        ("SELECT _id FROM users WHERE age = $0", &["1"], "$0 is not a parameter"),
         ("db.users.find()", &["1"], "parameter 1 is not used"),
     ] {
         match run(&memory, text, parameters) {

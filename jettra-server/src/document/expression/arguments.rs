@@ -3,11 +3,13 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
-use super::{Call, Coercion, Node, Value, is_true};
+use super::{Call, Coercion, Node, Prepared, Value, is_true};
+use crate::document::compose::{self, ArrayWriter};
 use crate::document::decimal::Decimal;
-use crate::document::filter::{Pattern, quoted};
 use crate::document::json::push_string;
 use crate::document::number::Number;
+use crate::document::pattern::Pattern;
+use crate::document::place::quoted;
 use crate::document::value::{self, Kind};
 use crate::document::{date_literal, numeric_id};
 use crate::error::{Error, Result};
@@ -15,12 +17,32 @@ use crate::error::{Error, Result};
 /// Bytes that all expressions of a request may go through for one document: loops inside loops have to end in a time.
 pub(super) const MOST_WORK: usize = 256 << 20;
 
-/// An operator of a family's table.
+/// A row of an operator table.
 #[derive(Debug)]
 pub(super) struct Operator {
     pub name: &'static str,
+    /// The description in the reference page.
+    #[cfg_attr(not(test), allow(dead_code))]
+    pub summary: &'static str,
     pub takes: Takes,
+    pub yields: Yields,
     pub run: Run,
+}
+
+/// What the parser knows about a result. A comparison with a date compares instants instead of text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Yields {
+    Other,
+    Date,
+    /// One of the arguments or of their elements.
+    Argument,
+    NumberOrDate,
+}
+
+impl Operator {
+    pub const fn yielding(self, yields: Yields) -> Operator {
+        Operator { yields, ..self }
+    }
 }
 
 /// Works an operator out.
@@ -39,14 +61,35 @@ pub(super) enum Takes {
     Loop(&'static [&'static str], usize, &'static [&'static str]),
     /// Those of `$switch`: the default, then in turn a case and its value.
     Branches,
+    /// Those of `$let`: the value of each variable, then the body.
+    Variables,
+    /// `input`, `regex` and `options`. The pattern is compiled once.
+    Pattern,
+    /// `input` and `sortBy`, which is parsed once.
+    Order,
 }
 
 /// Any number of values.
 pub(super) const MANY: usize = usize::MAX;
 
-/// An operator that takes a list.
-pub(super) const fn list(name: &'static str, least: usize, most: usize, run: Run) -> Operator {
-    Operator { name, takes: Takes::List(least, most), run }
+pub(super) const fn operator(name: &'static str, takes: Takes, summary: &'static str, run: Run) -> Operator {
+    Operator { name, summary, takes, yields: Yields::Other, run }
+}
+
+/// An operator that takes a list of `least` to `most` values.
+pub(super) const fn list(name: &'static str, least: usize, most: usize, summary: &'static str, run: Run) -> Operator {
+    operator(name, Takes::List(least, most), summary, run)
+}
+
+/// An operator that takes named arguments, of which the first `required` must be present.
+pub(super) const fn named(
+    name: &'static str,
+    members: &'static [&'static str],
+    required: usize,
+    summary: &'static str,
+    run: Run,
+) -> Operator {
+    operator(name, Takes::Members(members, required), summary, run)
 }
 
 /// A variable, and those that were there before.
@@ -82,7 +125,7 @@ impl<'a, 'w> Scope<'a, 'w> {
         if self.work.get() <= MOST_WORK {
             return Ok(());
         }
-        Err(Error::too_large("the expression goes through too much for one document: let it loop over fewer elements"))
+        Err(Error::too_large("the expression exceeds the work limit for one document: loop over fewer elements"))
     }
 }
 
@@ -115,6 +158,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
     pub fn comparable<'v>(&self, value: &'v [u8]) -> Cow<'v, [u8]> {
         match self.call.coercion {
             Coercion::None => Cow::Borrowed(value),
+            Coercion::Dates if value::kind(value) == Kind::Number => Cow::Borrowed(value),
             Coercion::Dates => Cow::Owned(date_literal::canonical(value)),
             Coercion::Ids => numeric_id::of(value),
         }
@@ -163,9 +207,43 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.typed(n, Kind::Array, "arrays")
     }
 
-    /// That of `$regexMatch`.
-    pub fn pattern(&self) -> Option<&'a Pattern> {
-        self.call.pattern.as_ref()
+    pub fn object(&self, n: usize) -> Result<Value<'a>> {
+        self.typed(n, Kind::Object, "objects")
+    }
+
+    /// An array that may be neither missing nor null.
+    pub fn required_array(&self, n: usize) -> Result<Cow<'a, [u8]>> {
+        match self.value(n)? {
+            Some(array) if value::kind(&array) == Kind::Array => Ok(array),
+            other => Err(self.wrong("arrays", other.as_deref())),
+        }
+    }
+
+    /// A string that may be neither missing nor null.
+    pub fn required_text(&self, n: usize) -> Result<Cow<'a, str>> {
+        match self.text(n)? {
+            Some(text) => Ok(text),
+            None => Err(self.wrong("strings", self.value(n)?.as_deref())),
+        }
+    }
+
+    /// A non-negative integer, or `default` if the argument was not written.
+    pub fn index(&self, n: usize, default: usize) -> Result<usize> {
+        if !self.is_written(n) {
+            return Ok(default);
+        }
+        match self.whole(n)?.map(usize::try_from) {
+            Some(Ok(index)) => Ok(index),
+            _ => Err(self.wrong("non-negative integers", self.value(n)?.as_deref())),
+        }
+    }
+
+    /// The compiled pattern of an operator with [`Takes::Pattern`].
+    pub fn pattern(&self) -> Result<&'a Pattern> {
+        match &self.call.prepared {
+            Prepared::Pattern(pattern) => Ok(pattern),
+            _ => Err(Error::internal("the operator has no pattern")),
+        }
     }
 
     /// A further variable for [`Arguments::seeing`].
@@ -191,7 +269,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
 
     /// The same for an argument of a wrong type.
     pub fn wrong(&self, wanted: &str, found: Option<&[u8]>) -> Error {
-        let found = found.map_or_else(|| "what is missing".to_owned(), quoted);
+        let found = found.map_or_else(|| "a missing value".to_owned(), quoted);
         self.error(format_args!("takes {wanted}, not {found}"))
     }
 }
@@ -217,4 +295,25 @@ pub(super) fn text<'a>(value: &str) -> Result<Value<'a>> {
     let mut out = Vec::with_capacity(value.len() + 2);
     push_string(&mut out, value);
     Ok(Some(Cow::Owned(out)))
+}
+
+pub(super) fn owned<'a>(json: Vec<u8>) -> Result<Value<'a>> {
+    Ok(Some(Cow::Owned(json)))
+}
+
+/// An array of JSON values.
+pub(super) fn array<'a>(elements: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<Value<'a>> {
+    let mut out = Vec::new();
+    let mut writer = ArrayWriter::new(&mut out);
+    for element in elements {
+        writer.push(element.as_ref());
+        compose::check_length(writer.bytes())?;
+    }
+    writer.end();
+    owned(out)
+}
+
+/// The index that a search found, or -1.
+pub(super) fn position<'a>(found: Option<usize>) -> Result<Value<'a>> {
+    found.map_or_else(|| number(-1_i64), count)
 }

@@ -1,25 +1,75 @@
 //! Arithmetic on exact decimals. What is null or missing makes the result null.
 
 use super::Value;
-use super::arguments::{Arguments, MANY, Operator, list, null, number};
+use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number, owned};
+use super::dates::in_range;
+use crate::document::date::Moment;
+use crate::document::date_literal;
 use crate::document::decimal::{Decimal, Rounding};
+use crate::document::value::{self, Kind};
 use crate::error::Result;
 
 /// Places that a number may be rounded to.
 const PLACES: std::ops::RangeInclusive<i64> = -100..=100;
 
-pub(super) static OPERATORS: [Operator; 10] = [
-    list("$add", 0, MANY, |args| joined(args, 0, Decimal::add)),
-    list("$subtract", 2, 2, |args| both(args, |a, b| a.subtract(b).map(Some))),
-    list("$multiply", 0, MANY, |args| joined(args, 1, Decimal::multiply)),
-    list("$divide", 2, 2, |args| both(args, |a, b| Ok(a.divide(b)))),
-    list("$mod", 2, 2, |args| both(args, Decimal::remainder)),
-    list("$abs", 1, 1, |args| one(args, Decimal::absolute)),
-    list("$ceil", 1, 1, |args| one(args, |value| value.rounded(0, Rounding::Up))),
-    list("$floor", 1, 1, |args| one(args, |value| value.rounded(0, Rounding::Down))),
-    list("$round", 1, 2, |args| rounded(args, Rounding::HalfEven)),
-    list("$trunc", 1, 2, |args| rounded(args, Rounding::ToZero)),
+pub(super) static OPERATORS: &[Operator] = &[
+    list("$add", 0, MANY, "The sum. With one date string, the date that many milliseconds later", add)
+        .yielding(Yields::NumberOrDate),
+    list(
+        "$subtract",
+        2,
+        2,
+        "The difference of numbers, of dates in milliseconds, or of a date and milliseconds",
+        subtract,
+    )
+    .yielding(Yields::NumberOrDate),
+    list("$multiply", 0, MANY, "The product", |args| joined(args, 1, Decimal::multiply)),
+    list("$divide", 2, 2, "The quotient", |args| both(args, |a, b| Ok(a.divide(b)))),
+    list("$mod", 2, 2, "The remainder, with the sign of the dividend", |args| both(args, Decimal::remainder)),
+    list("$abs", 1, 1, "The absolute value", |args| one(args, Decimal::absolute)),
+    list("$ceil", 1, 1, "Rounds up", |args| one(args, |value| value.rounded(0, Rounding::Up))),
+    list("$floor", 1, 1, "Rounds down", |args| one(args, |value| value.rounded(0, Rounding::Down))),
+    list("$round", 1, 2, "`[number, places]`: rounds half to even", |args| rounded(args, Rounding::HalfEven)),
+    list("$trunc", 1, 2, "`[number, places]`: rounds toward zero", |args| rounded(args, Rounding::ToZero)),
 ];
+
+/// A number, or a date string as milliseconds since 1970, and whether it is a date.
+fn term(args: Arguments<'_, '_>, n: usize) -> Result<Option<(Decimal, bool)>> {
+    let Some(value) = args.given(n)? else { return Ok(None) };
+    if value::kind(&value) == Kind::Number {
+        return Ok(Some((Decimal::of(&value)?, false)));
+    }
+    let date = date_literal::instant(&value).ok_or_else(|| args.wrong("numbers or dates", Some(&value)))?;
+    Ok(Some((date.ms().into(), true)))
+}
+
+/// The date that is `ms` after `date`, both in milliseconds.
+fn later<'a>(args: Arguments<'a, '_>, date: Decimal, ms: Decimal) -> Result<Value<'a>> {
+    let date = date.add(ms.rounded(0, Rounding::HalfUp))?.to_i64().and_then(Moment::of_ms);
+    owned(in_range(args, date)?.to_json())
+}
+
+fn add<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let (mut total, mut date) = (Decimal::ZERO, None);
+    for n in 0..args.count() {
+        match term(args, n)? {
+            None => return null(),
+            Some((value, false)) => total = total.add(value)?,
+            Some(_) if date.is_some() => return Err(args.error("takes at most one date")),
+            Some((value, true)) => date = Some(value),
+        }
+    }
+    date.map_or_else(|| number(total), |date| later(args, date, total))
+}
+
+fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    match (term(args, 0)?, term(args, 1)?) {
+        (Some((_, false)), Some((_, true))) => Err(args.error("cannot subtract a date from a number")),
+        (Some((date, true)), Some((ms, false))) => later(args, date, ms.negated()),
+        (Some((a, _)), Some((b, _))) => number(a.subtract(b)?),
+        _ => null(),
+    }
+}
 
 fn joined<'a>(args: Arguments<'a, '_>, start: i64, step: fn(Decimal, Decimal) -> Result<Decimal>) -> Result<Value<'a>> {
     let mut total = Decimal::from(start);

@@ -2,36 +2,158 @@
 
 use std::borrow::Cow;
 
-use super::Value;
-use super::arguments::{Arguments, MANY, Operator, Takes, count, list, null, truth};
+use super::arguments::{Arguments, MANY, Operator, Takes, array, count, list, named, null, operator, position, truth};
+use super::{Prepared, Value};
 use crate::document::compose::{self, ArrayWriter};
-use crate::document::value;
+use crate::document::sort::ElementOrder;
+use crate::document::value::{self, Kind};
 use crate::error::Result;
 
-pub(super) static OPERATORS: [Operator; 8] = [
-    list("$size", 1, 1, |args| match args.array(0)? {
-        Some(array) => count(value::elements(&array).count()),
-        None => Err(args.wrong("arrays", args.value(0)?.as_deref())),
-    }),
-    list("$arrayElemAt", 2, 2, element_at),
-    list("$in", 2, 2, |args| match (args.value(0)?, args.array(1)?) {
-        (Some(wanted), Some(array)) => {
-            let wanted = args.comparable(&wanted);
-            truth(value::elements(&array).any(|element| value::equal(&args.comparable(element), &wanted)))
-        }
-        (None, Some(_)) => truth(false),
-        (_, None) => Err(args.wrong("a value and an array", args.value(1)?.as_deref())),
-    }),
-    list("$slice", 2, 3, slice),
-    list("$concatArrays", 0, MANY, joined),
-    Operator { name: "$filter", takes: Takes::Loop(&["input", "cond", "limit"], 2, &["this"]), run: filtered },
-    Operator { name: "$map", takes: Takes::Loop(&["input", "in"], 2, &["this"]), run: mapped },
-    Operator {
-        name: "$reduce",
-        takes: Takes::Loop(&["input", "initialValue", "in"], 3, &["value", "this"]),
-        run: reduced,
-    },
+const FIRST_N: &[&str] = &["input", "n"];
+
+pub(super) static OPERATORS: &[Operator] = &[
+    list("$size", 1, 1, "The number of elements", |args| count(value::elements(&args.required_array(0)?).count())),
+    list("$arrayElemAt", 2, 2, "`[array, index]`. A negative index counts from the end", element_at),
+    list("$first", 1, 1, "The first element", |args| end(args, |array| value::elements(array).next())),
+    list("$last", 1, 1, "The last element", |args| end(args, |array| value::elements(array).last())),
+    named("$firstN", FIRST_N, 2, "The first `n` elements", first_n),
+    named("$lastN", FIRST_N, 2, "The last `n` elements", last_n),
+    named("$minN", FIRST_N, 2, "The `n` least elements, without nulls", |args| extremes(args, false)),
+    named("$maxN", FIRST_N, 2, "The `n` greatest elements, without nulls", |args| extremes(args, true)),
+    list("$in", 2, 2, "`[value, array]`: whether the array contains the value", contains),
+    list("$indexOfArray", 2, 4, "`[array, value, start, end]`: the first occurrence, or -1", index_of),
+    list("$slice", 2, 3, "`[array, n]` or `[array, start, n]`. Negative numbers count from the end", slice),
+    list("$concatArrays", 0, MANY, "Joins arrays", joined),
+    list("$reverseArray", 1, 1, "Reverses an array", reversed),
+    operator("$sortArray", Takes::Order, "Sorts by `1`, `-1` or an object of paths", sorted),
+    list("$range", 2, 3, "`[start, end, step]`: the integers up to but excluding `end`", range),
+    named("$zip", &["inputs", "useLongestLength", "defaults"], 1, "Transposes arrays", zipped),
+    operator(
+        "$filter",
+        Takes::Loop(&["input", "cond", "limit"], 2, &["this"]),
+        "The elements for which `cond` is true",
+        filtered,
+    ),
+    operator(
+        "$map",
+        Takes::Loop(&["input", "in"], 2, &["this"]),
+        "The value of `in` for each element, `$$this`",
+        mapped,
+    ),
+    operator(
+        "$reduce",
+        Takes::Loop(&["input", "initialValue", "in"], 3, &["value", "this"]),
+        "Folds an array; `in` sees `$$value` and `$$this`",
+        reduced,
+    ),
 ];
+
+/// The elements of an array, for operators that need all of them in memory.
+fn collected(array: &[u8]) -> Result<Vec<&[u8]>> {
+    compose::check_count(value::elements(array).count())?;
+    Ok(value::elements(array).collect())
+}
+
+fn end<'a>(args: Arguments<'a, '_>, find: fn(&[u8]) -> Option<&[u8]>) -> Result<Value<'a>> {
+    args.array(0)?.map_or_else(null, |array| Ok(taken(array, find)))
+}
+
+fn input_and_n<'a>(args: Arguments<'a, '_>) -> Result<(Cow<'a, [u8]>, usize)> {
+    match (args.required_array(0)?, args.index(1, 0)?) {
+        (_, 0) => Err(args.error("takes a positive n")),
+        both => Ok(both),
+    }
+}
+
+fn first_n<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let (input, n) = input_and_n(args)?;
+    array(value::elements(&input).take(n))
+}
+
+fn last_n<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let (input, n) = input_and_n(args)?;
+    array(value::elements(&input).skip(value::elements(&input).count().saturating_sub(n)))
+}
+
+fn extremes<'a>(args: Arguments<'a, '_>, is_descending: bool) -> Result<Value<'a>> {
+    let (input, n) = input_and_n(args)?;
+    let mut elements = collected(&input)?;
+    elements.retain(|element| *element != b"null");
+    ElementOrder::Whole { is_descending }.sort(&mut elements);
+    array(elements.into_iter().take(n))
+}
+
+/// The index of the first element in `range` that equals `wanted`.
+fn search(args: Arguments<'_, '_>, array: &[u8], wanted: Value<'_>, range: std::ops::Range<usize>) -> Option<usize> {
+    let wanted = args.comparable(wanted.as_deref()?);
+    let mut elements = value::elements(array).enumerate().take(range.end).skip(range.start);
+    elements.find(|(_, element)| value::equal(&args.comparable(element), &wanted)).map(|(index, _)| index)
+}
+
+fn contains<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    truth(search(args, &args.required_array(1)?, args.value(0)?, 0..usize::MAX).is_some())
+}
+
+fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let Some(input) = args.array(0)? else { return null() };
+    position(search(args, &input, args.value(1)?, args.index(2, 0)?..args.index(3, usize::MAX)?))
+}
+
+fn reversed<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let Some(input) = args.array(0)? else { return null() };
+    array(collected(&input)?.into_iter().rev())
+}
+
+fn sorted<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let (Some(input), Prepared::Order(order)) = (args.array(0)?, &args.call.prepared) else { return null() };
+    let mut elements = collected(&input)?;
+    // Sorting reads each element about log n times.
+    args.scope.note(input.len() * elements.len().max(1).ilog2() as usize / 4)?;
+    order.sort(&mut elements);
+    array(elements)
+}
+
+fn range<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let step = if args.is_written(2) { args.whole(2)? } else { Some(1) };
+    let (Some(start), Some(end), Some(step @ (..=-1 | 1..))) = (args.whole(0)?, args.whole(1)?, step) else {
+        return Err(args.error("takes integers, and a step other than 0"));
+    };
+    let numbers = std::iter::successors(Some(start), |number| number.checked_add(step));
+    array(
+        numbers
+            .take_while(|number| if step > 0 { *number < end } else { *number > end })
+            .map(|number| number.to_string()),
+    )
+}
+
+fn zipped<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let (inputs, uses_longest, defaults) = (args.required_array(0)?, args.is_true(1)?, args.array(2)?);
+    let inputs = collected(&inputs)?;
+    let defaults = defaults.as_deref().map(collected).transpose()?.unwrap_or_default();
+    if !defaults.is_empty() && (!uses_longest || defaults.len() != inputs.len()) {
+        return Err(args.error("takes defaults only with useLongestLength, and one for each input"));
+    }
+    match inputs.iter().find(|input| value::kind(input) != Kind::Array) {
+        Some(other) if *other == b"null" => return null(),
+        Some(other) => return Err(args.wrong("arrays", Some(other))),
+        None => {}
+    }
+    let lengths = inputs.iter().map(|input| value::elements(input).count());
+    let length = if uses_longest { lengths.max() } else { lengths.min() };
+    let mut columns: Vec<_> = inputs.iter().map(|input| value::elements(input)).collect();
+    let mut out = Vec::new();
+    let mut rows = ArrayWriter::new(&mut out);
+    for _ in 0..length.unwrap_or(0) {
+        let mut row = ArrayWriter::new(rows.element());
+        for (n, column) in columns.iter_mut().enumerate() {
+            row.push(column.next().or(defaults.get(n).copied()).unwrap_or(b"null"));
+        }
+        row.end();
+        compose::check_length(rows.bytes())?;
+    }
+    rows.end();
+    Ok(Some(Cow::Owned(out)))
+}
 
 /// An element as long-lived as its array.
 fn taken<'a>(array: Cow<'a, [u8]>, find: impl for<'b> Fn(&'b [u8]) -> Option<&'b [u8]>) -> Value<'a> {
@@ -60,7 +182,7 @@ fn slice<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let (start, length) = if args.is_written(2) {
         let Some(length) = args.whole(2)? else { return null() };
         if length < 1 {
-            return Err(args.error("takes a count from 1 on as its third value"));
+            return Err(args.error("takes a positive count as its third value"));
         }
         (from_start(first, &array).unwrap_or(0), usize::try_from(length).unwrap_or(usize::MAX))
     } else if first < 0 {
@@ -90,7 +212,7 @@ fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 fn filtered<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let Some(array) = args.array(0)? else { return null() };
     let most = match args.whole(2)? {
-        Some(limit) if limit < 1 => return Err(args.error("takes a limit from 1 on")),
+        Some(limit) if limit < 1 => return Err(args.error("takes a positive limit")),
         limit => limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX)),
     };
     let (mut out, mut found) = (Vec::new(), 0);

@@ -3,29 +3,31 @@
 use std::cmp::Ordering;
 
 use super::Value;
-use super::arguments::{Arguments, MANY, Operator, Takes, list, number, truth};
+use super::arguments::{Arguments, MANY, Operator, Takes, Yields, list, number, operator, truth};
 use crate::document::value;
 use crate::error::Result;
 
-pub(super) static OPERATORS: [Operator; 13] = [
-    list("$cmp", 2, 2, |args| number(compared(args)? as i64)),
-    list("$eq", 2, 2, |args| truth(compared(args)?.is_eq())),
-    list("$ne", 2, 2, |args| truth(compared(args)?.is_ne())),
-    list("$gt", 2, 2, |args| truth(compared(args)?.is_gt())),
-    list("$gte", 2, 2, |args| truth(compared(args)?.is_ge())),
-    list("$lt", 2, 2, |args| truth(compared(args)?.is_lt())),
-    list("$lte", 2, 2, |args| truth(compared(args)?.is_le())),
-    list("$and", 0, MANY, |args| truth(!is_any(args, false)?)),
-    list("$or", 0, MANY, |args| truth(is_any(args, true)?)),
-    list("$not", 1, 1, |args| truth(!args.is_true(0)?)),
-    list("$ifNull", 2, MANY, first_given),
-    Operator {
-        name: "$cond",
-        takes: Takes::Both(&["if", "then", "else"], 3),
-        run: |args| args.value(if args.is_true(0)? { 1 } else { 2 }),
-    },
-    Operator { name: "$switch", takes: Takes::Branches, run: chosen },
+pub(super) static OPERATORS: &[Operator] = &[
+    list("$cmp", 2, 2, "-1, 0 or 1, by the order of all values", |args| number(compared(args)? as i64)),
+    list("$eq", 2, 2, "Equal", |args| truth(compared(args)?.is_eq())),
+    list("$ne", 2, 2, "Not equal", |args| truth(compared(args)?.is_ne())),
+    list("$gt", 2, 2, "Greater", |args| truth(compared(args)?.is_gt())),
+    list("$gte", 2, 2, "Greater or equal", |args| truth(compared(args)?.is_ge())),
+    list("$lt", 2, 2, "Less", |args| truth(compared(args)?.is_lt())),
+    list("$lte", 2, 2, "Less or equal", |args| truth(compared(args)?.is_le())),
+    list("$and", 0, MANY, "All are true", |args| truth(!is_any(args, false)?)),
+    list("$or", 0, MANY, "At least one is true", |args| truth(is_any(args, true)?)),
+    list("$not", 1, 1, "The negation", |args| truth(!args.is_true(0)?)),
+    list("$ifNull", 2, MANY, "The first value that is neither null nor missing, or else the last", first_given)
+        .yielding(Yields::Argument),
+    operator("$cond", Takes::Both(&["if", "then", "else"], 3), "One of two values", conditional)
+        .yielding(Yields::Argument),
+    operator("$switch", Takes::Branches, "The value of the first true case", chosen).yielding(Yields::Argument),
 ];
+
+fn conditional<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    args.value(if args.is_true(0)? { 1 } else { 2 })
+}
 
 /// What is missing comes before all values.
 fn compared(args: Arguments<'_, '_>) -> Result<Ordering> {
@@ -62,5 +64,5 @@ fn chosen<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
             return args.value(n + 1);
         }
     }
-    if args.is_written(0) { args.value(0) } else { Err(args.error("has no case that holds, and no default")) }
+    if args.is_written(0) { args.value(0) } else { Err(args.error("has no matching case and no default")) }
 }

@@ -6,16 +6,22 @@
 //! - `parse`: from JSON to nodes
 //! - `path`: `"$a.b"`
 //! - `arguments`: what an operator sees of its place, and how it answers
-//! - `arithmetic`, `conditions`, `strings`, `arrays`, `dates`, `values`: the operators, each family with its table
+//! - `operators`: the list of operator families. Each other module is one family, with its table
 
 mod arguments;
 mod arithmetic;
 mod arrays;
+mod calendar;
 mod conditions;
+mod date_text;
 mod dates;
+mod objects;
+mod operators;
 mod parse;
 mod path;
+mod sets;
 mod strings;
+mod summaries;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
@@ -26,13 +32,17 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use arguments::{Arguments, Operator, Scope};
+use arguments::{Arguments, Operator, Scope, Yields};
+#[cfg(test)]
+pub(crate) use operators::reference;
 pub(crate) use parse::is_variable;
 use path::FieldPath;
 
 use super::compose::{self, ArrayWriter, ObjectWriter};
-use super::filter::{Pattern, Place, Together};
 use super::number::Number;
+use super::pattern::Pattern;
+use super::place::{Place, Together};
+use super::sort::ElementOrder;
 use super::value::{self, Kind};
 use crate::error::{Error, Result};
 
@@ -69,9 +79,16 @@ struct Call {
     at: Box<str>,
     /// None: left out.
     arguments: Box<[Option<Node>]>,
-    /// That of `$regexMatch`.
-    pattern: Option<Pattern>,
+    prepared: Prepared,
     coercion: Coercion,
+}
+
+/// A constant argument that is compiled when the expression is parsed.
+#[derive(Debug, Clone)]
+enum Prepared {
+    None,
+    Pattern(Pattern),
+    Order(ElementOrder),
 }
 
 /// How the arguments of a comparison are converted before they are compared.
@@ -145,12 +162,13 @@ impl Node {
             Node::Date(_) => true,
             Node::Array(nodes) => nodes.iter().any(Node::has_date),
             Node::Object(members) => members.iter().any(|(_, node)| node.has_date()),
-            Node::Call(call) => match call.operator.name {
-                "$dateTrunc" => true,
-                "$cond" | "$ifNull" | "$switch" => call.arguments.iter().flatten().any(Node::has_date),
-                _ => false,
+            Node::Call(call) => match call.operator.yields {
+                Yields::Date => true,
+                Yields::Argument | Yields::NumberOrDate => call.arguments.iter().flatten().any(Node::has_date),
+                Yields::Other => false,
             },
-            Node::Literal(_) | Node::Missing | Node::Path(_) => false,
+            Node::Path(path) => path.is_date,
+            Node::Literal(_) | Node::Missing => false,
         }
     }
 

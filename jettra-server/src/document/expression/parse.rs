@@ -4,12 +4,14 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::sync::atomic::Ordering;
 
-use super::arguments::{MANY, Operator, Scope, Takes};
+use super::arguments::{MANY, Operator, Scope, Takes, Yields};
 use super::path::{FieldPath, Start};
-use super::{Call, Coercion, Node, arithmetic, arrays, conditions, dates, strings, values};
+use super::{Call, Coercion, Node, Prepared, operators};
 use crate::document::date_literal;
-use crate::document::filter::{Pattern, Place, quoted, regex, unknown};
 use crate::document::names::shown;
+use crate::document::pattern::{Pattern, literal_parts, regex};
+use crate::document::place::{Place, quoted, unknown};
+use crate::document::sort::ElementOrder;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
 
@@ -20,18 +22,15 @@ const DEEPEST: usize = 32;
 /// Values and operators of an expression.
 const MOST: usize = 1_000;
 
-const LITERAL: &str = "$literal";
+/// Variables that may be in scope inside a `$let`.
+const MAX_VARIABLES: usize = 32;
 
-fn operators() -> impl Iterator<Item = &'static Operator> {
-    let (arithmetic, conditions) = (arithmetic::OPERATORS.iter(), conditions::OPERATORS.iter());
-    let (strings, arrays) = (strings::OPERATORS.iter(), arrays::OPERATORS.iter());
-    arithmetic.chain(conditions).chain(strings).chain(arrays).chain(&values::OPERATORS).chain(&dates::OPERATORS)
-}
+const LITERAL: &str = "$literal";
 
 /// Parses an expression.
 pub(super) fn node(json: &[u8], at: &Place) -> Result<Node> {
     if json.len() > LONGEST && !at.is_bound {
-        return Err(at.error(format!("the expression has {} bytes and {LONGEST} are the most", json.len())));
+        return Err(at.error(format!("the expression has {} bytes; the limit is {LONGEST}", json.len())));
     }
     Parser { nodes: 0, depth: at.depth, variables: Vec::new() }.node(json, at)
 }
@@ -40,8 +39,8 @@ struct Parser {
     nodes: usize,
     /// That of the expression itself.
     depth: usize,
-    /// The names of the variables that are in sight, the latest last.
-    variables: Vec<String>,
+    /// The variables in scope, the innermost last: each name, and whether its value is known to contain a date.
+    variables: Vec<(String, bool)>,
 }
 
 impl Parser {
@@ -67,8 +66,10 @@ impl Parser {
                 let members = value::members(json).map(|(name, value)| {
                     let here = at.below(&name);
                     if name.starts_with('$') || name.contains('.') {
-                        let message =
-                            format!("{} can be no name here: nest objects, or write {{\"$literal\":…}}", shown(&name));
+                        let message = format!(
+                            "{} is not a valid field name here: nest objects, or write {{\"$literal\":…}}",
+                            shown(&name)
+                        );
                         return Err(here.error(message));
                     }
                     Ok((name.into(), self.node(value, &here)?))
@@ -94,23 +95,34 @@ impl Parser {
             return FieldPath::of_document(path).map(Node::Path).map_err(placed);
         };
         let (name, path) = variable.split_once('.').map_or((variable, None), |(name, path)| (name, Some(path)));
+        let mut is_date = false;
         let start = match name {
             "ROOT" | "CURRENT" => Start::Document,
             "REMOVE" if path.is_none() => return Ok(Node::Missing),
-            name => match self.variables.iter().rev().position(|known| known == name) {
-                Some(later) => Start::Variable(later),
+            "NOW" if path.is_none() => {
+                let now_ms = at.together.now_ms.get_or_init(crate::sys::clock::now_ms);
+                let now = date_literal::parse(now_ms.to_string().as_bytes()).map_err(|message| at.error(message))?;
+                return Ok(Node::Date(now.to_json().into()));
+            }
+            name => match self.variables.iter().rev().enumerate().find(|(_, (known, _))| known == name) {
+                Some((later, (_, has_date))) => {
+                    is_date = *has_date;
+                    Start::Variable(later)
+                }
                 None => return Err(at.error(self.unknown_variable(name))),
             },
         };
         let path = path.map_or_else(|| Ok(FieldPath::whole(start)), |path| FieldPath::parse(start, path));
-        path.map(Node::Path).map_err(placed)
+        let mut path = path.map_err(placed)?;
+        path.is_date = is_date;
+        Ok(Node::Path(path))
     }
 
     fn unknown_variable(&self, name: &str) -> String {
-        let known: Vec<String> = self.variables.iter().map(|name| format!("$${name}")).collect();
-        let known = ["$$ROOT".to_owned(), "$$CURRENT".to_owned(), "$$REMOVE".to_owned()].into_iter().chain(known);
+        let known: Vec<String> = self.variables.iter().map(|(name, _)| format!("$${name}")).collect();
+        let known = ["$$ROOT", "$$CURRENT", "$$NOW", "$$REMOVE"].map(str::to_owned).into_iter().chain(known);
         format!(
-            "there is no variable {} here; there are {}",
+            "unknown variable {}; the variables in scope are {}",
             shown(&format!("$${name}")),
             known.collect::<Vec<_>>().join(" ")
         )
@@ -122,7 +134,7 @@ impl Parser {
         let here = at.below(&name);
         if let Some((other, _)) = members.next() {
             return Err(here.error(format!(
-                "{} stands beside {}: an operator is alone in its object",
+                "{} cannot be combined with {}: an operator must be alone in its object",
                 shown(&other),
                 shown(&name)
             )));
@@ -134,14 +146,18 @@ impl Parser {
             let moment = date_literal::parse(operand).map_err(|message| here.error(message))?;
             return Ok(Node::Date(moment.to_json().into()));
         }
-        let Some(operator) = operators().find(|operator| operator.name == name) else {
-            let known: Vec<&str> = operators().map(|operator| operator.name).chain([LITERAL]).collect();
+        let Some(operator) = operators::all().find(|operator| operator.name == name) else {
+            let known: Vec<&str> = operators::all().map(|operator| operator.name).chain([LITERAL]).collect();
             return Err(unknown(&name, at, &here, &known));
         };
         let arguments = self.arguments(operator, operand, &here)?;
-        let pattern = if operator.name == "$regexMatch" { Some(pattern(&arguments, &here)?) } else { None };
+        let prepared = match operator.takes {
+            Takes::Pattern => Prepared::Pattern(pattern(operator, &arguments, &here)?),
+            Takes::Order => Prepared::Order(order(operand, &here)?),
+            _ => Prepared::None,
+        };
         let coercion = coercion(operator, &arguments, at);
-        Ok(Node::Call(Box::new(Call { operator, at: here.text.into(), arguments, pattern, coercion })))
+        Ok(Node::Call(Box::new(Call { operator, at: here.text.into(), arguments, prepared, coercion })))
     }
 
     fn arguments(&mut self, operator: &Operator, operand: &[u8], at: &Place) -> Result<Box<[Option<Node>]>> {
@@ -160,6 +176,9 @@ impl Parser {
                 self.members(operator, operand, (names, needed), variables, at)
             }
             Takes::Branches => self.branches(operator, operand, at),
+            Takes::Variables => self.bindings(operand, at),
+            Takes::Pattern => self.members(operator, operand, (&["input", "regex", "options"], 2), &[], at),
+            Takes::Order => self.members(operator, operand, (&["input", "sortBy"], 2), &[], at),
         }
     }
 
@@ -206,8 +225,7 @@ impl Parser {
         if let ([variable], Some(name)) = (&mut variables[..], renamed) {
             *variable = value::text(name).into_owned();
             if !is_variable(variable) {
-                let message = format!("{} is no name: a small letter, then letters and digits", quoted(name));
-                return Err(at.below("as").error(message));
+                return Err(invalid_variable(&quoted(name), &at.below("as")));
             }
         } else {
             renamed = None;
@@ -221,7 +239,7 @@ impl Parser {
                     continue;
                 }
                 return Err(here.error(format!(
-                    "{} has no {}; it takes {}",
+                    "{} has no argument {}; it takes {}",
                     operator.name,
                     shown(&name),
                     names.join(", ")
@@ -229,9 +247,10 @@ impl Parser {
             };
             let before = self.variables.len();
             if matches!(&*name, "cond" | "in") {
-                self.variables.extend(variables.iter().cloned());
+                self.variables.extend(variables.iter().map(|name| (name.clone(), false)));
             }
-            let node = self.node(value, &here);
+            let is_constant = name == "sortBy" || (name == "regex" && literal_parts(value).is_some());
+            let node = if is_constant { Ok(Node::Literal(value.into())) } else { self.node(value, &here) };
             self.variables.truncate(before);
             *argument = Some(node?);
         }
@@ -239,6 +258,35 @@ impl Parser {
             Some((_, missing)) => Err(at.error(format!("{} needs {missing}", operator.name))),
             None => Ok(arguments),
         }
+    }
+
+    /// The arguments of `$let`. The values do not see each other.
+    fn bindings(&mut self, operand: &[u8], at: &Place) -> Result<Box<[Option<Node>]>> {
+        let variables = value::member(operand, "vars").filter(|variables| value::kind(variables) == Kind::Object);
+        let (Some(variables), Some(body), 2) =
+            (variables, value::member(operand, "in"), value::members(operand).count())
+        else {
+            return Err(at.error("$let takes {\"vars\":{…},\"in\":…}"));
+        };
+        let (mut arguments, mut names) = (Vec::new(), Vec::new());
+        for (name, value) in value::members(variables) {
+            let here = at.below("vars").below(&name);
+            if !is_variable(&name) {
+                return Err(invalid_variable(&shown(&name), &here));
+            }
+            if self.variables.len() + names.len() >= MAX_VARIABLES {
+                return Err(here.error(format!("more than {MAX_VARIABLES} variables are in scope")));
+            }
+            let node = self.node(value, &here)?;
+            names.push((name.into_owned(), node.has_date()));
+            arguments.push(Some(node));
+        }
+        let before = self.variables.len();
+        self.variables.extend(names);
+        let body = self.node(body, &at.below("in"));
+        self.variables.truncate(before);
+        arguments.push(Some(body?));
+        Ok(arguments.into())
     }
 
     fn branches(&mut self, operator: &Operator, operand: &[u8], at: &Place) -> Result<Box<[Option<Node>]>> {
@@ -267,11 +315,14 @@ impl Parser {
 
 fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Coercion {
     let is_id = |node: &Node| matches!(node, Node::Path(path) if path.is_id());
+    let may_be_date = |node: &Node| matches!(node, Node::Call(call) if call.operator.yields == Yields::NumberOrDate);
     if arguments.iter().flatten().any(Node::has_date) {
         Coercion::Dates
     } else if at.has_text_ids && matches!(operator.name, "$eq" | "$ne" | "$in") && arguments.iter().flatten().any(is_id)
     {
         Coercion::Ids
+    } else if arguments.iter().flatten().any(may_be_date) {
+        Coercion::Dates
     } else {
         Coercion::None
     }
@@ -292,15 +343,32 @@ pub(crate) fn is_variable(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_part)
 }
 
+fn invalid_variable(name: &str, at: &Place) -> Error {
+    at.error(format!("invalid variable name {name}: use a lowercase letter followed by letters, digits or _"))
+}
+
 /// The regular expression is compiled once, so it cannot come from a document.
-fn pattern(arguments: &[Option<Node>], at: &Place) -> Result<Pattern> {
-    let text = |n: usize| match arguments.get(n) {
-        Some(Some(Node::Literal(json))) if value::kind(json) == Kind::String => Some(value::text(json)),
-        Some(None) => Some(Cow::Borrowed("")),
-        _ => None,
+fn pattern(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Result<Pattern> {
+    let invalid =
+        || at.error(format!("{} takes its regex and options as plain strings, not as expressions", operator.name));
+    let constant = |n: usize| match arguments.get(n) {
+        Some(Some(Node::Literal(json))) => Ok(Some(&**json)),
+        Some(Some(_)) => Err(invalid()),
+        _ => Ok(None),
     };
-    let (Some(expression), Some(options)) = (text(1), text(2)) else {
-        return Err(at.error("$regexMatch takes its regex and options as plain strings, the same for every document"));
-    };
-    regex(&expression, &options, at)
+    let (written, options) = (constant(1)?.unwrap_or_default(), constant(2)?);
+    let (text, flags) = literal_parts(written).unwrap_or((written, None));
+    if flags.is_some() && options.is_some() {
+        return Err(at.error("the regular expression has flags and options: use only one of them"));
+    }
+    let options = flags.or(options).unwrap_or(b"\"\"");
+    if value::kind(text) != Kind::String || value::kind(options) != Kind::String {
+        return Err(invalid());
+    }
+    regex(&value::text(text), &value::text(options), at)
+}
+
+fn order(operand: &[u8], at: &Place) -> Result<ElementOrder> {
+    let order = ElementOrder::of_json(value::member(operand, "sortBy").unwrap_or_default());
+    order.map_err(|error| at.below("sortBy").error(error.message()))
 }

@@ -15,6 +15,8 @@ use crate::error::Result;
 pub(super) struct FieldPath {
     pub from: Start,
     names: Box<[Name]>,
+    /// Whether it starts from a variable that is known to contain a date.
+    pub is_date: bool,
 }
 
 /// What a path starts from.
@@ -34,13 +36,13 @@ struct Name {
 impl FieldPath {
     /// All of what it starts from.
     pub fn whole(from: Start) -> FieldPath {
-        FieldPath { from, names: [].into() }
+        FieldPath { from, names: [].into(), is_date: false }
     }
 
     pub fn parse(from: Start, text: &str) -> Result<FieldPath> {
         let path = Path::parse(text)?;
         let names = path.names().map(|name| Name { text: name.into(), place: place(name) });
-        Ok(FieldPath { from, names: names.collect() })
+        Ok(FieldPath { from, names: names.collect(), is_date: false })
     }
 
     pub fn of_document(text: &str) -> Result<FieldPath> {

@@ -4,23 +4,43 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use super::Value;
-use super::arguments::{Arguments, MANY, Operator, Takes, count, list, null, text, truth};
-use crate::document::compose::{self, ArrayWriter};
+use super::arguments::{
+    Arguments, MANY, Operator, Takes, count, list, named, null, number, operator, owned, position, text, truth,
+};
+use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
 use crate::error::Result;
 
-pub(super) static OPERATORS: [Operator; 8] = [
-    list("$concat", 0, MANY, joined),
-    list("$toLower", 1, 1, |args| text(&args.text(0)?.unwrap_or_default().to_lowercase())),
-    list("$toUpper", 1, 1, |args| text(&args.text(0)?.unwrap_or_default().to_uppercase())),
-    list("$substrCP", 3, 3, part),
-    list("$strLenCP", 1, 1, |args| match args.text(0)? {
-        Some(text) => count(text.chars().count()),
-        None => Err(args.wrong("strings", args.value(0)?.as_deref())),
-    }),
-    list("$split", 2, 2, split),
-    Operator { name: "$trim", takes: Takes::Members(&["input", "chars"], 1), run: trimmed },
-    Operator { name: "$regexMatch", takes: Takes::Members(&["input", "regex", "options"], 2), run: matches },
+const TRIM: &[&str] = &["input", "chars"];
+const REPLACE: &[&str] = &["input", "find", "replacement"];
+
+pub(super) static OPERATORS: &[Operator] = &[
+    list("$concat", 0, MANY, "Joins strings", joined),
+    list("$toLower", 1, 1, "Lowercase", |args| text(&args.text(0)?.unwrap_or_default().to_lowercase())),
+    list("$toUpper", 1, 1, "Uppercase", |args| text(&args.text(0)?.unwrap_or_default().to_uppercase())),
+    list("$strcasecmp", 2, 2, "-1, 0 or 1, ignoring case", compare_ignoring_case),
+    list("$substrCP", 3, 3, "`[string, start, length]`, in characters", part),
+    list(
+        "$substrBytes",
+        3,
+        3,
+        "`[string, start, length]`, in UTF-8 bytes. A negative length means the rest",
+        byte_part,
+    ),
+    list("$substr", 3, 3, "The same as `$substrBytes`", byte_part),
+    list("$strLenCP", 1, 1, "The length in characters", |args| count(args.required_text(0)?.chars().count())),
+    list("$strLenBytes", 1, 1, "The length in UTF-8 bytes", |args| count(args.required_text(0)?.len())),
+    list("$indexOfCP", 2, 4, "`[string, part, start, end]`: the first occurrence in characters, or -1", index_of),
+    list("$indexOfBytes", 2, 4, "`[string, part, start, end]`: the first occurrence in bytes, or -1", byte_index_of),
+    list("$split", 2, 2, "`[string, separator]`: the array of parts", split),
+    named("$trim", TRIM, 1, "Removes whitespace, or `chars`, at both ends", |args| trimmed(args, true, true)),
+    named("$ltrim", TRIM, 1, "Trims the start", |args| trimmed(args, true, false)),
+    named("$rtrim", TRIM, 1, "Trims the end", |args| trimmed(args, false, true)),
+    named("$replaceOne", REPLACE, 3, "Replaces the first occurrence", |args| replaced(args, 1)),
+    named("$replaceAll", REPLACE, 3, "Replaces every occurrence", |args| replaced(args, usize::MAX)),
+    operator("$regexMatch", Takes::Pattern, "Whether the constant pattern matches", matches),
+    operator("$regexFind", Takes::Pattern, "The first match as `{match, idx, captures}`, or null", find_first),
+    operator("$regexFindAll", Takes::Pattern, "The array of all matches", find_all),
 ];
 
 fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
@@ -36,18 +56,14 @@ fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 /// From a character on, so many.
 fn part<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let whole = args.text(0)?.unwrap_or_default();
-    let from_zero = |n| match args.whole(n)?.map(usize::try_from) {
-        Some(Ok(value)) => Ok(value),
-        _ => Err(args.wrong("a start and a count from 0 on", args.value(n)?.as_deref())),
-    };
-    let (start, length) = (from_zero(1)?, from_zero(2)?);
+    let (start, length) = (args.index(1, 0)?, args.index(2, 0)?);
     text(&whole.chars().skip(start).take(length).collect::<String>())
 }
 
 fn split<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let (Some(whole), Some(separator)) = (args.text(0)?, args.text(1)?) else { return null() };
     if separator.is_empty() {
-        return Err(args.error("needs a separator that is not empty"));
+        return Err(args.error("requires a non-empty separator"));
     }
     let mut out = Vec::with_capacity(whole.len() + 16);
     let mut array = ArrayWriter::new(&mut out);
@@ -56,18 +72,104 @@ fn split<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     Ok(Some(Cow::Owned(out)))
 }
 
-/// Without white space at both ends, or without any of `chars`.
-fn trimmed<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn compare_ignoring_case<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let (a, b) = (args.text(0)?.unwrap_or_default(), args.text(1)?.unwrap_or_default());
+    number(a.to_uppercase().cmp(&b.to_uppercase()) as i64)
+}
+
+fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let whole = args.text(0)?.unwrap_or_default();
+    let start = args.index(1, 0)?.min(whole.len());
+    let length = args.whole(2)?.ok_or_else(|| args.error("requires a length"))?;
+    let end = usize::try_from(length).map_or(whole.len(), |length| start.saturating_add(length).min(whole.len()));
+    text(whole.get(start..end).ok_or_else(|| args.error("would split a UTF-8 character: use $substrCP"))?)
+}
+
+fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let Some(whole) = args.text(0)? else { return null() };
-    if !args.is_written(1) {
-        return text(whole.trim_matches(|c: char| c.is_whitespace() || c == '\0'));
-    }
+    let (wanted, start, end) = (args.required_text(1)?, args.index(2, 0)?, args.index(3, usize::MAX)?);
+    let offset = |index| whole.char_indices().map(|(offset, _)| offset).chain([whole.len()]).nth(index);
+    let range = offset(start).and_then(|from| whole.get(from..offset(end).unwrap_or(whole.len())));
+    position(range.and_then(|range| Some(start + range[..range.find(&*wanted)?].chars().count())))
+}
+
+fn byte_index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let Some(whole) = args.text(0)? else { return null() };
+    let (wanted, start, end) = (args.required_text(1)?, args.index(2, 0)?, args.index(3, usize::MAX)?);
+    let from = (start..=whole.len()).find(|offset| whole.is_char_boundary(*offset));
+    let found = from.and_then(|from| Some(from + whole[from..].find(&*wanted)?));
+    position(found.filter(|found| found + wanted.len() <= end))
+}
+
+fn trimmed<'a>(args: Arguments<'a, '_>, at_start: bool, at_end: bool) -> Result<Value<'a>> {
+    let Some(whole) = args.text(0)? else { return null() };
     let chars: Option<HashSet<char>> = args.text(1)?.map(|chars| chars.chars().collect());
-    chars.map_or_else(null, |chars| text(whole.trim_matches(|c| chars.contains(&c))))
+    if chars.is_none() && args.is_written(1) {
+        return null();
+    }
+    let is_removed = |c: char| chars.as_ref().map_or(c.is_whitespace() || c == '\0', |chars| chars.contains(&c));
+    let rest = if at_start { whole.trim_start_matches(is_removed) } else { &whole };
+    text(if at_end { rest.trim_end_matches(is_removed) } else { rest })
+}
+
+fn replaced<'a>(args: Arguments<'a, '_>, limit: usize) -> Result<Value<'a>> {
+    let (Some(whole), Some(old), Some(new)) = (args.text(0)?, args.text(1)?, args.text(2)?) else { return null() };
+    compose::check_length(whole.matches(&*old).take(limit).count().saturating_mul(new.len()))?;
+    text(&whole.replacen(&*old, &new, limit))
 }
 
 fn matches<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let input = args.text(0)?;
-    let found = input.zip(args.pattern()).map(|(input, pattern)| pattern.finds(&input));
-    truth(found.transpose()?.unwrap_or(false))
+    let Some(input) = args.text(0)? else { return truth(false) };
+    truth(args.pattern()?.finds(&input)?)
+}
+
+fn find_first<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let found = found(args, 1)?;
+    if found.is_empty() { null() } else { owned(found) }
+}
+
+fn find_all<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    owned([b"[".as_slice(), &found(args, usize::MAX)?, b"]"].concat())
+}
+
+/// Up to `limit` matches as JSON objects, separated by commas.
+fn found(args: Arguments<'_, '_>, limit: usize) -> Result<Vec<u8>> {
+    let (pattern, mut out) = (args.pattern()?, Vec::new());
+    let Some(input) = args.text(0)? else { return Ok(out) };
+    if !pattern.finds(&input)? {
+        return Ok(out);
+    }
+    let (mut offset, mut index, mut next) = (0, 0, 0);
+    for _ in 0..limit {
+        let Some(captures) = pattern.regex.captures_at(&input, next) else { break };
+        let Some(whole) = captures.get(0) else { break };
+        // Each search may scan the rest of the input, so finding all matches can be quadratic.
+        args.scope.note((input.len() - offset) / 4)?;
+        index += input[offset..whole.start()].chars().count();
+        offset = whole.start();
+        if !out.is_empty() {
+            out.push(b',');
+        }
+        let mut object = ObjectWriter::new(&mut out);
+        push_string(object.key("match"), whole.as_str());
+        object.key("idx").extend_from_slice(index.to_string().as_bytes());
+        let mut groups = ArrayWriter::new(object.key("captures"));
+        for group in captures.iter().skip(1) {
+            match group {
+                Some(group) => push_string(groups.element(), group.as_str()),
+                None => groups.push(b"null"),
+            }
+            compose::check_length(groups.bytes())?;
+        }
+        groups.end();
+        object.end();
+        compose::check_length(out.len())?;
+        // As in MongoDB, the search skips a character after an empty match, and never resumes at the end.
+        let skipped = input[whole.end()..].chars().next().filter(|_| whole.is_empty());
+        next = whole.end() + skipped.map_or(0, char::len_utf8);
+        if next == input.len() {
+            break;
+        }
+    }
+    Ok(out)
 }

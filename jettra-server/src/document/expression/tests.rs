@@ -212,6 +212,61 @@ fn dates_are_milliseconds_or_text() {
 }
 
 #[test]
+fn sets_objects_and_conversions() {
+    check(&[
+        (r#"{"$sum":"$lines.n"}"#, "8"),
+        (r#"{"$max":["$n","$none",2]}"#, "7"),
+        (r#"{"$let":{"vars":{"a":1,"b":"$n"},"in":{"$let":{"vars":{"a":"$$b"},"in":["$$a","$$b"]}}}}"#, "[7,7]"),
+        (r#"{"$setUnion":[[2,1],[1.0,3]]}"#, "[1,2,3]"),
+        (r#"{"$setDifference":[[3,1,3,2],[1]]}"#, "[3,2]"),
+        (r#"{"$mergeObjects":["$o",null,{"x":0,"z":3}]}"#, r#"{"x":0,"y":2,"z":3}"#),
+        (r#"{"$objectToArray":"$o"}"#, r#"[{"k":"x","v":1},{"k":"y","v":2}]"#),
+        (r#"{"$zip":{"inputs":["$tags",[1]],"useLongestLength":true}}"#, r#"[["a",1],["b",null],["c",null]]"#),
+        (r#"{"$convert":{"input":"$name","to":"int","onError":-1}}"#, "-1"),
+        (r#"{"$toLong":"$when"}"#, "1715953509250"),
+        (r#"{"$indexOfCP":["é😀b","b"]}"#, "2"),
+        (r#"{"$indexOfBytes":["é😀b","b",1]}"#, "6"),
+        (r#"{"$regexFind":{"input":"é12","regex":"(1)(x)?"}}"#, r#"{"match":"1","idx":1,"captures":["1",null]}"#),
+    ]);
+    assert!(evaluated(r#"{"$substrBytes":["é",1,1]}"#).unwrap_err().message().contains("UTF-8"));
+}
+
+#[test]
+fn date_arithmetic_follows_the_time_zone() {
+    let berlin =
+        |operator: &str, members: &str| format!(r#"{{"{operator}":{{{members},"timezone":"Europe/Berlin"}}}}"#);
+    check(&[
+        (&berlin("$hour", r#""date":"$when""#), "15"),
+        (&berlin("$dateTrunc", r#""date":"$when","unit":"day""#), r#""2024-05-16T22:00:00.000Z""#),
+        // Clocks went forward on 2024-03-31 and back on 2024-10-27.
+        (
+            &berlin("$dateAdd", r#""startDate":"2024-03-30T12:00:00Z","unit":"day","amount":1"#),
+            r#""2024-03-31T11:00:00.000Z""#,
+        ),
+        (
+            &berlin(
+                "$dateDiff",
+                r#""startDate":"2024-03-31T00:00:00Z","endDate":"2024-03-31T02:00:00Z","unit":"hour""#,
+            ),
+            "2",
+        ),
+        (&berlin("$dateFromString", r#""dateString":"2024-03-31T02:30:00""#), r#""2024-03-31T01:30:00.000Z""#),
+        (&berlin("$dateFromString", r#""dateString":"2024-10-27T02:30:00""#), r#""2024-10-27T01:30:00.000Z""#),
+        (r#"{"$subtract":["$when",{"$date":"2024-05-17T13:45:00Z"}]}"#, "9250"),
+        (
+            r#"{"$let":{"vars":{"d":{"$date":"2024-05-17T12:00:00Z"}},"in":{"$eq":["$$d","2024-05-17T14:00:00+02:00"]}}}"#,
+            "true",
+        ),
+    ]);
+    for unit in ["year", "month", "day", "second"] {
+        for amount in [i64::MIN, -i64::MAX, i64::MAX] {
+            let shift = berlin("$dateSubtract", &format!(r#""startDate":"$when","unit":"{unit}","amount":{amount}"#));
+            assert!(evaluated(&shift).unwrap_err().message().contains("outside the years"), "{shift}");
+        }
+    }
+}
+
+#[test]
 fn whatever_is_wrong_is_named_with_its_place() {
     let many = format!("[{}0]", "0,".repeat(1_000));
     let deep = format!("{}1{}", r#"{"$abs":["#.repeat(40), "]}".repeat(40));
@@ -224,17 +279,17 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (r#"{"$round":[1,2,3]}"#, "$round", "takes 1 to 2 values"),
         (r#"{"$ifNull":[1]}"#, "$ifNull", "takes 2 values or more"),
         (r#"{"$add":[1],"x":2}"#, "$add", "alone in its object"),
-        (r#"{"x":1,"$add":[1]}"#, "$add", "can be no name here"),
-        (r#"{"x.y":1}"#, "x.y", "can be no name here"),
+        (r#"{"x":1,"$add":[1]}"#, "$add", "is not a valid field name here"),
+        (r#"{"x.y":1}"#, "x.y", "is not a valid field name here"),
         (r#""$a..b""#, "", "is no path"),
-        (r#""$$nobody""#, "", "there is no variable"),
-        (r#"{"$map":{"input":"$tags","as":"t","in":"$$this"}}"#, "$map.in", "there are $$ROOT $$CURRENT $$REMOVE $$t"),
-        (r#"{"$map":{"input":"$$this","in":1}}"#, "$map.input", "there is no variable"),
-        (r#"{"$map":{"input":"$tags","as":"T","in":1}}"#, "$map.as", "small letter"),
+        (r#""$$nobody""#, "", "unknown variable"),
+        (r#"{"$map":{"input":"$tags","as":"t","in":"$$this"}}"#, "$map.in", "are $$ROOT $$CURRENT $$NOW $$REMOVE $$t"),
+        (r#"{"$map":{"input":"$$this","in":1}}"#, "$map.input", "unknown variable"),
+        (r#"{"$map":{"input":"$tags","as":"T","in":1}}"#, "$map.as", "lowercase letter"),
         (r#"{"$map":{"input":"$tags"}}"#, "$map", "$map needs in"),
         (r#"{"$map":[1]}"#, "$map", "takes an object with input, in"),
-        (r#"{"$filter":{"input":"$tags","cnd":1}}"#, "$filter.cnd", "$filter has no \"cnd\""),
-        (r#"{"$reduce":{"input":"$tags","as":"x","initialValue":0,"in":1}}"#, "$reduce.as", "has no \"as\""),
+        (r#"{"$filter":{"input":"$tags","cnd":1}}"#, "$filter.cnd", "$filter has no argument \"cnd\""),
+        (r#"{"$reduce":{"input":"$tags","as":"x","initialValue":0,"in":1}}"#, "$reduce.as", "has no argument \"as\""),
         (r#"{"$switch":{"branches":[]}}"#, "$switch", "takes {\"branches\""),
         (r#"{"$switch":{"branches":[{"case":1}]}}"#, "$switch.branches.0", "takes {\"branches\""),
         (r#"{"$regexMatch":{"input":"$name","regex":"(?=x)"}}"#, "$regexMatch", "look-around"),
@@ -242,24 +297,24 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (&many, "999", "more than 1000 parts"),
         (&deep, &["$abs.0"; 33].join("."), "deeper than 32"),
         // These are found only with a document.
-        (r#"{"$add":["$n","$name"]}"#, "$add", "$add takes numbers, not \"Ann Lee\""),
+        (r#"{"$add":["$n","$name"]}"#, "$add", "$add takes numbers or dates, not \"Ann Lee\""),
         (r#"{"y":{"$abs":{"$divide":["$n",0]}}}"#, "y.$abs.$divide", "$divide cannot divide by 0"),
         (r#"{"$multiply":["$big","$big","$big"]}"#, "$multiply", "$multiply: a number needs more than 34 digits"),
         (r#"{"$concat":["$n"]}"#, "$concat", "takes strings, not 7"),
-        (r#"{"$strLenCP":"$absent"}"#, "$strLenCP", "not what is missing"),
+        (r#"{"$strLenCP":"$absent"}"#, "$strLenCP", "not a missing value"),
         (r#"{"$size":"$none"}"#, "$size", "takes arrays, not null"),
         (r#"{"$in":[1,"$n"]}"#, "$in", "takes arrays, not 7"),
         (r#"{"$split":["$name",""]}"#, "$split", "separator"),
-        (r#"{"$substrCP":["$name",-1,2]}"#, "$substrCP", "from 0 on, not -1"),
+        (r#"{"$substrCP":["$name",-1,2]}"#, "$substrCP", "non-negative integers, not -1"),
         (r#"{"$arrayElemAt":["$tags",0.5]}"#, "$arrayElemAt", "whole numbers"),
         (r#"{"$toInt":"1.5"}"#, "$toInt", "whole numbers in strings"),
         (r#"{"$toInt":" 1"}"#, "$toInt", "takes numbers"),
         (r#"{"$toDouble":"$o"}"#, "$toDouble", "takes numbers"),
         (r#"{"$toString":"$o"}"#, "$toString", "takes strings, numbers"),
         (r#"{"$year":"$name"}"#, "$year", "RFC 3339"),
-        (r#"{"$year":{"date":"$ms","timezone":"Europe/Berlin"}}"#, "$year", "UTC only"),
+        (r#"{"$year":{"date":"$ms","timezone":"Europe/Atlantis"}}"#, "$year", "takes a time zone"),
         (r#"{"$dateTrunc":{"date":"$ms","unit":"dya"}}"#, "$dateTrunc", "not \"dya\""),
-        (r#"{"$dateToString":{"date":"$ms","format":"%Q"}}"#, "$dateToString", "does not know %Q"),
+        (r#"{"$dateToString":{"date":"$ms","format":"%Q"}}"#, "$dateToString", "does not support %Q"),
         (r#"{"$switch":{"branches":[{"case":false,"then":1}]}}"#, "$switch", "no default"),
     ] {
         let error = evaluated(expression).unwrap_err();

@@ -1,25 +1,97 @@
-//! What a value is, as what else it reads, and members whose names no path can say.
+//! Type tests and conversions.
 
 use std::borrow::Cow;
 
-use super::Value;
-use super::arguments::{Arguments, Operator, Takes, list, null, number, text};
+use super::arguments::{Arguments, Operator, Yields, list, named, null, number, owned, text, truth};
+use super::{Value, dates, is_true};
 use crate::document::decimal::{Decimal, Rounding};
-use crate::document::json;
 use crate::document::number::{self as numbers, Number};
 use crate::document::value::{self, Kind};
+use crate::document::{date_literal, json};
 use crate::error::Result;
 
-pub(super) static OPERATORS: [Operator; 5] = [
-    list("$type", 1, 1, |args| text(args.value(0)?.as_deref().map_or("missing", type_name))),
-    list("$toString", 1, 1, to_string),
-    list("$toInt", 1, 1, to_int),
-    list("$toDouble", 1, 1, |args| match args.given(0)? {
-        Some(value) => Ok(Some(to_number(args, value)?)),
-        None => null(),
+pub(super) static OPERATORS: &[Operator] = &[
+    list("$type", 1, 1, "`missing`, `null`, `number`, `string`, `object`, `array` or `bool`", |args| {
+        text(args.value(0)?.as_deref().map_or("missing", type_name))
     }),
-    Operator { name: "$getField", takes: Takes::Both(&["field", "input"], 1), run: member },
+    list("$isNumber", 1, 1, "Whether the value is a number", |args| is_of_kind(args, Kind::Number)),
+    list("$isArray", 1, 1, "Whether the value is an array", |args| is_of_kind(args, Kind::Array)),
+    list("$toString", 1, 1, "Converts a number or boolean to a string", |args| cast(args, to_string)),
+    list("$toBool", 1, 1, "False for `false` and 0, otherwise true", |args| cast(args, to_bool)),
+    list("$toInt", 1, 1, "Converts to an integer, toward zero", |args| cast(args, to_int)),
+    list("$toLong", 1, 1, "Like `$toInt`; a date becomes milliseconds since 1970", |args| cast(args, to_long)),
+    list("$toDouble", 1, 1, "Converts a string, boolean or date to a number", |args| cast(args, to_double)),
+    list("$toDecimal", 1, 1, "The same as `$toDouble`", |args| cast(args, to_double)),
+    list("$toDate", 1, 1, "Converts ISO 8601 text or milliseconds to a date", |args| cast(args, to_date))
+        .yielding(Yields::Date),
+    list("$toObjectId", 1, 1, "Checks for 24 hex digits and returns them in lowercase", |args| {
+        cast(args, to_object_id)
+    }),
+    named(
+        "$convert",
+        &["input", "to", "onError", "onNull"],
+        2,
+        "Converts to `string`, `bool`, `int`, `long`, `double`, `decimal`, `date` or `objectId`",
+        convert,
+    ),
 ];
+
+/// Converts a value that is neither null nor missing.
+type Conversion = for<'a, 'w> fn(Arguments<'a, 'w>, Cow<'a, [u8]>) -> Result<Value<'a>>;
+
+/// The targets of `$convert`, by BSON type name and number.
+const TARGETS: [(&str, i64, Conversion); 8] = [
+    ("double", 1, to_double),
+    ("string", 2, to_string),
+    ("objectId", 7, to_object_id),
+    ("bool", 8, to_bool),
+    ("date", 9, to_date),
+    ("int", 16, to_int),
+    ("long", 18, to_long),
+    ("decimal", 19, to_double),
+];
+
+fn is_of_kind<'a>(args: Arguments<'a, '_>, kind: Kind) -> Result<Value<'a>> {
+    truth(args.value(0)?.is_some_and(|value| value::kind(&value) == kind))
+}
+
+fn cast<'a>(args: Arguments<'a, '_>, conversion: Conversion) -> Result<Value<'a>> {
+    args.given(0)?.map_or_else(null, |value| conversion(args, value))
+}
+
+fn convert<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+    let Some(input) = args.given(0)? else { return if args.is_written(3) { args.value(3) } else { null() } };
+    let Some(to) = args.given(1)? else { return null() };
+    let target = TARGETS.iter().find(|(name, code, _)| value::text(&to) == *name || value::integer(&to) == Some(*code));
+    let Some((_, _, conversion)) = target else {
+        return Err(args.wrong(&format!("one of {} as to", TARGETS.map(|(name, ..)| name).join(", ")), Some(&to)));
+    };
+    conversion(args, input).or_else(|error| if args.is_written(2) { args.value(2) } else { Err(error) })
+}
+
+fn to_bool<'a>(_: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
+    truth(is_true(Some(&value)))
+}
+
+fn to_long<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
+    date_literal::instant(&value).map_or_else(|| to_int(args, value), |date| number(date.ms()))
+}
+
+fn to_double<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
+    date_literal::instant(&value).map_or_else(|| to_number(args, value).map(Some), |date| number(date.ms()))
+}
+
+fn to_date<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
+    owned(dates::instant(args, &value)?.to_json())
+}
+
+fn to_object_id<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
+    let id = value::text(&value);
+    if id.len() != 24 || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Err(args.wrong("strings of 24 hex digits", Some(&value)));
+    }
+    text(&id.to_ascii_lowercase())
+}
 
 fn type_name(value: &[u8]) -> &'static str {
     match value::kind(value) {
@@ -32,8 +104,7 @@ fn type_name(value: &[u8]) -> &'static str {
     }
 }
 
-fn to_string<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let Some(value) = args.given(0)? else { return null() };
+fn to_string<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
     match value::kind(&value) {
         Kind::String => Ok(Some(value)),
         Kind::Object | Kind::Array => Err(args.wrong("strings, numbers and booleans", Some(&value))),
@@ -43,8 +114,7 @@ fn to_string<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 }
 
 /// Without its fraction; a string must have none.
-fn to_int<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let Some(value) = args.given(0)? else { return null() };
+fn to_int<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
     let is_text = value::kind(&value) == Kind::String;
     let found = to_number(args, value)?;
     if numbers::short(&found).is_some() {
@@ -72,17 +142,4 @@ fn to_number<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Cow<'a
         _ => {}
     }
     Err(args.wrong("numbers, numbers in strings, and booleans", Some(&value)))
-}
-
-/// The member of an object by its whole name, which may have dots in it; by default the document's.
-fn member<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let Some(name) = args.text(0)? else { return Err(args.wrong("a name", None)) };
-    if !args.is_written(1) {
-        return Ok(value::member(args.scope.document, &name).map(Cow::Borrowed));
-    }
-    Ok(match args.value(1)? {
-        Some(Cow::Borrowed(input)) => value::member(input, &name).map(Cow::Borrowed),
-        Some(Cow::Owned(input)) => value::member(&input, &name).map(|value| Cow::Owned(value.to_vec())),
-        None => None,
-    })
 }

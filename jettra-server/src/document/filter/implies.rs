@@ -87,6 +87,7 @@ impl Condition {
             Condition::Date(date) => !date.accepts_null(),
             Condition::Exists(wanted) => *wanted,
             Condition::All(conditions) => conditions.iter().any(Condition::excludes_missing),
+            Condition::Any(conditions) => conditions.iter().all(Condition::excludes_missing),
             Condition::Not(condition) => match &**condition {
                 Condition::Exists(wanted) => !wanted,
                 Condition::Equal(value) => value.is_null(),

@@ -7,24 +7,26 @@ mod cost;
 mod dates;
 mod implies;
 mod parse;
+mod position;
 mod show;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
 
 pub(crate) use dates::{DateCondition, DateOperands, sorted};
-pub(crate) use parse::{Place, Together, quoted, regex, unknown};
+#[cfg(test)]
+pub(crate) use parse::reference;
+
+pub(crate) use super::pattern::{Pattern, regex};
+pub(crate) use super::place::{Place, quoted};
 
 use std::cmp::Ordering;
 
-use regex::Regex;
-
 use super::expression::Expression;
-use super::names::shown;
 use super::number::Number;
 use super::path::Path;
 use super::value::{self, Kind};
-use crate::error::{Error, Result};
+use crate::error::Result;
 
 /// A filter, parsed.
 #[derive(Debug, Clone)]
@@ -70,6 +72,8 @@ pub(crate) enum Condition {
     Element(Box<ElementTest>),
     /// All of these hold.
     All(Vec<Condition>),
+    /// One of these holds: the values and the patterns of an `$in`.
+    Any(Vec<Condition>),
     /// It does not hold.
     Not(Box<Condition>),
 }
@@ -106,53 +110,6 @@ pub(crate) enum TypeName {
     String,
     Object,
     Array,
-}
-
-/// A regular expression, as it was written and ready for use.
-#[derive(Debug, Clone)]
-pub(crate) struct Pattern {
-    pub text: Box<str>,
-    pub options: Box<str>,
-    pub regex: Regex,
-    /// How much it takes once it is compiled, in bytes, about.
-    pub bytes: usize,
-}
-
-impl Pattern {
-    /// What is always looked through: a small expression, and as much work as takes some seconds at worst.
-    const SMALL: usize = 32 << 10;
-    const WORK: usize = 16 << 30;
-
-    /// Whether it finds something in a text.
-    ///
-    /// # Errors
-    /// `too_large` where that could take minutes: there is no stopping in the middle.
-    pub fn finds(&self, text: &str) -> Result<bool> {
-        if self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
-            return Err(Error::too_large(format!(
-                "a text of {} bytes is too long for a regular expression as large as {}: use a simpler one",
-                text.len(),
-                shown(&self.text)
-            )));
-        }
-        Ok(self.regex.is_match(text))
-    }
-
-    /// Whether a value is a text in which it finds something, or, where `elements` count, has such an element.
-    fn holds(&self, value: &[u8], elements: bool) -> Result<bool> {
-        match value::kind(value) {
-            Kind::String => self.finds(&value::text(value)),
-            Kind::Array if elements => {
-                for element in value::elements(value).filter(|element| value::kind(element) == Kind::String) {
-                    if self.finds(&value::text(element))? {
-                        return Ok(true);
-                    }
-                }
-                Ok(false)
-            }
-            _ => Ok(false),
-        }
-    }
 }
 
 impl Filter {
@@ -262,7 +219,9 @@ type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(&'a [u8]) -> bool) -> bool + 'f;
 impl Condition {
     fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
         match self {
-            Condition::All(conditions) => conditions.iter().any(|condition| condition.has(wanted)),
+            Condition::All(conditions) | Condition::Any(conditions) => {
+                conditions.iter().any(|condition| condition.has(wanted))
+            }
             Condition::Not(condition) => condition.has(wanted),
             Condition::Element(test) => match &**test {
                 ElementTest::Value(condition) => condition.has(wanted),
@@ -304,6 +263,14 @@ impl Condition {
                     }
                 }
                 true
+            }
+            Condition::Any(conditions) => {
+                for condition in conditions {
+                    if condition.holds(any, elements)? {
+                        return Ok(true);
+                    }
+                }
+                false
             }
             Condition::Not(condition) => !condition.holds(any, elements)?,
             Condition::Exists(wanted) => any(&mut |_| true) == *wanted,
@@ -348,6 +315,7 @@ impl Condition {
             | Condition::Regex(_)
             | Condition::Element(_)
             | Condition::All(_)
+            | Condition::Any(_)
             | Condition::Not(_) => false,
         };
         itself
@@ -454,22 +422,5 @@ impl TypeName {
             TypeName::Object => kind == Kind::Object,
             TypeName::Array => kind == Kind::Array,
         }
-    }
-}
-
-impl Pattern {
-    /// What every string begins with that it finds; empty where nothing is sure.
-    pub(crate) fn prefix(&self) -> String {
-        let plain = |c: &char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '-' | '@' | ':' | '/' | ',');
-        let Some(rest) = self.text.strip_prefix('^').filter(|rest| self.options.is_empty() && !rest.contains('|'))
-        else {
-            return String::new();
-        };
-        let mut prefix: String = rest.chars().take_while(plain).collect();
-        // The last one may be there never.
-        if rest[prefix.len()..].starts_with(['*', '?', '{']) {
-            prefix.pop();
-        }
-        prefix
     }
 }

@@ -1,18 +1,13 @@
 //! From JSON to a filter. Whatever is wrong is named with the place where it stands.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-
-use jettra_client::nearest;
-use regex::RegexBuilder;
-
-use super::{
-    Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Pattern, Test, TypeName, sorted,
-};
+use super::{Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Test, TypeName, sorted};
 use crate::document::expression::Expression;
 use crate::document::names::shown;
 use crate::document::number::Number;
 use crate::document::path::Path;
+use crate::document::pattern::{literal_parts, regex};
+use crate::document::place::{Place, cut, quoted, unknown};
+use crate::document::table::{self, Entry, entry};
 use crate::document::value::{self, Kind};
 use crate::document::{date_literal, json, numeric_id};
 use crate::error::{Error, Result};
@@ -24,35 +19,80 @@ const LONGEST: usize = 64 << 10;
 const DEEPEST: usize = 32;
 /// Conditions of a filter, and values of a list.
 const MOST: usize = 1_000;
-/// Bytes in the longest regular expression.
-const LONGEST_REGEX: usize = 4 << 10;
-/// Bytes that a regular expression may take once it is compiled. How many it takes is only known by trying.
-const REGEX_BYTES: [usize; 4] = [4 << 10, 32 << 10, 256 << 10, 1 << 20];
-/// The same for all those that are parsed together.
-const ALL_REGEXES: usize = 16 << 20;
 
-/// Operators that stand in the place of a path.
-const OF_FILTERS: [&str; 4] = ["$and", "$or", "$nor", "$expr"];
-/// Operators that stand under a path.
-const OF_VALUES: [&str; 17] = [
-    "$eq",
-    "$ne",
-    "$gt",
-    "$gte",
-    "$lt",
-    "$lte",
-    "$in",
-    "$nin",
-    "$exists",
-    "$type",
-    "$regex",
-    "$options",
-    "$all",
-    "$size",
-    "$elemMatch",
-    "$mod",
-    "$not",
+/// An operator that takes the place of a path.
+type LogicalOperator = Entry<fn(&mut Parser, &[u8], &Place) -> Result<Test>>;
+/// An operator below a path.
+type FieldOperator = Entry<fn(&mut Parser, Use<'_>) -> Result<Condition>>;
+
+/// One use of a [`FieldOperator`].
+#[derive(Clone, Copy)]
+struct Use<'a> {
+    operand: &'a [u8],
+    /// The object that contains the operator.
+    object: &'a [u8],
+    /// The position of that object.
+    at: &'a Place,
+    /// The position of the operator.
+    here: &'a Place,
+}
+
+static LOGICAL: &[LogicalOperator] = &[
+    entry("$and", "`[filter, …]`: all of the filters match", |parser, json, at| {
+        parser.filters(json, at).map(Test::All)
+    }),
+    entry("$or", "`[filter, …]`: at least one matches", |parser, json, at| parser.filters(json, at).map(Test::Any)),
+    entry("$nor", "`[filter, …]`: none matches", |parser, json, at| {
+        Ok(Test::Not(Box::new(Test::Any(parser.filters(json, at)?))))
+    }),
+    entry("$expr", "The [expression](#expressions) is true. Not allowed in a partial index", Parser::expression),
 ];
+
+static FIELD: &[FieldOperator] = &[
+    entry("$eq", "Equal to the value, which is data even if it contains `$` names", |_, op| {
+        Ok(Condition::Equal(Operand(op.operand.into())))
+    }),
+    entry("$ne", "Not equal to the value", |_, op| equal(op.operand, op.here).map(not)),
+    entry("$gt", "Greater than the value, and of the same type", |_, op| compared(Comparison::Greater, op)),
+    entry("$gte", "Greater or equal", |_, op| compared(Comparison::GreaterOrEqual, op)),
+    entry("$lt", "Less", |_, op| compared(Comparison::Less, op)),
+    entry("$lte", "Less or equal", |_, op| compared(Comparison::LessOrEqual, op)),
+    entry("$in", "`[value or /regex/, …]`: matches one of them", |_, op| any_of(op)),
+    entry("$nin", "`[value or /regex/, …]`: matches none of them", |_, op| any_of(op).map(not)),
+    entry("$exists", "`true` or `1`: the field exists; `false` or `0`: it is missing", |_, op| exists(op)),
+    entry("$type", "`null`, `bool`, `number`, `int`, `string`, `object` or `array`, or a list of these", |_, op| {
+        type_names(op.operand, op.here).map(Condition::Type)
+    }),
+    entry("$regex", "A string matches the pattern, given as a string or as `/regex/`", |_, op| {
+        pattern(op.operand, value::member(op.object, "$options"), op.here)
+    }),
+    entry("$options", "The flags of the adjacent `$regex`: `i`, `m`, `s`, `x`", |_, op| {
+        Err(op.here.error(format!("$options{} requires a $regex in the same object", op.at.said())))
+    }),
+    entry("$all", "`[value or /regex/, …]`: the array contains all of them", |_, op| all_of(op)),
+    entry("$size", "The array has this many elements", |_, op| size(op)),
+    entry("$elemMatch", "One element satisfies all of the conditions", |parser, op| match value::kind(op.operand) {
+        Kind::Object => Ok(Condition::Element(Box::new(parser.element(op.operand, op.here)?))),
+        _ => Err(op.invalid("$elemMatch", "an object")),
+    }),
+    entry("$mod", "`[divisor, remainder]`: a whole number has this remainder", |_, op| remainder(op)),
+    entry("$not", "The operators or the `/regex/` do not match", |parser, op| match is_operators(op.operand) {
+        true => parser.operators(op.operand, op.here).map(not),
+        false => Err(op.invalid("$not", "an object of operators")),
+    }),
+];
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub(crate) fn reference() -> Vec<[String; 2]> {
+    FIELD.iter().map(Entry::row).chain(LOGICAL.iter().map(Entry::row)).collect()
+}
+
+impl Use<'_> {
+    fn invalid(self, name: &str, wanted: &str) -> Error {
+        self.here.error(format!("{name}{} takes {wanted}, not {}", self.at.said(), quoted(self.operand)))
+    }
+}
 
 impl Filter {
     /// Parses the filter of a query over stored documents.
@@ -68,68 +108,21 @@ impl Filter {
     /// # Errors
     /// As [`Filter::parse`].
     pub fn parse_replicated(text: &[u8], level: u64) -> Result<Filter> {
-        Filter::parse_beside(text, &Place { rejects_dates: level < feature::DATES, ..Place::default() })
+        Filter::parse_beside(
+            text,
+            &Place { is_legacy: level < feature::DATES, is_replicated: true, ..Place::default() },
+        )
     }
 
     /// The same for one that stands beside others, such as a stage's; its own places begin anew.
     pub(crate) fn parse_beside(text: &[u8], others: &Place) -> Result<Filter> {
         if text.len() > LONGEST && !others.is_bound {
-            return Err(Error::bad_request(format!("the filter has {} bytes and {LONGEST} are the most", text.len())));
+            return Err(Error::bad_request(format!("the filter has {} bytes; the limit is {LONGEST}", text.len())));
         }
         let json =
             json::compact(text).map_err(|error| Error::bad_request(format!("the filter is not JSON: {error}")))?;
         let top = Place { text: String::new(), depth: 0, ..others.clone() };
         Parser { conditions: 0 }.filter(&json, &top).map(Filter)
-    }
-}
-
-/// What is counted over all that is parsed together.
-#[derive(Debug, Default)]
-pub(crate) struct Together {
-    /// Bytes of regular expressions.
-    regexes: AtomicUsize,
-    /// Expressions with loops: they share what may be gone through for a document.
-    pub loops: AtomicUsize,
-}
-
-/// Where in a filter something stands: `$or.1.age`.
-#[derive(Debug, Default, Clone)]
-pub(crate) struct Place {
-    pub text: String,
-    pub depth: usize,
-    /// What all have in common that is parsed together.
-    pub together: Arc<Together>,
-    /// Whether values were put in, which may be as long as they are.
-    pub is_bound: bool,
-    /// Whether `_id` is the id of a stored document, and therefore a string.
-    pub has_text_ids: bool,
-    /// Whether `$date` is an unknown operator, as it is for `apply` below [`feature::DATES`].
-    pub rejects_dates: bool,
-}
-
-impl Place {
-    pub fn of(text: &str) -> Place {
-        Place { text: text.to_owned(), ..Place::default() }
-    }
-
-    pub fn below(&self, name: &str) -> Place {
-        let dot = if self.text.is_empty() { "" } else { "." };
-        let text = format!("{}{dot}{name}", self.text);
-        Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
-    }
-
-    /// The same place for what is parsed later, by itself, with values put in.
-    pub fn anew(&self) -> Place {
-        Place { text: self.text.clone(), together: Arc::default(), is_bound: true, ..*self }
-    }
-
-    pub fn error(&self, message: impl Into<String>) -> Error {
-        Error::bad_request(message).with("at", self.text.clone())
-    }
-
-    /// ` at total`, or nothing at the top.
-    pub fn said(&self) -> String {
-        if self.text.is_empty() { String::new() } else { format!(" at {}", self.text) }
     }
 }
 
@@ -161,19 +154,15 @@ impl Parser {
         let mut tests = Vec::new();
         for (name, operand) in value::members(json) {
             let here = at.below(&name);
+            if let Some(operator) = table::find(LOGICAL, &name) {
+                tests.push((operator.value)(self, operand, &here)?);
+                continue;
+            }
             tests.push(match &*name {
-                "$and" => Test::All(self.filters(operand, &here)?),
-                "$or" => Test::Any(self.filters(operand, &here)?),
-                "$nor" => Test::Not(Box::new(Test::Any(self.filters(operand, &here)?))),
-                "$expr" => {
-                    self.count(&here)?;
-                    let expression = Expression::parse(operand, &here)?;
-                    Test::Expression(Box::new(expression))
+                name if table::find(FIELD, name).is_some() => {
+                    return Err(here.error(format!("{name} must be below a path: {{\"path\":{{\"{name}\":…}}}}")));
                 }
-                name if OF_VALUES.contains(&name) => {
-                    return Err(here.error(format!("{name} stands below a path: {{\"path\":{{\"{name}\":…}}}}")));
-                }
-                name if name.starts_with('$') => return Err(unknown(name, at, &here, &OF_FILTERS)),
+                name if name.starts_with('$') => return Err(unknown(name, at, &here, &table::names(LOGICAL))),
                 name => {
                     let path = Path::parse(name).map_err(|error| here.error(error.message()))?;
                     let condition = self.condition(operand, &here)?;
@@ -188,7 +177,7 @@ impl Parser {
     fn filters(&mut self, json: &[u8], at: &Place) -> Result<Vec<Test>> {
         let filters = list(json, at, "filters")?;
         if filters.is_empty() {
-            return Err(at.error(format!("{} has no filter in its list: give it one at least", at.text)));
+            return Err(at.error(format!("{} requires at least one filter", at.text)));
         }
         filters.iter().enumerate().map(|(n, filter)| self.filter(filter, &at.below(&n.to_string()))).collect()
     }
@@ -208,89 +197,36 @@ impl Parser {
             let here = at.below(&name);
             if !name.starts_with('$') {
                 return Err(here.error(format!(
-                    "{} stands beside operators{}: an object has either names or operators",
+                    "{} cannot be combined with operators{}: an object has either names or operators",
                     shown(&name),
                     at.said()
                 )));
             }
             self.count(&here)?;
-            match &*name {
-                "$options" if value::member(json, "$regex").is_some() => continue,
-                "$regex" => {
-                    conditions.push(Condition::Regex(pattern(operand, value::member(json, "$options"), &here)?))
-                }
-                name => conditions.push(self.operator(name, operand, at, &here)?),
+            if name == "$options" && value::member(json, "$regex").is_some() {
+                continue;
             }
+            let Some(operator) = table::find(FIELD, &name) else {
+                return Err(match table::find(LOGICAL, &name) {
+                    Some(_) => here.error(format!("{name} takes the place of a path and cannot be below {}", at.text)),
+                    None => unknown(&name, at, &here, &table::names(FIELD)),
+                });
+            };
+            conditions.push((operator.value)(self, Use { operand, object: json, at, here: &here })?);
         }
         Ok(if conditions.len() == 1 { conditions.remove(0) } else { Condition::All(conditions) })
     }
 
-    fn operator(&mut self, name: &str, operand: &[u8], at: &Place, here: &Place) -> Result<Condition> {
-        let compare = |comparison| compared(comparison, operand, here);
-        let not = |condition| Condition::Not(Box::new(condition));
-        match name {
-            "$eq" => Ok(Condition::Equal(Operand(operand.into()))),
-            "$ne" => equal(operand, here).map(not),
-            "$gt" => compare(Comparison::Greater),
-            "$gte" => compare(Comparison::GreaterOrEqual),
-            "$lt" => compare(Comparison::Less),
-            "$lte" => compare(Comparison::LessOrEqual),
-            "$in" => among(&list(operand, here, "values")?, here),
-            "$nin" => among(&list(operand, here, "values")?, here).map(not),
-            "$exists" => match operand {
-                b"true" => Ok(Condition::Exists(true)),
-                b"false" => Ok(Condition::Exists(false)),
-                _ => Err(here.error(format!("$exists{} takes true or false, not {}", at.said(), quoted(operand)))),
-            },
-            "$type" => type_names(operand, here).map(Condition::Type),
-            "$options" => Err(here.error(format!("$options{} belongs to a $regex beside it", at.said()))),
-            "$size" => {
-                let size = (value::kind(operand) == Kind::Number).then(|| Number::of(operand).to_i64()).flatten();
-                let size = size.and_then(|size| u64::try_from(size).ok());
-                size.map(Condition::Size).ok_or_else(|| {
-                    here.error(format!("$size{} takes a whole number from 0 on, not {}", at.said(), quoted(operand)))
-                })
-            }
-            "$all" => {
-                let values = list(operand, here, "values")?;
-                if values.is_empty() {
-                    // As in MongoDB: nothing has all of nothing.
-                    return Ok(Condition::In(Vec::new()));
-                }
-                Ok(Condition::All(values.iter().map(|value| equal(value, here)).collect::<Result<_>>()?))
-            }
-            "$mod" => {
-                let whole =
-                    |value: &&[u8]| (value::kind(value) == Kind::Number).then(|| Number::of(value).to_i64()).flatten();
-                let numbers: Vec<_> = value::elements(operand).collect::<Vec<_>>().iter().map(whole).collect();
-                match numbers[..] {
-                    [Some(divisor), Some(remainder)] if divisor != 0 => Ok(Condition::Remainder { divisor, remainder }),
-                    _ => Err(here.error(format!(
-                        "$mod{} takes [divisor, remainder], two whole numbers, the first not 0; not {}",
-                        at.said(),
-                        quoted(operand)
-                    ))),
-                }
-            }
-            "$not" if is_operators(operand) => Ok(not(self.operators(operand, here)?)),
-            "$not" => {
-                Err(here.error(format!("$not{} takes an object of operators, not {}", at.said(), quoted(operand))))
-            }
-            "$elemMatch" if value::kind(operand) != Kind::Object => {
-                Err(here.error(format!("$elemMatch{} takes an object, not {}", at.said(), quoted(operand))))
-            }
-            "$elemMatch" => Ok(Condition::Element(Box::new(self.element(operand, here)?))),
-            name if OF_FILTERS.contains(&name) => {
-                Err(here.error(format!("{name} stands in the place of a path, not below {}", at.text)))
-            }
-            name => Err(unknown(name, at, here, &OF_VALUES)),
+    fn expression(&mut self, json: &[u8], at: &Place) -> Result<Test> {
+        if at.is_replicated {
+            return Err(at.error("the filter of an index cannot contain $expr"));
         }
+        self.count(at)?;
+        Ok(Test::Expression(Box::new(Expression::parse(json, at)?)))
     }
-}
 
-impl Parser {
     fn element(&mut self, json: &[u8], at: &Place) -> Result<ElementTest> {
-        let of_filters = value::members(json).next().is_some_and(|(name, _)| OF_FILTERS.contains(&&*name));
+        let of_filters = value::members(json).next().is_some_and(|(name, _)| table::find(LOGICAL, &name).is_some());
         Ok(if is_operators(json) && !of_filters {
             ElementTest::Value(self.condition(json, at)?)
         } else {
@@ -311,19 +247,12 @@ fn is_operators(json: &[u8]) -> bool {
     value::members(json).next().is_some_and(|(name, _)| name.starts_with('$'))
 }
 
-pub(crate) fn unknown(name: &str, at: &Place, here: &Place, known: &[&'static str]) -> Error {
-    let near = nearest(name, known.iter().copied());
-    let near =
-        near.map_or_else(|| format!("; there are {}", known.join(" ")), |near| format!("; did you mean {near}?"));
-    here.error(format!("unknown operator {}{}{near}", cut(name), at.said()))
-}
-
 /// A value that is to be compared with. Names that start with `$` are data below `$eq` only: elsewhere they are meant as
 /// operators, and would be ignored.
 fn literal(json: &[u8], at: &Place) -> Result<Operand> {
     if let Some(name) = dollar(json) {
         return Err(at.error(format!(
-            "{} stands inside a value{}, where it would be data: name the whole path before it, or write {{\"$eq\":…}}",
+            "{} is inside a value{}, where it would be data: use a dotted path before it, or write {{\"$eq\":…}}",
             cut(&name),
             at.said()
         )));
@@ -342,11 +271,11 @@ fn dollar(json: &[u8]) -> Option<String> {
 }
 
 fn is_date(json: &[u8], at: &Place) -> bool {
-    !at.rejects_dates && date_literal::operand(json).is_some()
+    !at.is_legacy && date_literal::operand(json).is_some()
 }
 
 fn has_date(json: &[u8], at: &Place) -> bool {
-    !at.rejects_dates && date_literal::occurs_in(json)
+    !at.is_legacy && date_literal::occurs_in(json)
 }
 
 /// An operand with its date literals replaced by canonical strings.
@@ -358,7 +287,7 @@ fn equal(json: &[u8], at: &Place) -> Result<Condition> {
     if has_date(json, at) { among(&[json], at) } else { literal(json, at).map(Condition::Equal) }
 }
 
-fn compared(comparison: Comparison, json: &[u8], at: &Place) -> Result<Condition> {
+fn compared(comparison: Comparison, Use { operand: json, here: at, .. }: Use<'_>) -> Result<Condition> {
     if !has_date(json, at) {
         return Ok(Condition::Compare(comparison, literal(json, at)?));
     }
@@ -400,6 +329,9 @@ fn on_id(condition: Condition, at: &Place) -> Result<Condition> {
         Condition::All(conditions) => {
             Condition::All(conditions.into_iter().map(|condition| on_id(condition, at)).collect::<Result<_>>()?)
         }
+        Condition::Any(conditions) => {
+            Condition::Any(conditions.into_iter().map(|condition| on_id(condition, at)).collect::<Result<_>>()?)
+        }
         Condition::Not(condition) => Condition::Not(Box::new(on_id(*condition, at)?)),
         other => other,
     })
@@ -411,7 +343,7 @@ fn list<'a>(json: &'a [u8], at: &Place, of: &str) -> Result<Vec<&'a [u8]>> {
     }
     let values: Vec<&[u8]> = value::elements(json).collect();
     if values.len() > MOST {
-        return Err(at.error(format!("{} has {} {of} and {MOST} are the most", at.text, values.len())));
+        return Err(at.error(format!("{} has {} {of}; the limit is {MOST}", at.text, values.len())));
     }
     Ok(values)
 }
@@ -432,60 +364,66 @@ fn type_names(json: &[u8], at: &Place) -> Result<Vec<TypeName>> {
     }
 }
 
-fn pattern(json: &[u8], options: Option<&[u8]>, at: &Place) -> Result<Pattern> {
+fn pattern(json: &[u8], options: Option<&[u8]>, at: &Place) -> Result<Condition> {
+    let (json, options) = match literal_parts(json).filter(|_| !at.is_legacy) {
+        Some((_, Some(_))) if options.is_some() => {
+            return Err(at.error("the regular expression has flags and $options: use only one of them"));
+        }
+        Some((text, flags)) => (text, flags.or(options)),
+        None => (json, options),
+    };
     if value::kind(json) != Kind::String || options.is_some_and(|options| value::kind(options) != Kind::String) {
-        return Err(at.error(format!("{} takes a string, and $options beside it too", at.text)));
+        return Err(at.error(format!("{} takes a string, and so does $options", at.text)));
     }
     let options = options.map(value::text).unwrap_or_default();
-    regex(&value::text(json), &options, at)
+    regex(&value::text(json), &options, at).map(Condition::Regex)
 }
 
-/// Compiles a regular expression within bounds.
-pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
-    if text.len() > LONGEST_REGEX {
-        let message = format!("the regular expression has {} bytes and {LONGEST_REGEX} are the most", text.len());
-        return Err(at.error(message));
-    }
-    if let Some(other) = options.chars().find(|option| !"imsx".contains(*option)) {
-        return Err(at.error(format!("the option {other:?} is none of i, m, s, x")));
-    }
-    let has = |option| options.contains(option);
-    let mut builder = RegexBuilder::new(text);
-    builder.case_insensitive(has('i')).multi_line(has('m')).dot_matches_new_line(has('s')).ignore_whitespace(has('x'));
-    builder.nest_limit(64);
-    let mut failed = None;
-    let built = REGEX_BYTES.into_iter().find_map(|bytes| {
-        match builder.size_limit(bytes).dfa_size_limit((16 * bytes).min(1 << 20)).build() {
-            Ok(regex) => Some((regex, bytes)),
-            Err(error) => {
-                failed = Some(error);
-                None
-            }
-        }
-    });
-    let Some((regex, bytes)) = built else {
-        let reason = failed.map(|error| error.to_string()).unwrap_or_default();
-        let reason = reason.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned();
-        return Err(at.error(format!("{} is no regular expression that is taken: {reason}", shown(text))));
-    };
-    if at.together.regexes.fetch_add(bytes, Ordering::Relaxed) + bytes > ALL_REGEXES {
-        let message = format!("the regular expressions take more than {} MiB together", ALL_REGEXES >> 20);
-        return Err(at.error(format!("{message}: use fewer, or simpler ones")));
-    }
-    Ok(Pattern { text: text.into(), options: options.into(), regex, bytes })
+fn is_pattern(json: &[u8], at: &Place) -> bool {
+    !at.is_legacy && literal_parts(json).is_some()
 }
 
-/// A value for a message.
-pub(crate) fn quoted(json: &[u8]) -> String {
-    cut(&String::from_utf8_lossy(json))
+fn not(condition: Condition) -> Condition {
+    Condition::Not(Box::new(condition))
 }
 
-/// A text for a message, short enough.
-fn cut(text: &str) -> String {
-    const LONGEST: usize = 64;
-    if text.chars().count() <= LONGEST {
-        text.to_owned()
-    } else {
-        format!("{}…", text.chars().take(LONGEST).collect::<String>())
+fn any_of(Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
+    let (patterns, values): (Vec<_>, Vec<_>) =
+        list(operand, here, "values")?.into_iter().partition(|value| is_pattern(value, here));
+    let values = among(&values, here);
+    if patterns.is_empty() {
+        return values;
+    }
+    let patterns = patterns.into_iter().map(|json| pattern(json, None, here));
+    std::iter::once(values).chain(patterns).collect::<Result<_>>().map(Condition::Any)
+}
+
+fn all_of(Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
+    let values = list(operand, here, "values")?;
+    if values.is_empty() {
+        // As in MongoDB, an empty list matches nothing.
+        return Ok(Condition::In(Vec::new()));
+    }
+    let one = |json| if is_pattern(json, here) { pattern(json, None, here) } else { equal(json, here) };
+    values.into_iter().map(one).collect::<Result<_>>().map(Condition::All)
+}
+
+fn exists(op: Use<'_>) -> Result<Condition> {
+    match value::kind(op.operand) {
+        kind @ (Kind::True | Kind::False) => Ok(Condition::Exists(kind == Kind::True)),
+        Kind::Number if !op.at.is_legacy => Ok(Condition::Exists(!Number::of(op.operand).is_zero())),
+        _ => Err(op.invalid("$exists", "true or false")),
+    }
+}
+
+fn size(op: Use<'_>) -> Result<Condition> {
+    let size = value::integer(op.operand).and_then(|size| u64::try_from(size).ok());
+    size.map(Condition::Size).ok_or_else(|| op.invalid("$size", "a non-negative integer"))
+}
+
+fn remainder(op: Use<'_>) -> Result<Condition> {
+    match value::elements(op.operand).map(value::integer).collect::<Vec<_>>()[..] {
+        [Some(divisor), Some(remainder)] if divisor != 0 => Ok(Condition::Remainder { divisor, remainder }),
+        _ => Err(op.invalid("$mod", "[divisor, remainder], two integers with a non-zero divisor")),
     }
 }

@@ -106,6 +106,10 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
                 }
             });
         }),
+        Condition::Any(conditions) => member("$in", out, |out| {
+            let values: Vec<Vec<u8>> = conditions.iter().flat_map(alternatives).collect();
+            list(&values, out, |value, out| out.extend_from_slice(value));
+        }),
         Condition::Not(condition) => match &**condition {
             Condition::Equal(value) => operand("$ne", out, &value.0),
             Condition::In(values) => {
@@ -113,6 +117,19 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
             }
             condition => member("$not", out, |out| object(out, &parts(condition), |part, out| operator_of(part, out))),
         },
+    }
+}
+
+/// The entries that a condition contributes to the list of an `$in`.
+fn alternatives(condition: &Condition) -> Vec<Vec<u8>> {
+    match condition {
+        Condition::In(values) => values.iter().map(|value| value.0.to_vec()).collect(),
+        Condition::Date(DateCondition::In(set)) => set.written.iter().map(|value| value.0.to_vec()).collect(),
+        pattern => {
+            let mut out = Vec::new();
+            show_condition(pattern, &mut out);
+            vec![out]
+        }
     }
 }
 

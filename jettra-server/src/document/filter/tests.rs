@@ -106,24 +106,24 @@ fn whatever_is_wrong_is_named_with_its_place() {
     for (filter, at, told) in [
         (r#"{"total":{"$gtt":1}}"#, "total.$gtt", "unknown operator $gtt at total; did you mean $gt?"),
         (r#"{"$or":[{"a":1},{"age":{"$in":5}}]}"#, "$or.1.age.$in", "takes a list"),
-        (r#"{"$or":[]}"#, "$or", "no filter"),
-        (r#"{"a":{"$gt":1,"b":2}}"#, "a.b", "beside operators"),
-        (r#"{"a":{"b":{"$gt":1}}}"#, "a", "name the whole path"),
+        (r#"{"$or":[]}"#, "$or", "at least one filter"),
+        (r#"{"a":{"$gt":1,"b":2}}"#, "a.b", "combined with operators"),
+        (r#"{"a":{"b":{"$gt":1}}}"#, "a", "use a dotted path"),
         (r#"{"$where":"1"}"#, "$where", "unknown operator $where"),
         (r#"{"$gt":1}"#, "$gt", "below a path"),
-        (r#"{"a":{"$and":[]}}"#, "a.$and", "in the place of a path"),
+        (r#"{"a":{"$and":[]}}"#, "a.$and", "takes the place of a path"),
         (r#"{"a":{"$not":5}}"#, "a.$not", "object of operators"),
         (r#"{"a":{"$regex":"(?=x)"}}"#, "a.$regex", "look-around"),
         (r#"{"a":{"$regex":"(a)\\1"}}"#, "a.$regex", "backreferences"),
         (r#"{"a":{"$regex":"((a{500}){500}){500}"}}"#, "a.$regex", "size"),
         (r#"{"a":{"$regex":"x","$options":"g"}}"#, "a.$regex", "none of i, m, s, x"),
-        (r#"{"a":{"$options":"i"}}"#, "a.$options", "$regex beside it"),
-        (r#"{"a":{"$mod":[0,1]}}"#, "a.$mod", "not 0"),
-        (r#"{"a":{"$exists":1}}"#, "a.$exists", "true or false"),
+        (r#"{"a":{"$options":"i"}}"#, "a.$options", "requires a $regex"),
+        (r#"{"a":{"$mod":[0,1]}}"#, "a.$mod", "non-zero"),
+        (r#"{"a":{"$exists":"1"}}"#, "a.$exists", "true or false"),
         (r#"{"a":{"$type":"date"}}"#, "a.$type", "takes one of"),
-        (r#"{"a":{"$size":-1}}"#, "a.$size", "from 0 on"),
+        (r#"{"a":{"$size":-1}}"#, "a.$size", "non-negative"),
         (r#"{"a..b":1}"#, "a..b", "no path"),
-        (&many, "a.$in", "1000 are the most"),
+        (&many, "a.$in", "the limit is 1000"),
     ] {
         let error = Filter::parse(filter.as_bytes()).unwrap_err();
         assert!(error.message().contains(told), "{filter}: {error}");
@@ -165,4 +165,17 @@ fn a_filter_implies_those_that_are_no_narrower() {
     ] {
         assert!(!implies(own, other), "{own} {other}");
     }
+}
+
+#[test]
+fn apply_accepts_no_expression_and_no_newer_syntax_at_level_7() {
+    for text in [r#"{"a":{"$exists":1}}"#, r#"{"a":{"$in":[{"$regex":"x"}]}}"#, r#"{"a":{"$regex":{"$regex":"x"}}}"#] {
+        assert!(
+            Filter::parse(text.as_bytes()).is_ok() && Filter::parse_replicated(text.as_bytes(), 7).is_err(),
+            "{text}"
+        );
+    }
+    assert!(Filter::parse_replicated(br#"{"$expr":"$$NOW"}"#, crate::feature::LEVEL).is_err());
+    let filter = Filter::parse(br#"{"a":{"$exists":1},"b":{"$nin":[1,{"$regex":"x"}]},"$expr":"$$NOW"}"#).unwrap();
+    assert_eq!(filter.replicable(7).to_json(), br#"{"a":{"$exists":true}}"#);
 }

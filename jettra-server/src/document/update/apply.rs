@@ -4,11 +4,11 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use super::{Action, Change, Changes, arrays};
-use crate::document::compose::{ArrayWriter, ObjectWriter};
+use super::{Action, Change, Changes, Outcome, Update, arrays};
+use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
 use crate::document::decimal::Decimal;
-use crate::document::filter::quoted;
+use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
 use crate::document::path::place;
 use crate::document::value::{self, Kind};
@@ -16,22 +16,40 @@ use crate::error::{Error, Result};
 
 /// Elements that a change may add before its place in an array.
 const MOST_PADDING: usize = 10_000;
+/// The limit of [`Context::charge`] for one document.
+const MAX_WORK: usize = 256 << 20;
 
 /// What an update is applied to.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
+    pub update: &'a Update,
     pub document: &'a [u8],
+    /// The filter that selected the document.
+    pub filter: &'a Filter,
     pub now_ms: u64,
     pub is_insert: bool,
     /// Elements that were put before new ones, in all arrays.
     pub padding: &'a Cell<usize>,
+    /// The work done for `$[…]` so far.
+    pub work: &'a Cell<usize>,
+    /// The bytes that `$[…]` has added so far.
+    pub growth: &'a Cell<usize>,
 }
 
-/// What becomes of a value.
-pub(super) enum Outcome<'a> {
-    Kept,
-    Removed,
-    Set(Cow<'a, [u8]>),
+impl Context<'_> {
+    fn grow(self, bytes: usize) -> Result<()> {
+        self.growth.set(self.growth.get() + bytes);
+        compose::check_length(self.growth.get())
+    }
+
+    /// Charges for testing and changing one array element: its length, once for every 64 bytes of the update.
+    fn charge(self, element: &[u8]) -> Result<()> {
+        self.work.set(self.work.get().saturating_add((element.len() + 16).saturating_mul(1 + self.update.bytes / 64)));
+        if self.work.get() <= MAX_WORK {
+            return Ok(());
+        }
+        Err(Error::too_large("the update exceeds the work limit for one document: use fewer paths or array filters"))
+    }
 }
 
 impl Changes {
@@ -70,34 +88,36 @@ impl Changes {
     /// The same for an array, whose elements are named by their places. Those removed become null, as do those that are
     /// missing before a new one.
     fn of_array<'a>(&'a self, old: &'a [u8], context: Context<'a>) -> Result<Option<Vec<u8>>> {
-        let mut changes: BTreeMap<usize, &Change> = BTreeMap::new();
+        if self.list.first().is_some_and(|(name, _)| name.starts_with("$[")) {
+            return self.of_selected(old, context);
+        }
+        let mut changes: BTreeMap<usize, Cow<'_, Change>> = BTreeMap::new();
         for (name, change) in &self.list {
-            match place(name) {
-                Some(place) => drop(changes.insert(place, change)),
-                None => {
-                    change.refuse_new(context, || format!("{name} is no place in an array: name one, such as 0"))?
+            let index = match &self.array {
+                Some(path) if &**name == "$" => {
+                    Some(context.filter.position(path, old).map_err(|error| change.error(error.message()))?)
                 }
-            }
+                _ => place(name),
+            };
+            let Some(index) = index else {
+                change.refuse_new(context, || format!("{name} is not an array index: use a number, $ or $[]"))?;
+                continue;
+            };
+            let merged = change.merged_with(changes.remove(&index))?;
+            changes.insert(index, merged);
         }
         let mut out = Vec::with_capacity(old.len() + 64);
         let mut array = ArrayWriter::new(&mut out);
         let (mut is_changed, mut length) = (false, 0);
         for element in value::elements(old) {
-            let outcome =
-                changes.remove(&length).map_or(Ok(Outcome::Kept), |change| change.outcome(Some(element), context))?;
-            is_changed |= !matches!(outcome, Outcome::Kept);
-            match outcome {
-                Outcome::Kept => array.push(element),
-                Outcome::Set(value) => array.push(&value),
-                Outcome::Removed => array.push(b"null"),
-            }
+            is_changed |= push_changed(&mut array, element, changes.remove(&length).as_deref(), context)?;
             length += 1;
         }
         for (place, change) in changes {
             let Outcome::Set(value) = change.outcome(None, context)? else { continue };
             context.padding.set(context.padding.get().saturating_add(place - length));
             if context.padding.get() > MOST_PADDING {
-                return Err(change.error(format!("{place} is too far behind the array's {length} elements")));
+                return Err(change.error(format!("index {place} is too far beyond the array's {length} elements")));
             }
             (length..place).for_each(|_| array.push(b"null"));
             array.push(&value);
@@ -106,9 +126,55 @@ impl Changes {
         array.end();
         Ok(is_changed.then_some(out))
     }
+
+    /// The same for an array whose elements are selected by `$[…]`.
+    fn of_selected(&self, old: &[u8], context: Context<'_>) -> Result<Option<Vec<u8>>> {
+        let (mut out, mut is_changed) = (Vec::with_capacity(old.len() + 64), false);
+        let mut array = ArrayWriter::new(&mut out);
+        for element in value::elements(old) {
+            context.charge(element)?;
+            let mut selected = None;
+            for (name, change) in &self.list {
+                if context.update.array_filters.selects(name, element)? {
+                    selected = Some(change.merged_with(selected)?);
+                }
+            }
+            let before = array.bytes();
+            is_changed |= push_changed(&mut array, element, selected.as_deref(), context)?;
+            // One operand may be copied into every element of several arrays.
+            context.grow((array.bytes() - before).saturating_sub(element.len() + 1))?;
+        }
+        array.end();
+        Ok(is_changed.then_some(out))
+    }
+}
+
+/// Writes an element after its change, and returns whether it may differ. A removed element becomes null.
+fn push_changed(
+    array: &mut ArrayWriter<'_>,
+    element: &[u8],
+    change: Option<&Change>,
+    context: Context<'_>,
+) -> Result<bool> {
+    let outcome = change.map_or(Ok(Outcome::Kept), |change| change.outcome(Some(element), context))?;
+    match &outcome {
+        Outcome::Kept => array.push(element),
+        Outcome::Set(value) => array.push(value),
+        Outcome::Removed => array.push(b"null"),
+    }
+    Ok(!matches!(outcome, Outcome::Kept))
 }
 
 impl Change {
+    /// This change together with an earlier one of the same array element.
+    fn merged_with<'a>(&'a self, earlier: Option<Cow<'a, Change>>) -> Result<Cow<'a, Change>> {
+        let Some(mut merged) = earlier else { return Ok(Cow::Borrowed(self)) };
+        if merged.to_mut().merge(self.clone()) {
+            return Ok(merged);
+        }
+        Err(self.error("another path of the update changes the same array element"))
+    }
+
     /// It recurses no deeper than paths have names.
     fn outcome<'a>(&'a self, old: Option<&'a [u8]>, context: Context<'a>) -> Result<Outcome<'a>> {
         let changes = match self {
@@ -117,6 +183,10 @@ impl Change {
             }
             Change::Inside(changes) => changes,
         };
+        if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| value::kind(old) != Kind::Array)) {
+            let found = old.map_or_else(|| "missing".to_owned(), quoted);
+            return Err(self.error(format!("a positional operator requires an array, but {path} is {found}")));
+        }
         let after = match old.map(|old| (value::kind(old), old)) {
             None => changes.of_object(b"{}", context)?,
             Some((Kind::Object, old)) => changes.of_object(old, context)?,
@@ -124,7 +194,7 @@ impl Change {
             Some((_, old)) => {
                 for (name, change) in &changes.list {
                     change.refuse_new(context, || {
-                        format!("{name} cannot be set inside {}, which is no object", quoted(old))
+                        format!("{name} cannot be set inside {}, which is not an object", quoted(old))
                     })?;
                 }
                 None
@@ -184,7 +254,9 @@ impl Action {
 /// What is missing counts as an array without elements.
 fn array(old: Option<&[u8]>) -> Result<&[u8]> {
     match old {
-        Some(old) if value::kind(old) != Kind::Array => Err(Error::bad_request(format!("{} is no array", quoted(old)))),
+        Some(old) if value::kind(old) != Kind::Array => {
+            Err(Error::bad_request(format!("{} is not an array", quoted(old))))
+        }
         old => Ok(old.unwrap_or(b"[]")),
     }
 }
@@ -192,7 +264,7 @@ fn array(old: Option<&[u8]>) -> Result<&[u8]> {
 /// A number that is the same afterwards stays as it was written.
 fn worked_out<'a>(old: &[u8], work_out: impl Fn(Decimal) -> Result<Decimal>) -> Result<Outcome<'a>> {
     if value::kind(old) != Kind::Number {
-        return Err(Error::bad_request(format!("{} is no number", quoted(old))));
+        return Err(Error::bad_request(format!("{} is not a number", quoted(old))));
     }
     let new = work_out(Decimal::of(old)?)?.to_json();
     Ok(if value::equal(old, &new) { Outcome::Kept } else { Outcome::Set(Cow::Owned(new)) })

@@ -1,14 +1,12 @@
-//! The operators on arrays: `$push`, `$addToSet`, `$pull` and `$pop`.
+//! The operators on arrays: `$push`, `$addToSet`, `$pull`, `$pullAll` and `$pop`.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use super::MAX_OPERANDS;
-use super::apply::Outcome;
+use super::{MAX_OPERANDS, Outcome};
 use crate::document::compose::ArrayWriter;
 use crate::document::filter::{ElementTest, Place, quoted};
-use crate::document::number::Number;
-use crate::document::sort::Sort;
+use crate::document::sort::ElementOrder;
 use crate::document::value::{self, Kind};
 use crate::document::{date_literal, order_key};
 use crate::error::Result;
@@ -19,15 +17,9 @@ pub(super) struct Push {
     values: Vec<Box<[u8]>>,
     /// Where they go: from the end where it is negative; none: to the end.
     position: Option<i64>,
-    order: Option<Order>,
+    order: Option<ElementOrder>,
     /// How many stay: the last ones where it is negative.
     slice: Option<i64>,
-}
-
-#[derive(Debug, Clone)]
-enum Order {
-    Whole { is_descending: bool },
-    By(Sort),
 }
 
 impl Push {
@@ -39,21 +31,19 @@ impl Push {
         for (name, operand) in value::members(json) {
             let here = at.below(&name);
             let whole = || {
-                let whole = (value::kind(operand) == Kind::Number).then(|| Number::of(operand).to_i64()).flatten();
-                whole.ok_or_else(|| here.error(format!("{name} takes a whole number, not {}", quoted(operand))))
+                value::integer(operand)
+                    .ok_or_else(|| here.error(format!("{name} takes a whole number, not {}", quoted(operand))))
             };
             match &*name {
                 "$each" => {}
                 "$position" => push.position = Some(whole()?),
                 "$slice" => push.slice = Some(whole()?),
                 "$sort" => {
-                    push.order = Some(match operand {
-                        b"1" | b"-1" => Order::Whole { is_descending: operand == b"-1" },
-                        _ => Order::By(Sort::of_json(operand).map_err(|error| here.error(error.message()))?),
-                    });
+                    push.order = Some(ElementOrder::of_json(operand).map_err(|error| here.error(error.message()))?)
                 }
                 _ => {
-                    let message = format!("{name} is none of $each, $position, $slice, $sort, which $push knows");
+                    let message =
+                        format!("$push does not support {name}; its modifiers are $each, $position, $slice and $sort");
                     return Err(here.error(message));
                 }
             }
@@ -68,15 +58,8 @@ impl Push {
         let mut all: Vec<&[u8]> = value::elements(old).collect();
         let position = self.position.map_or(all.len(), |position| place(position, all.len()));
         all.splice(position..position, self.values.iter().map(|value| &**value));
-        match &self.order {
-            None => {}
-            Some(Order::Whole { is_descending: false }) => all.sort_by(|a, b| value::compare(a, b)),
-            Some(Order::Whole { is_descending: true }) => all.sort_by(|a, b| value::compare(b, a)),
-            Some(Order::By(sort)) => all.sort_by_cached_key(|element| {
-                let mut key = Vec::new();
-                sort.push_values(&mut key, element);
-                key
-            }),
+        if let Some(order) = &self.order {
+            order.sort(&mut all);
         }
         let kept = match self.slice {
             None => 0..all.len(),
@@ -108,9 +91,7 @@ fn each(json: &[u8], at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
         }
         Some(other) => Err(at.below("$each").error(format!("$each takes a list of values, not {}", quoted(other)))),
         None => match value::members(json).find(|(name, _)| name.starts_with('$')) {
-            Some((name, _)) => {
-                Err(at.below(&name).error(format!("{name} stands without $each: write {{\"$each\":[…]}}")))
-            }
+            Some((name, _)) => Err(at.below(&name).error(format!("{name} requires $each: write {{\"$each\":[…]}}"))),
             None => Ok(None),
         },
     }
@@ -154,7 +135,7 @@ impl Addition {
         let json = stored.as_deref().unwrap_or(json);
         let mut values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
         if let Some((other, _)) = value::members(json).find(|(name, _)| name.starts_with('$') && name != "$each") {
-            return Err(at.below(&other).error(format!("$addToSet knows $each only, not {other}")));
+            return Err(at.below(&other).error(format!("$addToSet supports only $each, not {other}")));
         }
         let mut places = HashMap::new();
         values.retain(|value| {
@@ -187,6 +168,11 @@ impl Addition {
 pub(super) enum Removal {
     Equal(Box<[u8]>),
     Passing(Box<ElementTest>),
+    /// The values of `$pullAll`, by [`set_key`].
+    Among {
+        keys: HashSet<Vec<u8>>,
+        has_date: bool,
+    },
 }
 
 impl Removal {
@@ -200,12 +186,25 @@ impl Removal {
         })
     }
 
+    /// Parses the operand of `$pullAll`.
+    pub fn of_list(json: &[u8], at: &Place) -> Result<Removal> {
+        if value::kind(json) != Kind::Array || value::elements(json).nth(MAX_OPERANDS).is_some() {
+            return Err(
+                at.error(format!("$pullAll takes a list of at most {MAX_OPERANDS} values, not {}", quoted(json)))
+            );
+        }
+        let has_date = date_literal::occurs_in(json);
+        let values = date_literal::stored(json).map_err(|message| at.error(message))?;
+        Ok(Removal::Among { keys: value::elements(&values).map(|value| set_key(value, has_date)).collect(), has_date })
+    }
+
     pub fn outcome<'a>(&self, old: &[u8]) -> Result<Outcome<'a>> {
         let (mut out, mut is_changed) = (Vec::with_capacity(old.len()), false);
         let mut array = ArrayWriter::new(&mut out);
         for element in value::elements(old) {
             let is_removed = match self {
                 Removal::Equal(value) => value::equal(value, element),
+                Removal::Among { keys, has_date } => keys.contains(&set_key(element, *has_date)),
                 Removal::Passing(test) => test.holds(element, true)?,
             };
             is_changed |= is_removed;

@@ -6,19 +6,27 @@
 //! - `parse`: from JSON to what happens at which place
 //! - `apply`: from a document to the next one
 //! - `arrays`: the operators on arrays
+//! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
 
 mod apply;
 mod arrays;
+mod changes;
 mod parse;
+mod positional;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
 
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+#[cfg(test)]
+pub(crate) use parse::reference;
+
 use apply::Context;
 use arrays::{Addition, Push, Removal};
+use positional::ArrayFilters;
 
 use super::decimal::Decimal;
 use super::filter::{Condition, DateCondition, Filter, Test, quoted};
@@ -33,7 +41,12 @@ const MAX_OPERANDS: usize = 100_000;
 
 /// An update, parsed.
 #[derive(Debug, Clone)]
-pub struct Update(Form);
+pub struct Update {
+    form: Form,
+    array_filters: ArrayFilters,
+    /// The length of the update and its array filters, as a measure of the work for one array element.
+    bytes: usize,
+}
 
 #[derive(Debug, Clone)]
 enum Form {
@@ -48,6 +61,8 @@ struct Changes {
     /// In the order in which they were written.
     list: Vec<(Box<str>, Change)>,
     places: BTreeMap<Box<str>, usize>,
+    /// The path of the array, if one of the names is positional.
+    array: Option<Box<str>>,
 }
 
 #[derive(Debug, Clone)]
@@ -92,6 +107,13 @@ enum Action {
     },
 }
 
+/// What becomes of a value.
+enum Outcome<'a> {
+    Kept,
+    Removed,
+    Set(Cow<'a, [u8]>),
+}
+
 /// The operand of `$min` or `$max`.
 #[derive(Debug, Clone)]
 struct Limit {
@@ -118,7 +140,32 @@ impl Update {
     /// # Errors
     /// `bad_request` where the update does not fit the document, or changes its `_id`.
     pub fn apply(&self, document: &[u8], now_ms: u64) -> Result<Vec<u8>> {
-        self.applied(document, now_ms, false)
+        self.apply_matched(document, &Filter::all(), now_ms)
+    }
+
+    /// The same for a document that `filter` selected, which determines the element for the positional operator `$`.
+    ///
+    /// # Errors
+    /// As [`Update::apply`].
+    pub fn apply_matched(&self, document: &[u8], filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
+        self.applied(document, filter, now_ms, false)
+    }
+
+    /// The update that replaces a document by this checked, compact object and keeps its `_id`.
+    pub fn replacement(json: &[u8]) -> Update {
+        Update::of(Form::Replacement(json.into()))
+    }
+
+    fn of(form: Form) -> Update {
+        Update { form, array_filters: ArrayFilters::default(), bytes: 0 }
+    }
+
+    /// The document from which an upsert starts: the equalities of its filter.
+    ///
+    /// # Errors
+    /// `bad_request` if two equalities contradict each other.
+    pub fn seed(filter: &Filter) -> Result<Vec<u8>> {
+        Update::of(Form::Changes(Changes::default())).upserted(filter, 0)
     }
 
     /// The new document where nothing passed `filter`: made of the filter's equalities and the update. It has an `_id`
@@ -131,27 +178,29 @@ impl Update {
         equalities(&filter.0, &mut fixed);
         // The id comes first.
         fixed.sort_by_key(|(path, _)| !path.is_id());
-        if let Form::Replacement(_) = &self.0 {
+        if let Form::Replacement(_) = &self.form {
             fixed.retain(|(path, _)| path.is_id());
         }
         let mut changes = Changes::default();
         for (path, value) in fixed {
-            changes.insert(path, "filter", Action::Set(value))?;
+            changes.insert(path.text(), "filter", Action::Set(value))?;
         }
-        let start = Update(Form::Changes(changes)).applied(b"{}", now_ms, true)?;
-        self.applied(&start, now_ms, true)
+        let start = Update::of(Form::Changes(changes)).applied(b"{}", &Filter::all(), now_ms, true)?;
+        self.applied(&start, &Filter::all(), now_ms, true)
     }
 
-    fn applied(&self, document: &[u8], now_ms: u64, is_insert: bool) -> Result<Vec<u8>> {
+    fn applied(&self, document: &[u8], filter: &Filter, now_ms: u64, is_insert: bool) -> Result<Vec<u8>> {
         let id = value::member(document, "_id");
-        let after = match &self.0 {
+        let after = match &self.form {
             Form::Replacement(json) => match id {
                 Some(id) if value::member(json, "_id").is_none() => with_id(id, json),
                 _ => json.to_vec(),
             },
-            Form::Changes(changes) => changes
-                .of_object(document, Context { document, now_ms, is_insert, padding: &Cell::new(0) })?
-                .unwrap_or_else(|| document.to_vec()),
+            Form::Changes(changes) => {
+                let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
+                let context = Context { update: self, document, filter, now_ms, is_insert, padding, work, growth };
+                changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec())
+            }
         };
         let new_id = value::member(&after, "_id");
         if id.is_some_and(|id| !new_id.is_some_and(|new_id| value::equal(id, new_id))) {

@@ -1,30 +1,56 @@
 //! From JSON to what happens at which place. Nothing is ignored, and no place is changed twice.
 
+use std::collections::BTreeSet;
+
 use super::arrays::{Addition, Push, Removal};
-use super::{Action, Change, Changes, Form, Limit, MAX_OPERANDS, Update};
+use super::positional::ArrayFilters;
+use super::{Action, Changes, Form, Limit, MAX_OPERANDS, Update};
 use crate::document::decimal::Decimal;
-use crate::document::filter::{Place, quoted, unknown};
 use crate::document::names::shown;
 use crate::document::path::Path;
+use crate::document::place::{Place, quoted, unknown};
+use crate::document::table::{self, Entry, entry};
 use crate::document::value::{self, Kind};
 use crate::document::{date_literal, json};
 use crate::error::{Error, Result};
 
-const OPERATORS: [&str; 13] = [
-    "$set",
-    "$unset",
-    "$inc",
-    "$mul",
-    "$min",
-    "$max",
-    "$rename",
-    "$push",
-    "$addToSet",
-    "$pull",
-    "$pop",
-    "$currentDate",
-    "$setOnInsert",
+/// Parses the operand for one path.
+type Parse = fn(&[u8], &Place) -> Result<Action>;
+
+static OPERATORS: &[Entry<Parse>] = &[
+    entry("$set", "Sets the value", |json, _| Ok(Action::Set(json.into()))),
+    entry("$setOnInsert", "Sets the value only if an upsert inserts the document", |json, _| {
+        Ok(Action::SetOnInsert(json.into()))
+    }),
+    entry("$unset", "Removes the field. An array element becomes null", |_, _| Ok(Action::Unset)),
+    entry("$inc", "Adds a number", |json, at| {
+        Ok(Action::Increase { by: number("$inc", json, at)?, written: json.into() })
+    }),
+    entry("$mul", "Multiplies by a number", |json, at| Ok(Action::Multiply { by: number("$mul", json, at)? })),
+    entry("$min", "Sets the value if it is less than the stored one", |json, at| limit(json, at).map(Action::Least)),
+    entry("$max", "Sets the value if it is greater", |json, at| limit(json, at).map(Action::Greatest)),
+    entry("$rename", "Moves the field to another path", |_, _| Ok(Action::MovedAway)),
+    entry("$currentDate", "`true` stores the time as a date; `{$type: \"timestamp\"}` as milliseconds", current_date),
+    entry("$push", "Appends a value, or `{$each, $position?, $sort?, $slice?}`", |json, at| {
+        Push::parse(json, at).map(Action::Push)
+    }),
+    entry("$addToSet", "Appends a value, or `{$each}`, unless it is present", |json, at| {
+        Addition::parse(json, at).map(Action::AddToSet)
+    }),
+    entry("$pull", "Removes the elements that equal a value or match a condition", |json, at| {
+        Removal::parse(json, at).map(Action::Pull)
+    }),
+    entry("$pullAll", "Removes the elements that equal a value of the list", |json, at| {
+        Removal::of_list(json, at).map(Action::Pull)
+    }),
+    entry("$pop", "Removes the last (`1`) or first (`-1`) element", pop),
 ];
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub(crate) fn reference() -> Vec<[String; 2]> {
+    OPERATORS.iter().map(Entry::row).collect()
+}
 
 impl Update {
     /// Parses an update: an object of operators, or a document that replaces the old one.
@@ -32,32 +58,38 @@ impl Update {
     /// # Errors
     /// `bad_request`, with the place as `at`.
     pub fn parse(text: &[u8]) -> Result<Update> {
+        Update::parse_filtered(text, b"[]")
+    }
+
+    /// Parses an update together with its `arrayFilters`, which are checked, compact JSON.
+    ///
+    /// # Errors
+    /// As [`Update::parse`].
+    pub fn parse_filtered(text: &[u8], array_filters: &[u8]) -> Result<Update> {
+        let (top, bytes) = (Place::default(), text.len() + array_filters.len());
+        let (array_filters, mut used) =
+            (ArrayFilters::parse(array_filters, &top.below("arrayFilters"))?, BTreeSet::new());
         let json =
             json::compact(text).map_err(|error| Error::bad_request(format!("the update is not JSON: {error}")))?;
-        match value::kind(&json) {
-            Kind::Object => {}
-            Kind::Array => {
-                return Err(Error::bad_request("an update is an object; pipelines are not served as updates"));
-            }
-            _ => return Err(Error::bad_request(format!("an update is a JSON object, not {}", quoted(&json)))),
+        if value::kind(&json) != Kind::Object {
+            return Err(Error::bad_request(format!("an update is a JSON object, not {}", quoted(&json))));
         }
         if !value::members(&json).any(|(name, _)| name.starts_with('$')) {
-            return Ok(Update(Form::Replacement(json.into())));
+            return Ok(Update::replacement(&json));
         }
-        let top = Place::default();
         let mut changes = Changes::default();
         for (name, operand) in value::members(&json) {
             let here = top.below(&name);
             if !name.starts_with('$') {
                 let message = format!(
-                    "{} stands beside operators: write {{\"$set\":{{…}}}}, or a whole document without operators",
+                    "{} cannot be combined with operators: write {{\"$set\":{{…}}}}, or a whole document without operators",
                     shown(&name)
                 );
                 return Err(here.error(message));
             }
-            if !OPERATORS.contains(&&*name) {
-                return Err(unknown(&name, &top, &here, &OPERATORS));
-            }
+            let Some(operator) = table::find(OPERATORS, &name) else {
+                return Err(unknown(&name, &top, &here, &table::names(OPERATORS)));
+            };
             if value::kind(operand) != Kind::Object {
                 return Err(
                     here.error(format!("{name} takes an object such as {{\"path\":…}}, not {}", quoted(operand)))
@@ -70,32 +102,30 @@ impl Update {
             }
             for (path, operand) in value::members(operand) {
                 let here = here.below(&path);
-                let path = parse_path(&path).map_err(|error| here.error(error.message()))?;
-                if name == "$rename" {
-                    let to = (value::kind(operand) == Kind::String).then(|| parse_path(&value::text(operand)));
-                    let to = to.unwrap_or_else(|| {
-                        Err(Error::bad_request(format!("$rename takes a path as text, not {}", quoted(operand))))
-                    });
-                    let to = to.map_err(|error| here.error(error.message()))?;
-                    changes.insert(&to, &here.text, Action::MovedFrom(path.clone()))?;
-                    changes.insert(&path, &here.text, Action::MovedAway)?;
-                } else {
-                    changes.insert(&path, &here.text, action(&name, operand, &here)?)?;
+                array_filters.check_path(&path, &mut used).map_err(|error| here.error(error.message()))?;
+                let action = (operator.value)(operand, &here)?;
+                if let Action::MovedAway = action {
+                    let (from, to) = renamed(&path, operand).map_err(|error| here.error(error.message()))?;
+                    changes.insert(to.text(), &here.text, Action::MovedFrom(from))?;
                 }
+                changes.insert(&path, &here.text, action)?;
             }
         }
-        Ok(Update(Form::Changes(changes)))
+        array_filters.check_used(&used, &top.below("arrayFilters"))?;
+        Ok(Update { form: Form::Changes(changes), array_filters, bytes })
     }
 }
 
-fn parse_path(text: &str) -> Result<Path> {
-    if text.split('.').any(|name| name == "$" || name.starts_with("$[")) {
-        return Err(Error::bad_request(format!(
-            "{}: the positional operator $ is not served; name the place, such as lines.0.sku",
-            shown(text)
-        )));
+/// The source and the target of a `$rename`.
+fn renamed(path: &str, operand: &[u8]) -> Result<(Path, Path)> {
+    if value::kind(operand) != Kind::String {
+        return Err(Error::bad_request(format!("$rename takes a path as text, not {}", quoted(operand))));
     }
-    Path::parse(text)
+    let target = value::text(operand);
+    if path.contains(".$") || target.contains(".$") {
+        return Err(Error::bad_request("$rename does not support positional operators"));
+    }
+    Ok((Path::parse(path)?, Path::parse(&target)?))
 }
 
 fn limit(operand: &[u8], at: &Place) -> Result<Limit> {
@@ -105,69 +135,27 @@ fn limit(operand: &[u8], at: &Place) -> Result<Limit> {
     Ok(Limit { value: date_literal::stored(operand).map_err(|message| at.error(message))?.into(), has_date: true })
 }
 
-fn action(name: &str, operand: &[u8], at: &Place) -> Result<Action> {
-    let number = || {
-        if value::kind(operand) != Kind::Number {
-            return Err(at.error(format!("{name} takes a number, not {}", quoted(operand))));
-        }
-        Decimal::of(operand).map_err(|error| at.error(error.message()))
-    };
-    Ok(match name {
-        "$set" => Action::Set(operand.into()),
-        "$setOnInsert" => Action::SetOnInsert(operand.into()),
-        "$unset" => Action::Unset,
-        "$inc" => Action::Increase { by: number()?, written: operand.into() },
-        "$mul" => Action::Multiply { by: number()? },
-        "$min" => Action::Least(limit(operand, at)?),
-        "$max" => Action::Greatest(limit(operand, at)?),
-        "$push" => Action::Push(Push::parse(operand, at)?),
-        "$addToSet" => Action::AddToSet(Addition::parse(operand, at)?),
-        "$pull" => Action::Pull(Removal::parse(operand, at)?),
-        "$pop" => match operand {
-            b"1" => Action::Pop { first: false },
-            b"-1" => Action::Pop { first: true },
-            _ => return Err(at.error(format!("$pop takes 1 (the last) or -1 (the first), not {}", quoted(operand)))),
-        },
-        _ => match operand {
-            b"true" | br#"{"$type":"date"}"# => Action::Now { in_ms: false },
-            br#"{"$type":"timestamp"}"# => Action::Now { in_ms: true },
-            _ => {
-                let message =
-                    "$currentDate takes true (a date as text) or {\"$type\":\"timestamp\"} (milliseconds since 1970)";
-                return Err(at.error(format!("{message}, not {}", quoted(operand))));
-            }
-        },
-    })
+fn number(name: &str, operand: &[u8], at: &Place) -> Result<Decimal> {
+    if value::kind(operand) != Kind::Number {
+        return Err(at.error(format!("{name} takes a number, not {}", quoted(operand))));
+    }
+    Decimal::of(operand).map_err(|error| at.error(error.message()))
 }
 
-impl Changes {
-    /// Notes what happens at a path; `at` says where the operator stands.
-    pub(super) fn insert(&mut self, path: &Path, at: &str, action: Action) -> Result<()> {
-        let twice = || {
-            Error::bad_request(format!("{path} is changed twice, itself or inside: name each place once"))
-                .with("at", at)
-        };
-        let (mut changes, mut action) = (self, Some(action));
-        let mut names = path.names().peekable();
-        while let Some(name) = names.next() {
-            let known = changes.places.get(name).copied();
-            if names.peek().is_none() {
-                let (None, Some(action)) = (known, action.take()) else { return Err(twice()) };
-                changes.add(name, Change::Here { at: at.into(), action });
-                return Ok(());
-            }
-            let place = known.unwrap_or_else(|| changes.add(name, Change::Inside(Changes::default())));
-            changes = match changes.list.get_mut(place) {
-                Some((_, Change::Inside(inside))) => inside,
-                _ => return Err(twice()),
-            };
-        }
-        Ok(())
+fn pop(operand: &[u8], at: &Place) -> Result<Action> {
+    match operand {
+        b"1" | b"-1" => Ok(Action::Pop { first: operand == b"-1" }),
+        _ => Err(at.error(format!("$pop takes 1 (the last) or -1 (the first), not {}", quoted(operand)))),
     }
+}
 
-    fn add(&mut self, name: &str, change: Change) -> usize {
-        self.list.push((name.into(), change));
-        self.places.insert(name.into(), self.list.len() - 1);
-        self.list.len() - 1
+fn current_date(operand: &[u8], at: &Place) -> Result<Action> {
+    match operand {
+        b"true" | br#"{"$type":"date"}"# => Ok(Action::Now { in_ms: false }),
+        br#"{"$type":"timestamp"}"# => Ok(Action::Now { in_ms: true }),
+        _ => {
+            let forms = "true (a date as text) or {\"$type\":\"timestamp\"} (milliseconds since 1970)";
+            Err(at.error(format!("$currentDate takes {forms}, not {}", quoted(operand))))
+        }
     }
 }

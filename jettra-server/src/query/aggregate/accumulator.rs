@@ -1,54 +1,145 @@
-//! Accumulators: what a group makes of the values of its documents.
+//! Accumulators: the values that a group computes from its documents.
 
 use std::collections::HashSet;
 
-use crate::document::compose::ArrayWriter;
+use super::ranking::{Keep, Rank, Ranking};
+use crate::document::compose::{ArrayWriter, MergedObject};
 use crate::document::decimal::Decimal;
 use crate::document::expression::Expression;
-use crate::document::filter::{Place, quoted, unknown};
+use crate::document::order_key;
+use crate::document::place::{Place, quoted, unknown};
+use crate::document::sort::Sort;
+use crate::document::statistics::{Deviation, Sum};
+use crate::document::table::{self, Entry, entry};
 use crate::document::value::{self, Kind};
-use crate::document::{number, order_key};
 use crate::error::{Error, Result};
 
-/// A value of a group, such as `{"$sum":"$amount"}`.
+/// The form of an accumulator's operand, and the state of a new group.
+type Definition = (Operand, fn() -> State);
+
+#[derive(Debug, Clone, Copy)]
+enum Operand {
+    Expression,
+    Empty,
+    /// An object with exactly these members. The first is the expression.
+    Members(&'static [&'static str]),
+}
+
+const INPUT_N: Operand = Operand::Members(&["input", "n"]);
+const SORTED: Operand = Operand::Members(&["output", "sortBy"]);
+const SORTED_N: Operand = Operand::Members(&["output", "sortBy", "n"]);
+
+static ACCUMULATORS: &[Entry<Definition>] = &[
+    entry("$sum", "The exact sum of the numbers", (Operand::Expression, || State::Sum(Sum::default()))),
+    entry("$avg", "The mean of the numbers", (Operand::Expression, || State::Average(Sum::default()))),
+    entry("$min", "The least value, ignoring nulls", (Operand::Expression, || State::One(Choice::Least, None))),
+    entry("$max", "The greatest value, ignoring nulls", (Operand::Expression, || State::One(Choice::Greatest, None))),
+    entry("$count", "`{}`: the number of documents", (Operand::Empty, || State::Count(0))),
+    entry("$first", "The value for the first document", (Operand::Expression, || State::One(Choice::First, None))),
+    entry("$last", "The value for the last document", (Operand::Expression, || State::One(Choice::Last, None))),
+    entry("$push", "The array of all values", (Operand::Expression, || State::All(Vec::new()))),
+    entry(
+        "$addToSet",
+        "The array of distinct values",
+        (Operand::Expression, || State::Set(Vec::new(), HashSet::new())),
+    ),
+    entry(
+        "$mergeObjects",
+        "The objects merged; later fields win",
+        (Operand::Expression, || State::Merged(Box::default(), 0)),
+    ),
+    entry(
+        "$stdDevPop",
+        "The population standard deviation",
+        (Operand::Expression, || State::Deviation(Deviation::default(), false)),
+    ),
+    entry(
+        "$stdDevSamp",
+        "The sample standard deviation",
+        (Operand::Expression, || State::Deviation(Deviation::default(), true)),
+    ),
+    entry("$firstN", "`{input, n}`: the first `n` values", (INPUT_N, || ranked(Rank::Arrival, Keep::First))),
+    entry("$lastN", "`{input, n}`: the last `n` values", (INPUT_N, || ranked(Rank::Arrival, Keep::Last))),
+    entry(
+        "$minN",
+        "`{input, n}`: the `n` least values, without nulls",
+        (INPUT_N, || ranked(Rank::Ascending, Keep::First)),
+    ),
+    entry(
+        "$maxN",
+        "`{input, n}`: the `n` greatest values, without nulls",
+        (INPUT_N, || ranked(Rank::Descending, Keep::First)),
+    ),
+    entry(
+        "$top",
+        "`{output, sortBy}`: the value for the first document in that order",
+        (SORTED, || ranked(Rank::Document, Keep::First)),
+    ),
+    entry(
+        "$bottom",
+        "`{output, sortBy}`: the value for the last document",
+        (SORTED, || ranked(Rank::Document, Keep::Last)),
+    ),
+    entry(
+        "$topN",
+        "`{output, sortBy, n}`: the values for the first `n` documents",
+        (SORTED_N, || ranked(Rank::Document, Keep::First)),
+    ),
+    entry(
+        "$bottomN",
+        "`{output, sortBy, n}`: the values for the last `n` documents",
+        (SORTED_N, || ranked(Rank::Document, Keep::Last)),
+    ),
+];
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub(crate) fn reference() -> Vec<[String; 2]> {
+    ACCUMULATORS.iter().map(Entry::row).collect()
+}
+
+fn ranked(rank: Rank, keep: Keep) -> State {
+    State::Ranked(Ranking::new(rank, keep))
+}
+
+/// A field of a group, such as `{"$sum":"$amount"}`.
 #[derive(Debug, Clone)]
 pub(super) struct Accumulator {
-    /// Where it stands.
+    /// The position in the pipeline.
     at: Box<str>,
-    what: What,
+    start: fn() -> State,
     expression: Expression,
+    /// `n`, if the accumulator takes it.
+    count: Option<usize>,
+    /// `sortBy`; empty if the accumulator does not take it.
+    sort: Sort,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum What {
-    Sum,
-    Average,
-    Least,
-    Greatest,
-    Count,
+/// The running state of an accumulator for one group.
+pub(super) enum State {
+    Sum(Sum),
+    Average(Sum),
+    Count(u64),
+    One(Choice, Option<Vec<u8>>),
+    /// Values with commas between them.
+    All(Vec<u8>),
+    /// Distinct values with commas between them, and their sort keys.
+    Set(Vec<u8>, HashSet<Vec<u8>>),
+    /// With the memory charged so far.
+    Merged(Box<MergedObject>, usize),
+    /// With whether the values are a sample.
+    Deviation(Deviation, bool),
+    Ranked(Ranking),
+}
+
+/// Which single value is retained.
+#[derive(Clone, Copy)]
+pub(super) enum Choice {
     First,
     Last,
-    Push,
-    AddToSet,
-    /// Standard deviation: of all there are.
-    Deviation,
-    /// Standard deviation: of what is a sample of them.
-    SampleDeviation,
+    Least,
+    Greatest,
 }
-
-const ACCUMULATORS: [(&str, What); 11] = [
-    ("$sum", What::Sum),
-    ("$avg", What::Average),
-    ("$min", What::Least),
-    ("$max", What::Greatest),
-    ("$count", What::Count),
-    ("$first", What::First),
-    ("$last", What::Last),
-    ("$push", What::Push),
-    ("$addToSet", What::AddToSet),
-    ("$stdDevPop", What::Deviation),
-    ("$stdDevSamp", What::SampleDeviation),
-];
 
 impl Accumulator {
     pub fn parse(json: &[u8], at: &Place) -> Result<Accumulator> {
@@ -60,52 +151,49 @@ impl Accumulator {
             )));
         };
         let here = at.below(&name);
-        let Some((_, what)) = ACCUMULATORS.iter().find(|(known, _)| *known == name) else {
-            return Err(unknown(&name, at, &here, &ACCUMULATORS.map(|(name, _)| name)));
+        let Some(&Entry { value: (form, start), .. }) = table::find(ACCUMULATORS, &name) else {
+            return Err(unknown(&name, at, &here, &table::names(ACCUMULATORS)));
         };
-        if *what == What::Count && operand != b"{}" {
-            return Err(here.error(format!("$count takes {{}}, not {}", quoted(operand))));
-        }
-        let expression = Expression::parse(operand, &here)?;
-        Ok(Accumulator { at: here.text.into(), what: *what, expression })
+        let (mut count, mut sort) = (None, Sort::default());
+        let expression = match form {
+            Operand::Empty if operand != b"{}" => {
+                return Err(here.error(format!("{name} takes {{}}, not {}", quoted(operand))));
+            }
+            Operand::Expression | Operand::Empty => Expression::parse(operand, &here)?,
+            Operand::Members(names) => {
+                let member = |name: &str| value::member(operand, name);
+                if value::members(operand).count() != names.len() || names.iter().any(|name| member(name).is_none()) {
+                    return Err(here.error(format!("{name} takes an object with {}", names.join(", "))));
+                }
+                count = member("n").map(|n| positive(n, &here.below("n"))).transpose()?;
+                if let Some(order) = member("sortBy") {
+                    sort = Sort::of_json(order).map_err(|error| here.below("sortBy").error(error.message()))?;
+                }
+                Expression::parse(member(names[0]).unwrap_or_default(), &here.below(names[0]))?
+            }
+        };
+        Ok(Accumulator { at: here.text.into(), start, expression, count, sort })
     }
 
-    /// What a group starts with.
+    /// The state of a new group.
     pub fn start(&self) -> State {
-        match self.what {
-            What::Sum => State::Sum(Sum::default()),
-            What::Average => State::Average(Sum::default(), 0),
-            What::Least | What::Greatest | What::First | What::Last => State::One(None),
-            What::Count => State::Count(0),
-            What::Push => State::All(Vec::new()),
-            What::AddToSet => State::Set(Vec::new(), HashSet::new()),
-            What::Deviation | What::SampleDeviation => State::Deviation(Deviation::default()),
-        }
+        (self.start)()
     }
 
-    /// Takes one more document; returns how many bytes more are held.
+    /// Adds a document to a group, and returns the additional bytes of memory that the state uses.
     pub fn add(&self, state: &mut State, document: &[u8]) -> Result<usize> {
         self.added(state, document).map_err(|error| super::placed(error, &self.at))
     }
 
     fn added(&self, state: &mut State, document: &[u8]) -> Result<usize> {
-        if let State::Count(count) = state {
-            *count += 1;
-            return Ok(0);
-        }
         let value = self.expression.evaluate(document)?;
         let value = value.as_deref();
         let number = value.filter(|value| value::kind(value) == Kind::Number);
         match state {
-            State::Sum(sum) => number.map_or(Ok(()), |number| sum.add(number))?,
-            State::Average(sum, count) => {
-                if let Some(number) = number {
-                    sum.add(number)?;
-                    *count += 1;
-                }
-            }
-            State::Deviation(deviation) => number.into_iter().for_each(|number| deviation.add(number)),
-            State::One(kept) => return Ok(self.choose(kept, value)),
+            State::Count(count) => *count += 1,
+            State::Sum(sum) | State::Average(sum) => number.map_or(Ok(()), |number| sum.add(number))?,
+            State::Deviation(deviation, _) => number.into_iter().for_each(|number| deviation.add(number)),
+            State::One(choice, kept) => return Ok(choice.choose(kept, value)),
             State::All(values) => return Ok(value.map_or(0, |value| append(values, value))),
             State::Set(values, known) => {
                 let Some(value) = value else { return Ok(0) };
@@ -113,22 +201,71 @@ impl Accumulator {
                 let bytes = key.len() + size_of::<Vec<u8>>();
                 return Ok(if known.insert(key) { bytes + append(values, value) } else { 0 });
             }
-            State::Count(_) => {}
+            State::Merged(object, charged) => {
+                let part = value.unwrap_or(b"null");
+                if !matches!(value::kind(part), Kind::Object | Kind::Null) {
+                    return Err(Error::bad_request(format!("expected an object, found {}", quoted(part))));
+                }
+                value::members(part).try_for_each(|(name, value)| object.set(&name, value))?;
+                let growth = object.memory().saturating_sub(*charged);
+                *charged += growth;
+                return Ok(growth);
+            }
+            State::Ranked(ranking) => {
+                return Ok(ranking.add(
+                    value.unwrap_or(b"null"),
+                    || self.sort.values(document),
+                    self.count.unwrap_or(1),
+                ));
+            }
         }
         Ok(0)
     }
 
-    /// Keeps the value in the place of the one before where it is the wanted one.
-    fn choose(&self, kept: &mut Option<Vec<u8>>, value: Option<&[u8]>) -> usize {
+    /// Writes the result for a group.
+    pub fn write(&self, state: &State, out: &mut Vec<u8>) -> Result<()> {
+        self.written(state, out).map_err(|error| super::placed(error, &self.at))
+    }
+
+    fn written(&self, state: &State, out: &mut Vec<u8>) -> Result<()> {
+        let or_null = |number: Option<Decimal>| number.map_or_else(|| b"null".to_vec(), Decimal::to_json);
+        match state {
+            State::Sum(sum) => out.extend(sum.total()?.to_json()),
+            State::Average(sum) => out.extend(or_null(sum.average()?)),
+            State::Deviation(deviation, is_sample) => out.extend(or_null(deviation.result(*is_sample)?)),
+            State::Count(count) => out.extend_from_slice(count.to_string().as_bytes()),
+            State::One(_, value) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
+            State::Merged(object, _) => out.extend(object.to_json()),
+            State::All(values) | State::Set(values, _) => {
+                let mut array = ArrayWriter::new(out);
+                array.push(values);
+                array.end();
+            }
+            State::Ranked(ranking) if self.count.is_none() => {
+                out.extend_from_slice(ranking.values().next().unwrap_or(b"null"));
+            }
+            State::Ranked(ranking) => {
+                let mut array = ArrayWriter::new(out);
+                ranking.values().for_each(|value| array.push(value));
+                array.end();
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Choice {
+    /// Replaces the retained value if the new one is preferred, and returns the additional bytes of memory.
+    fn choose(self, kept: &mut Option<Vec<u8>>, value: Option<&[u8]>) -> usize {
         // As in MongoDB, the least and the greatest are never null.
         let given = value.filter(|value| *value != b"null");
-        let is_wanted = match (self.what, &*kept, given) {
-            (What::First, kept, _) => kept.is_none(),
-            (What::Last, ..) => true,
+        let is_wanted = match (self, &*kept, given) {
+            (Choice::First, kept, _) => kept.is_none(),
+            (Choice::Last, ..) => true,
             (_, _, None) => false,
             (_, None, _) => true,
-            (What::Least, Some(kept), Some(value)) => value::compare(value, kept).is_lt(),
-            (_, Some(kept), Some(value)) => value::compare(value, kept).is_gt(),
+            (Choice::Least, Some(kept), Some(value)) => value::compare(value, kept).is_lt(),
+            (Choice::Greatest, Some(kept), Some(value)) => value::compare(value, kept).is_gt(),
         };
         if !is_wanted {
             return 0;
@@ -139,55 +276,11 @@ impl Accumulator {
         kept.extend_from_slice(value.unwrap_or(b"null"));
         kept.capacity() - before
     }
-
-    /// Writes the value of the group.
-    pub fn write(&self, state: &State, out: &mut Vec<u8>) -> Result<()> {
-        self.written(state, out).map_err(|error| super::placed(error, &self.at))
-    }
-
-    fn written(&self, state: &State, out: &mut Vec<u8>) -> Result<()> {
-        match state {
-            State::Sum(sum) => out.extend(sum.total()?.to_json()),
-            State::Average(sum, count) => match sum.total()?.divide(Decimal::from(*count)) {
-                Some(average) => out.extend(average.to_json()),
-                None => out.extend_from_slice(b"null"),
-            },
-            State::Count(count) => out.extend_from_slice(count.to_string().as_bytes()),
-            State::One(value) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
-            State::All(values) | State::Set(values, _) => {
-                let mut array = ArrayWriter::new(out);
-                if !values.is_empty() {
-                    array.push(values);
-                }
-                array.end();
-            }
-            State::Deviation(deviation) => {
-                let least = if self.what == What::Deviation { 0 } else { 1 };
-                match deviation.of(least) {
-                    None => out.extend_from_slice(b"null"),
-                    Some(value) => {
-                        let beyond = || Error::bad_request("a standard deviation is beyond what floats can say");
-                        out.extend(Decimal::of_f64(value).ok_or_else(beyond)?.to_json());
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
 }
 
-/// What is known of the documents so far.
-pub(super) enum State {
-    Sum(Sum),
-    /// With how many there are.
-    Average(Sum, i64),
-    Count(u64),
-    One(Option<Vec<u8>>),
-    /// Values with commas between them.
-    All(Vec<u8>),
-    /// The same, each once; and the bytes of their order.
-    Set(Vec<u8>, HashSet<Vec<u8>>),
-    Deviation(Deviation),
+fn positive(json: &[u8], at: &Place) -> Result<usize> {
+    let count = value::integer(json).and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0);
+    count.ok_or_else(|| at.error(format!("n must be a positive integer constant, not {}", quoted(json))))
 }
 
 fn append(values: &mut Vec<u8>, value: &[u8]) -> usize {
@@ -196,54 +289,4 @@ fn append(values: &mut Vec<u8>, value: &[u8]) -> usize {
     }
     values.extend_from_slice(value);
     value.len() + 1
-}
-
-/// An exact sum. Whole numbers of the common size are added by themselves, which is much faster.
-pub(super) struct Sum {
-    whole: i64,
-    others: Decimal,
-}
-
-impl Default for Sum {
-    fn default() -> Self {
-        Sum { whole: 0, others: Decimal::ZERO }
-    }
-}
-
-impl Sum {
-    fn add(&mut self, value: &[u8]) -> Result<()> {
-        match number::short(value).and_then(|value| self.whole.checked_add(value)) {
-            Some(whole) => self.whole = whole,
-            None => self.others = self.others.add(Decimal::of(value)?)?,
-        }
-        Ok(())
-    }
-
-    fn total(&self) -> Result<Decimal> {
-        self.others.add(Decimal::from(self.whole))
-    }
-}
-
-/// Mean and squared distance from it, after B. P. Welford (1962). Roots have no exact value, so these are floats.
-#[derive(Default)]
-pub(super) struct Deviation {
-    count: u64,
-    mean: f64,
-    squares: f64,
-}
-
-impl Deviation {
-    fn add(&mut self, number: &[u8]) {
-        let value = std::str::from_utf8(number).ok().and_then(|text| text.parse().ok()).unwrap_or(f64::NAN);
-        self.count += 1;
-        let distance = value - self.mean;
-        self.mean += distance / self.count as f64;
-        self.squares += distance * (value - self.mean);
-    }
-
-    /// `less`: 1 where the values are a sample.
-    fn of(&self, less: u64) -> Option<f64> {
-        let count = self.count.checked_sub(less).filter(|count| *count > 0)?;
-        Some((self.squares / count as f64).sqrt())
-    }
 }

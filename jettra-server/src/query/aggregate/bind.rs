@@ -21,8 +21,8 @@ pub(super) fn check_name(name: &str) -> Result<()> {
     if is_variable(name) && !OF_LOOPS.contains(&name) {
         return Ok(());
     }
-    let rule = "a small letter, then letters and digits, and neither this nor value";
-    Err(Error::bad_request(format!("{} can be no variable here: it takes {rule}", shown(name))))
+    let rule = "a lowercase letter followed by letters, digits or _, other than this and value";
+    Err(Error::bad_request(format!("invalid variable name {}: use {rule}", shown(name))))
 }
 
 /// The stages with the values of the variables. It recurses as deep as the JSON nests, which was checked.
@@ -37,7 +37,7 @@ pub(super) fn pipeline(json: &[u8], variables: &[Variable<'_>]) -> Result<Vec<u8
         members(stage, stages.element(), |name, operand, out| match name {
             "$match" => filter(operand, variables, out),
             "$facet" => members(operand, out, |_, inner, out| append(out, &pipeline(inner, variables)?)),
-            "$lookup" => lookup(operand, variables, out),
+            "$lookup" | "$unionWith" => lookup(operand, variables, out),
             _ => expression(operand, variables, out),
         })?;
     }
@@ -115,6 +115,10 @@ fn expression(json: &[u8], variables: &[Variable<'_>], out: &mut Vec<u8>) -> Res
                 ("$literal", _) => append(out, operand),
                 // Inside a loop its own variable is meant.
                 ("in" | "cond", Some(own)) => expression(operand, &without(variables, |name| name == own), out),
+                ("in", None) if value::member(json, "vars").is_some() => {
+                    let own = value::member(json, "vars").unwrap_or_default();
+                    expression(operand, &without(variables, |name| value::member(own, name).is_some()), out)
+                }
                 _ => expression(operand, variables, out),
             })
         }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::memory::Held;
-use super::{Context, Input, Pipeline, after, parse};
+use super::{Context, Input, Pipeline, after};
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::filter::{Place, quoted};
 use crate::document::value::{self, Kind};
@@ -28,9 +28,9 @@ impl Facet {
             )));
         }
         let parts = value::members(json).map(|(name, pipeline)| {
-            let pipeline = parse::pipeline(pipeline, &at.below(&name))?;
+            let pipeline = Pipeline::parse_at(pipeline, &at.below(&name))?;
             if let Some(inner) = pipeline.stages.iter().find(|stage| stage.at.ends_with(".$facet")) {
-                return Err(Place::of(&inner.at).error("$facet cannot stand inside $facet"));
+                return Err(Place::of(&inner.at).error("$facet cannot be nested in $facet"));
             }
             Ok((name.into(), pipeline))
         });

@@ -61,9 +61,10 @@ impl Group {
         if let Some((other, _)) =
             value::members(json).find(|(name, _)| !["groupBy", "boundaries", "default", "output"].contains(&&**name))
         {
-            return Err(at
-                .below(&other)
-                .error(format!("$bucket has no {}; it takes groupBy, boundaries, default, output", shown(&other))));
+            return Err(at.below(&other).error(format!(
+                "$bucket has no argument {}; it takes groupBy, boundaries, default, output",
+                shown(&other)
+            )));
         }
         let key = value::member(json, "groupBy").ok_or_else(|| at.error("$bucket needs groupBy"))?;
         let stored = |name: &str| {
@@ -147,7 +148,7 @@ impl Group {
         let Some(buckets) = &self.buckets else { return Ok(value) };
         let start = value.as_deref().and_then(|value| buckets.start(value));
         start.or(buckets.default.as_deref()).map(|id| Some(id.into())).ok_or_else(|| {
-            let found = value.as_deref().map_or_else(|| "what is missing".to_owned(), quoted);
+            let found = value.as_deref().map_or_else(|| "a missing value".to_owned(), quoted);
             Error::bad_request(format!("{found} is outside the boundaries: give $bucket a default"))
                 .with("at", &*buckets.at)
         })
@@ -171,16 +172,17 @@ const COUNT: &[u8] = br#"{"count":{"$sum":1}}"#;
 fn fields(json: &[u8], at: &Place) -> Result<Fields> {
     if value::kind(json) != Kind::Object {
         return Err(at.error(format!(
-            "this takes an object such as {{\"total\":{{\"$sum\":\"$amount\"}}}}, not {}",
+            "expected an object such as {{\"total\":{{\"$sum\":\"$amount\"}}}}, not {}",
             quoted(json)
         )));
     }
     let fields = value::members(json).filter(|(name, _)| name != "_id").map(|(name, accumulator)| {
         let here = at.below(&name);
         if name.contains('.') || name.starts_with('$') {
-            return Err(
-                here.error(format!("{} can be no field of a group: leave dots and $ out of its name", shown(&name)))
-            );
+            return Err(here.error(format!(
+                "{} is not a valid field of a group: its name cannot contain dots or start with $",
+                shown(&name)
+            )));
         }
         Ok((name.into(), Accumulator::parse(accumulator, &here)?))
     });

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::lookup_table::{ForeignKey, LookupTable};
 use super::memory::Held;
 use super::shape::Shape;
-use super::{Context, Pipeline, bind, both, parse};
+use super::{Context, Pipeline, bind, both};
 use crate::document::compose::ArrayWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted, sorted};
@@ -67,7 +67,7 @@ impl Lookup {
     pub fn parse(json: &[u8], at: &Place) -> Result<Lookup> {
         if let Some((other, _)) = value::members(json).find(|(name, _)| !NAMES.contains(&&**name)) {
             return Err(at.below(&other).error(format!(
-                "$lookup has no {}; it takes {}",
+                "$lookup has no argument {}; it takes {}",
                 shown(&other),
                 NAMES.join(", ")
             )));
@@ -79,7 +79,7 @@ impl Lookup {
         };
         let path = |name: &str, text: &str| Path::parse(text).map_err(|error| at.below(name).error(error.message()));
         let (Some(from), Some(into)) = (text("from")?, text("as")?) else {
-            return Err(at.error("$lookup needs from, the name of a collection, and as, the path for what is found"));
+            return Err(at.error("$lookup needs from (a collection) and as (the path for the results)"));
         };
         let on = match (text("localField")?, text("foreignField")?) {
             (Some(local), Some(foreign)) => {
@@ -99,7 +99,7 @@ impl Lookup {
             Some(pipeline) => {
                 let at = Place { has_text_ids: true, ..at.below("pipeline") };
                 let nulls: Vec<_> = variables.iter().map(|(name, _)| (&**name, Some(b"null".as_slice()))).collect();
-                let parsed = parse::pipeline(&bind::pipeline(pipeline, &nulls)?, &at)?;
+                let parsed = Pipeline::parse_at(&bind::pipeline(pipeline, &nulls)?, &at)?;
                 Some(Inner { at, json: pipeline.into(), pipeline: parsed })
             }
             None => None,
@@ -198,7 +198,7 @@ impl Lookup {
             None => context.collections.find(&self.from, &filter, &Sort::default(), context.budget)?,
             Some(inner) if variables.is_empty() => inner.pipeline.run_on(&self.from, filter, context)?,
             Some(inner) => {
-                bound = parse::pipeline(&bind::pipeline(&inner.json, variables)?, &inner.at.anew())?;
+                bound = Pipeline::parse_at(&bind::pipeline(&inner.json, variables)?, &inner.at.anew())?;
                 bound.run_on(&self.from, filter, context)?
             }
         };

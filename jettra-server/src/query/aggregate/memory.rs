@@ -21,7 +21,7 @@ impl<'a> Held<'a> {
     /// `too_large`, with the stage as `at`.
     pub fn take(&mut self, bytes: usize) -> Result<()> {
         self.held.take(bytes, || format!("the stage {}", self.at)).map_err(|error| {
-            Error::new(error.code(), format!("{}: let a $match or a $project before it leave less", error.message()))
+            Error::new(error.code(), format!("{}: reduce its input with $match or $project", error.message()))
                 .with("at", self.at)
         })
     }

@@ -6,9 +6,9 @@
 //!
 //! - `parse`: from JSON to stages
 //! - `shape`: `$project $addFields $unset`, and whatever else puts a value into a document
-//! - `group`, `accumulator`: `$group $bucket $sortByCount`
+//! - `group`, `accumulator`, `ranking`: `$group $bucket $sortByCount`
 //! - `sort`: `$sort $sample`
-//! - `unwind`, `lookup` with `bind` and `lookup_table`, `facet`: the stages of these names
+//! - `unwind`, `lookup` with `bind` and `lookup_table`, `facet`, `union`: the stages of these names
 //! - `memory`: what a stage holds
 
 mod accumulator;
@@ -22,22 +22,28 @@ mod memory;
 #[allow(clippy::unwrap_used)]
 mod model;
 mod parse;
+mod ranking;
 mod shape;
 mod sort;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+mod union;
 mod unwind;
 
 use std::borrow::Cow;
 
 use bytes::Bytes;
 
+#[cfg(test)]
+pub(crate) use {accumulator::reference as accumulators, parse::reference as stages};
+
 use facet::Facet;
 use group::Group;
 use lookup::Lookup;
 use memory::Held;
 use shape::Shape;
+use union::Union;
 use unwind::Unwind;
 
 use super::collections::Documents;
@@ -85,6 +91,7 @@ enum Work {
     /// How many there are, under this name.
     Count(Box<str>),
     Facet(Facet),
+    Union(Union),
 }
 
 /// What stages read from.
@@ -117,6 +124,18 @@ impl Pipeline {
             }
             next
         })))
+    }
+
+    /// Applies a pipeline from [`Pipeline::parse_update`] to one document.
+    ///
+    /// # Errors
+    /// `bad_request` if an expression cannot be evaluated, `too_large` if the result is.
+    pub fn transform(&self, document: Bytes) -> Result<Bytes> {
+        self.stages.iter().try_fold(document, |document, stage| match &stage.work {
+            Work::Shape(shape) => shape.apply(&document, None, &stage.at),
+            Work::Replace(expression) => stage.replaced(expression, &document),
+            _ => Err(Error::internal(format!("{} cannot update a document", stage.at))),
+        })
     }
 
     /// The same over the documents that pass `filter`.
@@ -200,6 +219,7 @@ impl Stage {
                 // As in MongoDB: of no documents there is no count.
                 Box::new((count > 0).then(|| Ok(out.into())).into_iter())
             }
+            Work::Union(union) => union.run(input()?, context),
             Work::Facet(facet) => facet.run(input, context, held())?,
         })
     }
@@ -210,8 +230,8 @@ impl Stage {
             Some(Cow::Borrowed(object)) if is_object(object) => Ok(Bytes::copy_from_slice(object)),
             Some(Cow::Owned(object)) if is_object(&object) => Ok(object.into()),
             other => {
-                let found = other.map_or_else(|| "nothing".to_owned(), |value| quoted(&value));
-                Err(Error::bad_request(format!("the new document would be {found}, which is no object"))
+                let found = other.map_or_else(|| "missing".to_owned(), |value| quoted(&value));
+                Err(Error::bad_request(format!("the new document would be {found}, which is not an object"))
                     .with("at", &*self.at))
             }
         }

@@ -8,14 +8,15 @@ use super::facet::Facet;
 use super::group::Group;
 use super::lookup::Lookup;
 use super::shape::Shape;
+use super::union::Union;
 use super::unwind::Unwind;
 use super::{Pipeline, Stage, Work, both};
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::json;
 use crate::document::names::shown;
-use crate::document::number::Number;
 use crate::document::sort::Sort;
+use crate::document::table::{self, Entry, entry};
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
 
@@ -26,26 +27,44 @@ const DEEPEST: usize = 5;
 /// Stages of a pipeline.
 const MOST: usize = 100;
 
-const STAGES: [&str; 18] = [
-    "$match",
-    "$project",
-    "$addFields",
-    "$set",
-    "$unset",
-    "$group",
-    "$sort",
-    "$limit",
-    "$skip",
-    "$unwind",
-    "$lookup",
-    "$count",
-    "$sortByCount",
-    "$facet",
-    "$sample",
-    "$replaceRoot",
-    "$replaceWith",
-    "$bucket",
+/// How a stage is parsed, and whether an operand leaves `_id` as it is stored.
+type Definition = (fn(&[u8], &Place) -> Result<Vec<Work>>, fn(&[u8]) -> bool);
+
+static STAGES: &[Entry<Definition>] = &[
+    entry("$match", "A [filter](#filters). At the start of a pipeline it uses indexes", (filter, always)),
+    entry("$project", "Includes (`1`), excludes (`0`) or computes fields", (project, projects_id)),
+    entry("$addFields", "Adds or replaces fields", (add_fields, omits_id)),
+    entry("$set", "The same as `$addFields`", (add_fields, omits_id)),
+    entry("$unset", "Removes a path or a list of paths", (unset, always)),
+    entry("$group", "`{_id, field: accumulator, …}`: one document for each value of `_id`", (group, groups_by_id)),
+    entry("$sort", "`{path: 1 or -1, …}`. Ties are ordered by `_id`", (sort, always)),
+    entry("$limit", "Passes the first `n` documents", (limit, always)),
+    entry("$skip", "Drops the first `n` documents", (skip, always)),
+    entry(
+        "$unwind",
+        "A path, or `{path, includeArrayIndex?, preserveNullAndEmptyArrays?}`: one document for each element",
+        (unwind, always),
+    ),
+    entry(
+        "$lookup",
+        "`{from, as, localField?, foreignField?, let?, pipeline?}`: joins another collection",
+        (lookup, joins_beside_id),
+    ),
+    entry("$unionWith", "A collection, or `{coll, pipeline?}`: appends its documents", (union, appends_stored)),
+    entry("$count", "One document with the number of documents in the named field", (count, never)),
+    entry("$sortByCount", "Groups by an expression and sorts by descending `count`", (sort_by_count, never)),
+    entry("$facet", "`{name: pipeline, …}`: runs several pipelines on the same input", (facet, never)),
+    entry("$sample", "`{size, seed?}`: random documents", (sample, always)),
+    entry("$replaceRoot", "`{newRoot}`: replaces each document by an object", (replace_root, never)),
+    entry("$replaceWith", "The same, with the expression as the operand", (replace_with, never)),
+    entry("$bucket", "`{groupBy, boundaries, default?, output?}`: groups by ranges", (bucket, never)),
 ];
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub(crate) fn reference() -> Vec<[String; 2]> {
+    STAGES.iter().map(Entry::row).collect()
+}
 
 impl Pipeline {
     /// Parses a pipeline: an array of stages.
@@ -54,19 +73,34 @@ impl Pipeline {
     /// `bad_request`, with the place as `at`, such as `2.$group.total`.
     pub fn parse(text: &[u8]) -> Result<Pipeline> {
         if text.len() > LONGEST {
-            return Err(Error::bad_request(format!(
-                "the pipeline has {} bytes and {LONGEST} are the most",
-                text.len()
-            )));
+            return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {LONGEST}", text.len())));
         }
         let json =
             json::compact(text).map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        pipeline(&json, &Place { has_text_ids: true, ..Place::default() })
+        Pipeline::parse_at(&json, &Place { has_text_ids: true, ..Place::default() })
+    }
+
+    /// Parses the pipeline of an update, whose stages turn one document into another.
+    ///
+    /// # Errors
+    /// As [`Pipeline::parse`].
+    pub fn parse_update(text: &[u8]) -> Result<Pipeline> {
+        let pipeline = Pipeline::parse(text)?;
+        match pipeline.stages.iter().find(|stage| !matches!(stage.work, Work::Shape(_) | Work::Replace(_))) {
+            Some(stage) => Err(Place::of(&stage.at).error(
+                "an update pipeline supports only $set, $addFields, $unset, $project, $replaceWith and $replaceRoot",
+            )),
+            None => Ok(pipeline),
+        }
+    }
+
+    /// Parses checked, compact JSON, which may be inside a stage of another pipeline.
+    pub(super) fn parse_at(json: &[u8], at: &Place) -> Result<Pipeline> {
+        pipeline(json, at)
     }
 }
 
-/// Parses checked, compact JSON.
-pub(super) fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
+fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
     if value::kind(json) != Kind::Array {
         return Err(
             at.error(format!("a pipeline is an array of stages such as [{{\"$match\":{{…}}}}], not {}", quoted(json)))
@@ -74,7 +108,7 @@ pub(super) fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
     }
     // Each has a place, a stage and a name around it.
     if at.depth > 3 * DEEPEST {
-        return Err(at.error(format!("pipelines stand inside each other, more than {DEEPEST} deep")));
+        return Err(at.error(format!("pipelines are nested more than {DEEPEST} deep")));
     }
     let mut stages: Vec<Stage> = Vec::new();
     let mut has_text_ids = at.has_text_ids;
@@ -91,8 +125,9 @@ pub(super) fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
             )));
         };
         let here = Place { has_text_ids, ..here.below(&name) };
-        has_text_ids &= keeps_id(&name, operand);
-        for work in works(&name, operand, &here)? {
+        let (parse, keeps_id) = table::find(STAGES, &name).ok_or_else(|| unknown(&name, &here))?.value;
+        has_text_ids &= keeps_id(operand);
+        for work in parse(operand, &here)? {
             match (stages.last_mut(), work) {
                 (Some(Stage { work: Work::Match(before), .. }), Work::Match(filter)) => {
                     *before = both(std::mem::replace(before, Filter::all()), filter);
@@ -105,17 +140,33 @@ pub(super) fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
     Ok(Pipeline { stages: stages.into() })
 }
 
-/// Whether a stage leaves `_id` as it is.
-fn keeps_id(name: &str, operand: &[u8]) -> bool {
-    let id = value::member(operand, "_id");
-    match name {
-        "$match" | "$sort" | "$limit" | "$skip" | "$sample" | "$unwind" | "$unset" => true,
-        "$lookup" => value::member(operand, "as").is_none_or(|path| path != br#""_id""#),
-        "$project" => id.is_none_or(|id| matches!(id, b"1" | b"true" | br#""$_id""#)),
-        "$addFields" | "$set" => id.is_none(),
-        "$group" => id.is_some_and(|id| id == br#""$_id""#),
-        _ => false,
-    }
+fn always(_: &[u8]) -> bool {
+    true
+}
+
+fn never(_: &[u8]) -> bool {
+    false
+}
+
+fn omits_id(operand: &[u8]) -> bool {
+    value::member(operand, "_id").is_none()
+}
+
+fn projects_id(operand: &[u8]) -> bool {
+    value::member(operand, "_id").is_none_or(|id| matches!(id, b"1" | b"true" | br#""$_id""#))
+}
+
+fn groups_by_id(operand: &[u8]) -> bool {
+    value::member(operand, "_id").is_some_and(|id| id == br#""$_id""#)
+}
+
+fn joins_beside_id(operand: &[u8]) -> bool {
+    value::member(operand, "as").is_none_or(|path| path != br#""_id""#)
+}
+
+fn appends_stored(operand: &[u8]) -> bool {
+    let mut stages = value::member(operand, "pipeline").into_iter().flat_map(value::elements).flat_map(value::members);
+    stages.all(|(name, operand)| table::find(STAGES, &name).is_some_and(|stage| (stage.value.1)(operand)))
 }
 
 /// A `$sort` needs to keep no more than the `$limit` after it lets through.
@@ -134,54 +185,89 @@ fn note_what_is_wanted(stages: &mut [Stage]) {
     }
 }
 
-fn works(name: &str, operand: &[u8], at: &Place) -> Result<Vec<Work>> {
-    let sort = |sort: Result<Sort>| {
-        let sort = sort.map_err(|error| at.error(error.message()))?;
-        if sort.0.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(Work::Sort { sort, first: None }) }
-    };
-    Ok(vec![match name {
-        "$match" => Work::Match(Filter::parse_beside(operand, at).map_err(|error| placed(&error, at))?),
-        "$project" => Work::Shape(Shape::project(operand, at)?),
-        "$addFields" | "$set" => Work::Shape(Shape::add_fields(operand, at)?),
-        "$unset" => Work::Shape(Shape::unset(operand, at)?),
-        "$group" => Work::Group(Group::parse(operand, at)?),
-        "$bucket" => Work::Group(Group::bucket(operand, at)?),
-        "$sortByCount" => return Ok(vec![Work::Group(Group::counted(operand, at)?), sort(Sort::parse("count:desc"))?]),
-        "$sort" => sort(Sort::of_json(operand))?,
-        "$limit" => Work::Limit(whole(name, operand, 1, at)?),
-        "$skip" => Work::Skip(whole(name, operand, 0, at)?),
-        "$sample" => sample(operand, at)?,
-        "$unwind" => Work::Unwind(Unwind::parse(operand, at)?),
-        "$lookup" => Work::Lookup(Box::new(Lookup::parse(operand, at)?)),
-        "$facet" => Work::Facet(Facet::parse(operand, at)?),
-        "$count" => {
-            let name = value::text(operand);
-            if name.is_empty() || name.starts_with('$') || name.contains('.') {
-                return Err(at.error(format!(
-                    "$count takes a name for the number, without dots and $, not {}",
-                    quoted(operand)
-                )));
-            }
-            Work::Count(name.into())
-        }
-        "$replaceWith" => Work::Replace(Expression::parse(operand, at)?),
-        "$replaceRoot" => match value::member(operand, "newRoot") {
-            Some(root) if value::members(operand).count() == 1 => {
-                Work::Replace(Expression::parse(root, &at.below("newRoot"))?)
-            }
-            _ => return Err(at.error(format!("$replaceRoot takes {{\"newRoot\":…}}, not {}", quoted(operand)))),
-        },
-        _ => return Err(unknown(name, at)),
-    }])
+fn filter(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Match(Filter::parse_beside(json, at).map_err(|error| placed(&error, at))?)])
+}
+
+fn project(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Shape(Shape::project(json, at)?)])
+}
+
+fn add_fields(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Shape(Shape::add_fields(json, at)?)])
+}
+
+fn unset(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Shape(Shape::unset(json, at)?)])
+}
+
+fn group(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Group(Group::parse(json, at)?)])
+}
+
+fn bucket(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Group(Group::bucket(json, at)?)])
+}
+
+fn sort_by_count(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Group(Group::counted(json, at)?), Work::Sort { sort: Sort::parse("count:desc")?, first: None }])
+}
+
+fn limit(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Limit(whole("$limit", json, 1, at)?)])
+}
+
+fn skip(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Skip(whole("$skip", json, 0, at)?)])
+}
+
+fn unwind(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Unwind(Unwind::parse(json, at)?)])
+}
+
+fn lookup(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Lookup(Box::new(Lookup::parse(json, at)?))])
+}
+
+fn union(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Union(Union::parse(json, at)?)])
+}
+
+fn facet(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Facet(Facet::parse(json, at)?)])
+}
+
+fn replace_with(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Replace(Expression::parse(json, at)?)])
+}
+
+fn replace_root(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    match value::member(json, "newRoot") {
+        Some(root) if value::members(json).count() == 1 => replace_with(root, &at.below("newRoot")),
+        _ => Err(at.error(format!("$replaceRoot takes {{\"newRoot\":…}}, not {}", quoted(json)))),
+    }
+}
+
+fn sort(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    let sort = Sort::of_json(json).map_err(|error| at.error(error.message()))?;
+    if sort.0.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(vec![Work::Sort { sort, first: None }]) }
+}
+
+fn count(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+    let name = value::text(json);
+    if name.is_empty() || name.starts_with('$') || name.contains('.') {
+        return Err(at.error(format!("$count takes a field name without dots or $, not {}", quoted(json))));
+    }
+    Ok(vec![Work::Count(name.into())])
 }
 
 fn unknown(name: &str, at: &Place) -> Error {
-    at.error(match (name, nearest(name, STAGES.into_iter())) {
+    at.error(match (name, nearest(name, table::names(STAGES).into_iter())) {
         ("$out" | "$merge", _) => {
-            format!("{name} is not served: a pipeline reads only; save what it answers with /api/import")
+            format!("{name} is not supported: pipelines are read-only; to store the result, send it to /api/import")
         }
-        (_, Some(near)) => format!("there is no stage {}; did you mean {near}?", shown(name)),
-        _ => format!("there is no stage {}; there are {}", shown(name), STAGES.join(" ")),
+        (_, Some(near)) => format!("unknown stage {}; did you mean {near}?", shown(name)),
+        _ => format!("unknown stage {}; expected one of {}", shown(name), table::names(STAGES).join(" ")),
     })
 }
 
@@ -194,23 +280,23 @@ fn placed(error: &Error, at: &Place) -> Error {
 }
 
 fn whole(name: &str, json: &[u8], least: usize, at: &Place) -> Result<usize> {
-    let whole = (value::kind(json) == Kind::Number).then(|| Number::of(json).to_i64()).flatten();
+    let whole = value::integer(json);
     let whole = whole.and_then(|whole| usize::try_from(whole).ok()).filter(|whole| *whole >= least);
-    whole.ok_or_else(|| at.error(format!("{name} takes a whole number from {least} on, not {}", quoted(json))))
+    whole.ok_or_else(|| at.error(format!("{name} takes an integer of at least {least}, not {}", quoted(json))))
 }
 
 /// Without a seed each pipeline has its own.
-fn sample(json: &[u8], at: &Place) -> Result<Work> {
+fn sample(json: &[u8], at: &Place) -> Result<Vec<Work>> {
     let (mut size, mut seed) = (None, RandomState::new().hash_one(0));
     for (name, operand) in value::members(json) {
         let here = at.below(&name);
         match &*name {
             "size" => size = Some(whole("size", operand, 1, &here)?),
             "seed" => seed = whole("seed", operand, 0, &here)? as u64,
-            _ => return Err(here.error(format!("$sample has no {}; it takes size and seed", shown(&name)))),
+            _ => return Err(here.error(format!("$sample has no argument {}; it takes size and seed", shown(&name)))),
         }
     }
     let size =
         size.ok_or_else(|| at.error("$sample takes {\"size\":…}, and \"seed\" for the same documents each time"))?;
-    Ok(Work::Sample { size, seed })
+    Ok(vec![Work::Sample { size, seed }])
 }

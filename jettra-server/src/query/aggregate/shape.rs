@@ -56,7 +56,9 @@ impl Shape {
         let is_listed = |(path, part, _): &&(Path, Part, Place)| !path.is_id() && !matches!(part, Part::Goes);
         let others_stay = match (parts.iter().find(goes), parts.iter().find(is_listed)) {
             (Some((path, _, at)), Some(_)) => {
-                return Err(at.error(format!("{path} is left out, others are shown: name either; only _id may differ")));
+                return Err(
+                    at.error(format!("cannot exclude {path} while other fields are included; only _id may differ"))
+                );
             }
             (Some(_), None) => true,
             (None, Some(_)) => false,
@@ -103,12 +105,12 @@ impl Shape {
 
     fn with(mut self, parts: Vec<(Path, Part, Place)>) -> Result<Shape> {
         if parts.len() > limits::FIELDS {
-            let message = format!("there are {} fields and {} are the most", parts.len(), limits::FIELDS);
+            let message = format!("the stage has {} fields; the limit is {}", parts.len(), limits::FIELDS);
             return Err(Error::bad_request(message));
         }
         for (path, part, at) in parts {
             if !self.insert(&path, part) {
-                return Err(at.error(format!("{path} is named twice, or inside another one")));
+                return Err(at.error(format!("{path} is named twice, or overlaps another path")));
             }
         }
         Ok(self)
@@ -231,7 +233,7 @@ impl Part {
 /// taken, 1 and 0, true and false say whether a member is shown.
 fn collect(json: &[u8], above: &str, at: &Place, choices: bool, parts: &mut Vec<(Path, Part, Place)>) -> Result<()> {
     if value::kind(json) != Kind::Object || json == b"{}" {
-        return Err(at.error(format!("this takes an object with at least one field, not {}", quoted(json))));
+        return Err(at.error(format!("expected an object with at least one field, not {}", quoted(json))));
     }
     for (name, value) in value::members(json) {
         let here = at.below(&name);

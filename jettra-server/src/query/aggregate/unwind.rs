@@ -49,7 +49,7 @@ impl Unwind {
                 }
                 _ => {
                     let names = "path, includeArrayIndex, preserveNullAndEmptyArrays";
-                    return Err(here.error(format!("$unwind has no {}; it takes {names}", shown(&name))));
+                    return Err(here.error(format!("$unwind has no argument {}; it takes {names}", shown(&name))));
                 }
             }
         }

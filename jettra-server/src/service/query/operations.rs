@@ -108,7 +108,7 @@ pub async fn aggregate(
 
 fn parse(namespace: Namespace, spec: FindSpec) -> Result<(Scope, ParsedFind)> {
     let at = spec.at;
-    let query = ParsedFind::parse(spec)?;
+    let query = ParsedFind::parse_with_arrays(spec)?;
     let is_full_scan = query.limit.is_none() || query.offset > LARGE_OFFSET;
     Ok((Scope { namespace, at, is_full_scan }, query))
 }
@@ -132,14 +132,17 @@ fn write_page(
         let mut out =
             BytesMut::with_capacity(page.buffered.iter().map(|found| found.body.len() + 1).sum::<usize>() + 2);
         format.start(&mut out);
-        page.buffered.iter().for_each(|found| format.row(&mut out, |out| query.fields.write(&found.body, out)));
+        for found in page.buffered {
+            let body = query.arrays.narrow(found.body, &query.filter)?;
+            format.row(&mut out, |out| query.fields.write(&body, out));
+        }
         format.finish(&mut out);
         return Ok(sink.complete(head, out)?);
     }
     sink.start(head);
     sink.write(|out| format.start(out))?;
     let mut write = |found: Result<Found>| {
-        let body = found?.body;
+        let body = query.arrays.narrow(found?.body, &query.filter)?;
         Ok::<_, QueryError>(sink.write(|out| format.row(out, |out| query.fields.write(&body, out)))?)
     };
     let buffered = page.buffered.len();

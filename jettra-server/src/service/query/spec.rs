@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::document::projection::{ArrayProjections, QueryProjection};
 use crate::document::{Filter, Projection, Sort};
 use crate::error::Result;
 use crate::query::{Cursor, Find};
@@ -42,6 +43,8 @@ pub struct ParsedFind {
     pub filter: Filter,
     pub sort: Sort,
     pub fields: Projection,
+    /// Applied before `fields`. Empty unless the query was parsed by [`ParsedFind::parse_with_arrays`].
+    pub arrays: ArrayProjections,
     pub offset: usize,
     /// `None` returns all documents.
     pub limit: Option<usize>,
@@ -56,10 +59,25 @@ impl ParsedFind {
         let fields = Projection::parse(spec.fields.as_deref())?;
         let limit = usize::try_from(spec.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
         let after = spec.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
-        Ok(ParsedFind { filter, sort, fields, offset: spec.offset.unwrap_or(0), limit, after, hint: spec.hint })
+        Ok(ParsedFind {
+            filter,
+            sort,
+            fields,
+            arrays: ArrayProjections::default(),
+            offset: spec.offset.unwrap_or(0),
+            limit,
+            after,
+            hint: spec.hint,
+        })
     }
 
     /// The input of the query engine.
+    /// Parses a query whose projection may use `$slice`, `$elemMatch` and `$`.
+    pub fn parse_with_arrays(spec: FindSpec) -> Result<Self> {
+        let QueryProjection { arrays, fields } = QueryProjection::parse(spec.fields.as_deref())?;
+        Ok(ParsedFind { arrays, fields, ..ParsedFind::parse(FindSpec { fields: None, ..spec })? })
+    }
+
     pub fn as_find(&self) -> Find<'_> {
         let (after, hint) = (self.after.as_ref(), self.hint.as_deref());
         Find { filter: &self.filter, sort: &self.sort, offset: self.offset, limit: self.limit, after, hint }

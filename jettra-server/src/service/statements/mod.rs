@@ -38,7 +38,7 @@ pub async fn execute(
     }
     let statement = dialect::parse(&text, &parameters, service.cluster.time_ms())?;
     if statement.writes() {
-        write::execute(service, context, db, statement).await.map(StatementResult::Write)
+        write::execute(service, context, db, statement, format).await
     } else {
         read::execute(service, context, db, statement, format).await
     }

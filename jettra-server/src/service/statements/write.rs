@@ -1,13 +1,18 @@
 //! Statements that change documents, indexes or collections.
 
+use bytes::{Bytes, BytesMut};
 use jettra_client::wire::ErrorCode;
 
-use super::result::WriteSummary;
-use crate::dialect::{IndexChoice, Statement};
-use crate::document::{DatabaseName, Document, Sort};
+use super::result::{StatementResult, WriteSummary};
+use crate::dialect::{Index, IndexChoice, Returning, Statement};
+use crate::document::{DatabaseName, Document, DocumentId, IdentifiedDocument, Sort};
 use crate::error::{Error, Result};
+use crate::query::Budget;
 use crate::service::context::{Context, Namespace};
+use crate::service::indexes::{CreationStatus, IndexCreation};
+use crate::service::query::rows::{QueryResult, ReadPosition, RowFormat};
 use crate::service::shared::Service;
+use crate::service::stream::Output;
 use crate::service::update_many::{self, UpdateSpec};
 use crate::service::{access, documents, indexes};
 use crate::state::{Action, Condition, IndexBy, Op, Write};
@@ -17,36 +22,84 @@ pub(super) async fn execute(
     context: &Context,
     db: DatabaseName,
     statement: Statement,
-) -> Result<WriteSummary> {
+    mut format: impl RowFormat,
+) -> Result<StatementResult<Output>> {
     context.principal.require(access::WRITE)?;
-    let changes_schema = matches!(
-        statement,
-        Statement::CreateIndex { .. } | Statement::DropIndex { .. } | Statement::DropCollection { .. }
-    );
-    if changes_schema {
-        if context.transaction.is_some() {
-            return Err(Error::bad_request(
-                "tx: a transaction changes only documents; leave it out to change indexes or collections",
-            ));
+    let (statement, returning) = match statement {
+        Statement::Returning(statement, returning) => (*statement, Some(returning)),
+        statement => (statement, None),
+    };
+    let (summary, rows) = match statement {
+        Statement::Insert { collection, documents } => {
+            save(service, context, (db, collection), documents, Some(Condition::Absent), returning).await?
         }
-        context.principal.require(access::CHANGE_SCHEMA)?;
-    }
-    match statement {
-        Statement::Insert { collection, documents } => insert(service, context, (db, collection), documents).await,
+        Statement::Replace { collection, documents } => {
+            save(service, context, (db, collection), documents, None, returning).await?
+        }
         Statement::Update { collection, condition, change, is_many, is_upsert } => {
-            let spec = UpdateSpec { condition, change: Some(change), is_many, is_upsert };
-            update_many::run(service, context, (db, collection), spec).await.map(WriteSummary::Updated)
+            let spec = UpdateSpec { condition, change: Some(change), is_many, is_upsert, returning };
+            update(service, context, (db, collection), spec).await?
         }
         Statement::Delete { collection, condition, is_many } => {
-            let spec = UpdateSpec { condition, change: None, is_many, is_upsert: false };
-            update_many::run(service, context, (db, collection), spec).await.map(WriteSummary::Deleted)
+            let spec = UpdateSpec { condition, change: None, is_many, is_upsert: false, returning };
+            update(service, context, (db, collection), spec).await?
         }
+        statement => (change_schema(service, context, db, statement).await?, None),
+    };
+    let Some(Returned { rows, index }) = rows else { return Ok(StatementResult::Write(summary)) };
+    let mut out = BytesMut::new();
+    format.start(&mut out);
+    rows.into_iter().for_each(|row| format.row(&mut out, |out| out.extend_from_slice(&row)));
+    format.finish(&mut out);
+    let position = Some(ReadPosition { index, rev: None });
+    Ok(StatementResult::Rows(QueryResult { value: Output::Complete(out.freeze()), position, next: None }))
+}
+
+/// The rows of `RETURNING`, and the log index that they reflect.
+struct Returned {
+    rows: Vec<Bytes>,
+    index: u64,
+}
+
+async fn update(
+    service: &Service,
+    context: &Context,
+    namespace: Namespace,
+    spec: UpdateSpec,
+) -> Result<(WriteSummary, Option<Returned>)> {
+    let (is_delete, has_returning) = (spec.change.is_none(), spec.returning.is_some());
+    let mut result = update_many::run(service, context, namespace, spec).await?;
+    let rows = match result.rows.take() {
+        _ if !has_returning => None,
+        None if result.matched > 0 => {
+            let message = "an earlier attempt of this request was applied, and its RETURNING rows were not stored: read the documents";
+            return Err(Error::conflict(message).with("applied", true).with("count", result.matched));
+        }
+        rows => Some(Returned { rows: rows.unwrap_or_default(), index: result.index }),
+    };
+    Ok((if is_delete { WriteSummary::Deleted(result) } else { WriteSummary::Updated(result) }, rows))
+}
+
+async fn change_schema(
+    service: &Service,
+    context: &Context,
+    db: DatabaseName,
+    statement: Statement,
+) -> Result<WriteSummary> {
+    if context.transaction.is_some() {
+        return Err(Error::bad_request(
+            "tx: a transaction changes only documents; leave it out to change indexes or collections",
+        ));
+    }
+    context.principal.require(access::CHANGE_SCHEMA)?;
+    match statement {
         Statement::CreateIndex { collection, index } => {
-            let definition = index.definition()?;
-            let fields = definition.as_ref().map_or_else(|| "_id".to_owned(), |definition| definition.field());
-            let target = format!("{collection}.{fields}");
-            let creation = indexes::create(service, context, (db, collection), definition, false).await?;
-            Ok(WriteSummary::IndexCreated { target, creation })
+            create_indexes(service, context, (db, collection), &[index]).await
+        }
+        Statement::CreateIndexes { collection, indexes } => {
+            // An idempotency key covers one command. None is needed here, since creating an existing index succeeds.
+            let context = Context { idempotency_key: Ok(None), ..context.clone() };
+            create_indexes(service, &context, (db, collection), &indexes).await
         }
         Statement::DropIndex { collection, index } => drop_index(service, context, (db, collection), index).await,
         Statement::DropCollection { collection } => {
@@ -60,26 +113,64 @@ pub(super) async fn execute(
     }
 }
 
-async fn insert(
+/// Creates indexes in order, after validating all of their definitions.
+async fn create_indexes(
+    service: &Service,
+    context: &Context,
+    namespace: Namespace,
+    wanted: &[Index],
+) -> Result<WriteSummary> {
+    let definitions = wanted.iter().map(Index::definition).collect::<Result<Vec<_>>>()?;
+    let (mut targets, mut last) = (Vec::new(), None::<IndexCreation>);
+    for definition in definitions {
+        let fields = definition.as_ref().map_or_else(|| "_id".to_owned(), |definition| definition.field());
+        targets.push(format!("{}.{fields}", namespace.1));
+        let mut creation = indexes::create(service, context, namespace.clone(), definition, false).await?;
+        if last.is_some_and(|earlier| earlier.status == CreationStatus::Building) {
+            creation.status = CreationStatus::Building;
+        }
+        last = Some(creation);
+    }
+    let creation = last.ok_or_else(|| Error::internal("the statement names no index"))?;
+    Ok(WriteSummary::IndexCreated { target: targets.join(" and "), creation })
+}
+
+/// Inserts documents, or without a condition replaces them.
+async fn save(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
-    documents: Vec<Vec<u8>>,
-) -> Result<WriteSummary> {
+    texts: Vec<Vec<u8>>,
+    condition: Option<Condition>,
+    returning: Option<Returning>,
+) -> Result<(WriteSummary, Option<Returned>)> {
     access::check_write(&context.principal, &db, &col)?;
-    update_many::check_count(documents.len())?;
-    let mut writes = Vec::with_capacity(documents.len());
-    for json in documents {
-        let document =
-            Document::parse(&json.into(), service.config.max_body_bytes)?.with_own_id(documents::fresh_id)?;
-        let condition = Some(Condition::Absent);
-        writes.push(Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition });
-    }
-    let written = documents::write_batch(service, context, writes).await?;
+    update_many::check_count(texts.len())?;
+    let texts: Vec<Bytes> = texts.into_iter().map(Bytes::from).collect();
+    let parse = |json| Document::parse(json, service.config.max_body_bytes);
+    let saved = texts.iter().map(|json| parse(json)?.with_own_id(documents::fresh_id)).collect::<Result<Vec<_>>>()?;
+    let rows_of = |documents: &[IdentifiedDocument]| {
+        let budget = Budget::new(|| Ok(()));
+        let rows = |list: &Returning| {
+            documents.iter().map(|document| list.row(&document.json, &budget)).collect::<Result<Vec<_>>>()
+        };
+        returning.as_ref().map(rows).transpose()
+    };
+    // A column that cannot be evaluated must fail the statement before anything is written.
+    let mut rows: Option<Vec<Bytes>> = rows_of(&saved)?;
+    let proposed: Vec<String> = saved.iter().map(|document| document.id.to_string()).collect();
+    let write = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition };
+    let written = documents::write_batch(service, context, saved.into_iter().map(write).collect()).await?;
     // A retry has its own log entry, so the revision is taken from the documents.
     let rev = written.results.first().map_or(0, |result| result.rev);
-    let ids = written.results.into_iter().map(|result| result.id).collect();
-    Ok(WriteSummary::Inserted { ids, rev, index: written.index })
+    let ids: Vec<String> = written.results.into_iter().map(|result| result.id).collect();
+    if rows.is_some() && ids != proposed {
+        // A retry returns the ids that the first attempt generated.
+        let stored = texts.iter().zip(&ids).map(|(json, id)| parse(json)?.with_id(DocumentId::parse(id)?));
+        rows = rows_of(&stored.collect::<Result<Vec<_>>>()?)?;
+    }
+    let index = written.index;
+    Ok((WriteSummary::Inserted { ids, rev, index }, rows.map(|rows| Returned { rows, index })))
 }
 
 async fn drop_index(

@@ -1,0 +1,260 @@
+//! A method call in mongosh text, and the parsing of its arguments.
+
+use std::collections::VecDeque;
+
+use jettra_client::nearest;
+
+use crate::dialect::change::Change;
+use crate::dialect::parameters::Dollars;
+use crate::dialect::relaxed::{self, Dates, Position};
+use crate::dialect::statement::{Condition, Index, IndexChoice, Statement};
+use crate::dialect::text::{Place, Reader};
+use crate::document::filter::Filter;
+use crate::document::names::{CollectionName, shown};
+use crate::document::sort::Sort;
+use crate::document::value::{self, Kind};
+use crate::error::{Error, Result};
+
+/// Unsupported methods, each with its replacement.
+const REPLACED: [(&str, &str); 4] = [
+    ("update", "updateOne, updateMany or replaceOne"),
+    ("save", "replaceOne with {upsert: true}"),
+    ("ensureIndex", "createIndex"),
+    ("dropIndexes", "dropIndex for each index"),
+];
+/// Indexes in one `createIndexes`, which is also the limit for a collection.
+const MAX_INDEXES: usize = 64;
+
+/// A method with its arguments, which are taken one after the other.
+pub(super) struct Call {
+    pub method: String,
+    pub place: Place,
+    arguments: VecDeque<(Place, Vec<u8>)>,
+}
+
+impl Call {
+    pub fn read(reader: &mut Reader<'_>, method: &str, place: Place, now_ms: u64) -> Result<Call> {
+        let mut arguments = VecDeque::new();
+        reader.expect('(')?;
+        while !reader.take(')') {
+            let place = reader.place();
+            let position = match (method, arguments.len()) {
+                ("insert" | "insertOne" | "insertMany", _) | ("replaceOne", 1) => Position::Document,
+                ("updateOne" | "updateMany", 1) if reader.peek() != Some('[') => Position::Update,
+                _ => Position::Query,
+            };
+            reader.dollars = match (method, position, arguments.len()) {
+                ("insert" | "insertOne" | "insertMany", ..) => Dollars::Plain,
+                ("aggregate", ..) | ("updateOne" | "updateMany", Position::Query, 1) => Dollars::Paths,
+                _ => Dollars::Operators,
+            };
+            arguments.push_back((place, relaxed::value(reader, Dates { position, now_ms })?));
+            if !reader.take(',') && reader.peek() != Some(')') {
+                return Err(reader.unexpected("',' or ')'"));
+            }
+        }
+        Ok(Call { method: method.to_owned(), place, arguments })
+    }
+
+    /// Fails where an argument is left: nothing is ignored.
+    pub fn end(&self) -> Result<()> {
+        match self.arguments.front() {
+            None => Ok(()),
+            Some((place, _)) => Err(place.error(format!("{} has too many arguments", self.method))),
+        }
+    }
+
+    pub fn unknown(&self, known: &[&'static str]) -> Error {
+        let instead = match REPLACED.iter().find(|(name, _)| *name == self.method) {
+            Some((_, instead)) => format!("use {instead}"),
+            None => match nearest(&self.method, known.iter().copied()) {
+                Some(near) => format!("did you mean {near}?"),
+                None => format!("expected one of {}", known.join(" ")),
+            },
+        };
+        self.place.error(format!("{}() is not supported; {instead}", self.method))
+    }
+
+    /// The next argument, which is of one of these types.
+    pub fn value(&mut self, kinds: &[Kind], wanted: &str) -> Result<(Place, Vec<u8>)> {
+        let (place, json) =
+            self.arguments.pop_front().ok_or_else(|| self.place.error(format!("{} takes {wanted}", self.method)))?;
+        if kinds.contains(&value::kind(&json)) {
+            Ok((place, json))
+        } else {
+            Err(place.error(format!("{} takes {wanted} here", self.method)))
+        }
+    }
+
+    pub fn text(&mut self, wanted: &str) -> Result<(Place, String)> {
+        let (place, json) = self.value(&[Kind::String], &format!("{wanted} in quotes"))?;
+        Ok((place, value::text(&json).into_owned()))
+    }
+
+    pub fn count(&mut self) -> Result<usize> {
+        let (place, json) = self.value(&[Kind::Number], "a number")?;
+        let count = value::integer(&json).and_then(|count| usize::try_from(count).ok());
+        count.ok_or_else(|| place.error(format!("{} takes a non-negative integer", self.method)))
+    }
+
+    /// The next argument, if there is one, read by `parse`.
+    pub fn parsed<T>(&mut self, parse: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
+        if self.arguments.is_empty() {
+            return Ok(None);
+        }
+        let (place, json) = self.value(&[Kind::Object], "an object")?;
+        parse(&json).map(Some).map_err(|error| place.named_in(error))
+    }
+
+    /// The next argument as a filter; none is one that everything passes.
+    pub fn filter(&mut self) -> Result<Filter> {
+        Ok(self.parsed(Filter::parse)?.unwrap_or_else(Filter::all))
+    }
+
+    /// The next argument as a filter that may not be left out.
+    pub fn condition(&mut self) -> Result<Condition> {
+        let filter = self.parsed(Filter::parse)?;
+        let missing = || self.place.error(format!("{} takes a filter; {{}} is for all", self.method));
+        filter.map(Condition::from).ok_or_else(missing)
+    }
+
+    /// The members of the next argument, if there is one, that are among `known`.
+    fn options(&mut self, known: &[&'static str]) -> Result<Options> {
+        let Some((place, json)) = self.arguments.front().cloned() else {
+            return Ok(Options { place: self.place, json: b"{}".to_vec() });
+        };
+        self.value(&[Kind::Object], "an object with options")?;
+        if let Some((name, _)) = value::members(&json).find(|(name, _)| !known.contains(&&**name)) {
+            let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
+            return Err(place.error(format!(
+                "the option {} of {} is not supported; the options are: {known}",
+                shown(&name),
+                self.method
+            )));
+        }
+        Ok(Options { place, json })
+    }
+
+    pub fn documents(&mut self) -> Result<Vec<Vec<u8>>> {
+        let (kinds, wanted): (&[Kind], _) = match &*self.method {
+            "insertOne" => (&[Kind::Object], "a document"),
+            "insertMany" => (&[Kind::Array], "a list of documents"),
+            _ => (&[Kind::Object, Kind::Array], "a document, or a list of them"),
+        };
+        let (place, json) = self.value(kinds, wanted)?;
+        if value::kind(&json) == Kind::Object {
+            return Ok(vec![json]);
+        }
+        // One more than the limit is enough for the caller to reject the list.
+        let documents = value::elements(&json).take(crate::limits::BULK_DOCUMENTS + 1);
+        let documents: Vec<Vec<u8>> = documents.map(<[u8]>::to_vec).collect();
+        if documents.is_empty() || documents.iter().any(|document| value::kind(document) != Kind::Object) {
+            return Err(place.error(format!("{} takes a non-empty list of documents", self.method)));
+        }
+        Ok(documents)
+    }
+
+    pub fn update(&mut self, collection: CollectionName) -> Result<Statement> {
+        let condition = self.condition()?;
+        let is_replacement = self.method == "replaceOne";
+        let wanted = if is_replacement { "a document" } else { "operators such as {$set: {a: 1}}" };
+        let kinds: &[Kind] = if is_replacement { &[Kind::Object] } else { &[Kind::Object, Kind::Array] };
+        let (place, json) = self.value(kinds, wanted)?;
+        let is_pipeline = value::kind(&json) == Kind::Array;
+        let has_operators = value::members(&json).any(|(name, _)| name.starts_with('$'));
+        if is_replacement && has_operators {
+            return Err(place.error("replaceOne takes a whole document; operators are for updateOne and updateMany"));
+        }
+        if !is_replacement && !has_operators && !is_pipeline {
+            return Err(place.error(format!("{} takes {wanted}; for a whole document use replaceOne", self.method)));
+        }
+        let options = self.options(if has_operators { &["upsert", "arrayFilters"] } else { &["upsert"] })?;
+        let change = match value::member(&options.json, "arrayFilters") {
+            Some(filters) => Change::Filtered { operators: json, array_filters: filters.to_vec() },
+            None if is_pipeline => Change::Pipeline(json),
+            None if is_replacement => Change::Replacement(json),
+            None => Change::Operators(json),
+        };
+        change.editor().map_err(|error| place.named_in(error))?;
+        let (is_many, is_upsert) = (self.method == "updateMany", options.truth("upsert")?);
+        Ok(Statement::Update { collection, condition, change, is_many, is_upsert })
+    }
+
+    /// The next argument as the name or the keys of an index.
+    pub fn index_choice(&mut self) -> Result<IndexChoice> {
+        let (place, index) = self.value(&[Kind::String, Kind::Object], "a name or the keys")?;
+        match value::kind(&index) {
+            Kind::String => Ok(IndexChoice::Name(value::text(&index).into_owned())),
+            _ => Sort::of_json(&index).map(IndexChoice::Keys).map_err(|error| place.named_in(error)),
+        }
+    }
+
+    /// The second argument of `remove`: `true`, or `{justOne: true}`.
+    pub fn is_one(&mut self) -> Result<bool> {
+        match self.arguments.front().map(|(_, json)| &**json) {
+            Some(b"true" | b"1") => Ok(self.arguments.pop_front().is_some()),
+            Some(b"false" | b"0") => Ok(self.arguments.pop_front().is_none()),
+            _ => self.options(&["justOne"])?.truth("justOne"),
+        }
+    }
+
+    pub fn index(&mut self) -> Result<Index> {
+        let place = self.place;
+        let keys = self.parsed(Sort::of_json)?.filter(|keys| !keys.0.is_empty());
+        self.with_options(keys.ok_or_else(|| place.error("createIndex takes keys such as {age: 1, name: -1}"))?)
+    }
+
+    /// The arguments of `createIndexes`: a list of keys, and options that apply to each index.
+    pub fn indexes(&mut self) -> Result<Vec<Index>> {
+        let wanted = format!("a list of 1 to {MAX_INDEXES} keys such as [{{age: 1}}, {{name: -1}}]");
+        let (place, json) = self.value(&[Kind::Array], &wanted)?;
+        let keys = value::elements(&json).take(MAX_INDEXES + 1).map(Sort::of_json).collect::<Result<Vec<_>>>();
+        let keys = keys.map_err(|error| place.named_in(error))?;
+        if !(1..=MAX_INDEXES).contains(&keys.len()) {
+            return Err(place.error(format!("createIndexes takes {wanted}")));
+        }
+        let shared = self.with_options(Sort::default())?;
+        if keys.len() > 1 && (shared.name.is_some() || shared.expire_after_seconds.is_some()) {
+            return Err(place.error("name and expireAfterSeconds apply to a single index: use createIndex"));
+        }
+        Ok(keys.into_iter().map(|keys| Index { keys, ..shared.clone() }).collect())
+    }
+
+    fn with_options(&mut self, keys: Sort) -> Result<Index> {
+        let mut index = Index::of(keys);
+        let options = self.options(&["unique", "sparse", "name", "expireAfterSeconds", "partialFilterExpression"])?;
+        index.is_unique = options.truth("unique")?;
+        index.is_sparse = options.truth("sparse")?;
+        index.name = options.read("name", "a string", |json| {
+            (value::kind(json) == Kind::String).then(|| value::text(json).into_owned())
+        })?;
+        let seconds = |json: &[u8]| value::integer(json)?.try_into().ok();
+        index.expire_after_seconds = options.read("expireAfterSeconds", "a non-negative integer", seconds)?;
+        let filter = value::member(&options.json, "partialFilterExpression");
+        let filter = filter.map(|filter| Filter::parse_replicated(filter, crate::feature::LEVEL)).transpose();
+        index.filter = filter.map_err(|error| options.place.named_in(error))?;
+        Ok(index)
+    }
+}
+
+/// An argument with options.
+struct Options {
+    place: Place,
+    json: Vec<u8>,
+}
+
+impl Options {
+    pub fn read<T>(&self, name: &str, wanted: &str, read: impl FnOnce(&[u8]) -> Option<T>) -> Result<Option<T>> {
+        let Some(json) = value::member(&self.json, name) else { return Ok(None) };
+        read(json).map(Some).ok_or_else(|| self.place.error(format!("{name} takes {wanted}")))
+    }
+
+    pub fn truth(&self, name: &str) -> Result<bool> {
+        let truth = |json: &[u8]| match json {
+            b"true" => Some(true),
+            b"false" => Some(false),
+            _ => None,
+        };
+        Ok(self.read(name, "true or false", truth)?.unwrap_or(false))
+    }
+}

@@ -1,0 +1,223 @@
+//! mongosh text: `db.<collection>.<method>(…)`, followed by cursor methods.
+
+mod call;
+
+use call::Call;
+
+use super::statement::{Find, Statement};
+use super::text::Reader;
+use crate::document::filter::Filter;
+use crate::document::names::CollectionName;
+use crate::document::path::Path;
+use crate::document::projection::QueryProjection;
+use crate::document::sort::Sort;
+use crate::document::table::{self, Entry, entry};
+use crate::document::value::Kind;
+use crate::error::Result;
+
+/// Parses the arguments of a collection method.
+type Method = fn(&mut Call, CollectionName) -> Result<Statement>;
+/// Applies a cursor method to a query. Returns a statement if the query has become a different one.
+type CursorMethod = fn(&mut Call, &mut Find) -> Result<Option<Statement>>;
+
+static METHODS: &[Entry<Method>] = &[
+    entry("find", "`(filter?, projection?)`: the matching documents", find),
+    entry("findOne", "`(filter?, projection?)`: the first one, or null", find),
+    entry("countDocuments", "`(filter?)`: the number of matching documents", count),
+    entry("count", "The same as `countDocuments`", count),
+    entry(
+        "estimatedDocumentCount",
+        "`()`: the number of documents, which is exact and needs no scan",
+        |_, collection| Ok(Statement::Count { collection, filter: Filter::all(), hint: None }),
+    ),
+    entry("distinct", "`(path, filter?)`: the distinct values, with array elements one by one", distinct),
+    entry("aggregate", "`(pipeline)`: the results of the [stages](#pipeline-stages)", |call, collection| {
+        Ok(Statement::Aggregate { collection, pipeline: call.value(&[Kind::Array], "a list of stages")?.1 })
+    }),
+    entry("insertOne", "`(document)`", insert),
+    entry("insertMany", "`([document, …])`: inserts all of them or none", insert),
+    entry("insert", "Either of the two", insert),
+    entry("updateOne", "`(filter, operators or pipeline, {upsert?, arrayFilters?})`", Call::update),
+    entry("updateMany", "The same for all matching documents, atomically", Call::update),
+    entry("replaceOne", "`(filter, document, {upsert?})`", Call::update),
+    entry("deleteOne", "`(filter)`", delete),
+    entry("deleteMany", "`(filter)`: deletes all matching documents, atomically", delete),
+    entry("remove", "`(filter, justOne?)`", delete),
+    entry(
+        "createIndex",
+        "`(keys, {unique?, sparse?, name?, expireAfterSeconds?, partialFilterExpression?})`",
+        |call, collection| Ok(Statement::CreateIndex { collection, index: call.index()? }),
+    ),
+    entry(
+        "createIndexes",
+        "`([keys, …], options?)`: one after the other. If one fails, the earlier ones remain",
+        |call, collection| Ok(Statement::CreateIndexes { collection, indexes: call.indexes()? }),
+    ),
+    entry("getIndexes", "`()`: the name, keys and options of each index", |_, collection| {
+        Ok(Statement::ListIndexes { collection })
+    }),
+    entry("dropIndex", "`(name or keys)`", |call, collection| {
+        Ok(Statement::DropIndex { collection, index: call.index_choice()? })
+    }),
+    entry("drop", "`()`: drops the collection", |_, collection| Ok(Statement::DropCollection { collection })),
+];
+
+static CURSOR_METHODS: &[Entry<CursorMethod>] = &[
+    entry("sort", "`({path: 1 or -1, …})`", sort),
+    entry("skip", "`(n)`", |call, find| {
+        find.skip = call.count()?;
+        Ok(None)
+    }),
+    entry("limit", "`(n)`; 0 means no limit", |call, find| {
+        find.limit = Some(call.count()?).filter(|limit| *limit > 0);
+        Ok(None)
+    }),
+    entry("hint", "`(name or keys)`: uses this index, or fails if it cannot serve the query", |call, find| {
+        find.hint = Some(call.index_choice()?);
+        Ok(None)
+    }),
+    entry("explain", "`()`: runs the query and returns its plan", |_, find| {
+        find.is_explained = true;
+        Ok(None)
+    }),
+    entry(
+        "count",
+        "`()`: the number of matching documents. Not allowed with `skip`, `limit` or `explain`",
+        count_found,
+    ),
+    entry("toArray", "`()`: has no effect, since the result is an array. Also after `aggregate`", |_, _| Ok(None)),
+    entry("pretty", "`()`: has no effect. Also after `aggregate`", |_, _| Ok(None)),
+];
+
+/// The rows of the reference page, for collection methods and for cursor methods.
+#[cfg(test)]
+pub(super) fn reference() -> [Vec<[String; 2]>; 2] {
+    [METHODS.iter().map(Entry::row).collect(), CURSOR_METHODS.iter().map(Entry::row).collect()]
+}
+
+/// Parses one command.
+///
+/// # Errors
+/// `bad_request`, with line and column.
+pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<Statement> {
+    let mut reader = Reader::new(text, parameters);
+    reader.keyword("db")?;
+    let (collection, mut call) = target(&mut reader, now_ms)?;
+    let method = table::find(METHODS, &call.method).ok_or_else(|| call.unknown(&table::names(METHODS)))?;
+    let mut statement = (method.value)(&mut call, collection)?;
+    call.end()?;
+    let mut seen = Vec::new();
+    while reader.take('.') {
+        reader.skip_blank();
+        let (place, name) = (reader.place(), reader.word());
+        let mut next = Call::read(&mut reader, name, place, now_ms)?;
+        match &mut statement {
+            Statement::Find(_) if seen.contains(&name) => return Err(place.error(format!("{name}() is called twice"))),
+            Statement::Find(find) if !find.is_one => {
+                let method =
+                    table::find(CURSOR_METHODS, name).ok_or_else(|| next.unknown(&table::names(CURSOR_METHODS)))?;
+                if let Some(other) = (method.value)(&mut next, find)? {
+                    statement = other;
+                }
+            }
+            Statement::Aggregate { .. } if matches!(name, "toArray" | "pretty") => {}
+            _ => return Err(place.error(format!("{name} is not supported after {}()", call.method))),
+        }
+        next.end()?;
+        seen.push(name);
+        call = next;
+    }
+    reader.end()?;
+    Ok(statement)
+}
+
+/// `.users.find(…)`, `["users"].find(…)` or `.getCollection("users").find(…)`: the collection and the call.
+fn target(reader: &mut Reader<'_>, now_ms: u64) -> Result<(CollectionName, Call)> {
+    let mut names: Vec<String> = Vec::new();
+    let start = reader.place();
+    loop {
+        if reader.take('[') {
+            match reader.peek() {
+                Some('"' | '\'') => names.push(reader.quoted()?),
+                _ => return Err(reader.unexpected("a name in quotes")),
+            }
+            reader.expect(']')?;
+            continue;
+        }
+        reader.expect('.')?;
+        reader.skip_blank();
+        let place = reader.place();
+        let name = reader.word();
+        if name.is_empty() {
+            return Err(reader.unexpected("a name"));
+        }
+        if reader.peek() != Some('(') {
+            names.push(name.to_owned());
+            continue;
+        }
+        let mut call = Call::read(reader, name, place, now_ms)?;
+        if names.is_empty() && name == "getCollection" {
+            names.push(call.text("a name")?.1);
+            call.end()?;
+            continue;
+        }
+        if names.is_empty() {
+            return Err(place.error(format!("db.{name}() is not supported; use db.<collection>.<method>()")));
+        }
+        let collection = CollectionName::parse(&names.join(".")).map_err(|error| start.named_in(error))?;
+        return Ok((collection, call));
+    }
+}
+
+fn find(call: &mut Call, collection: CollectionName) -> Result<Statement> {
+    Ok(Statement::Find(Box::new(Find {
+        collection,
+        filter: call.filter()?,
+        fields: call.parsed(QueryProjection::of_json)?.unwrap_or_default(),
+        hint: None,
+        sort: Sort::default(),
+        skip: 0,
+        limit: None,
+        is_one: call.method == "findOne",
+        is_explained: false,
+    })))
+}
+
+fn count(call: &mut Call, collection: CollectionName) -> Result<Statement> {
+    Ok(Statement::Count { collection, filter: call.filter()?, hint: None })
+}
+
+fn distinct(call: &mut Call, collection: CollectionName) -> Result<Statement> {
+    let (place, name) = call.text("a path")?;
+    let path = Path::parse(&name).map_err(|error| place.named_in(error))?;
+    Ok(Statement::Distinct { collection, path, filter: call.filter()? })
+}
+
+fn insert(call: &mut Call, collection: CollectionName) -> Result<Statement> {
+    Ok(Statement::Insert { collection, documents: call.documents()? })
+}
+
+fn delete(call: &mut Call, collection: CollectionName) -> Result<Statement> {
+    let condition = call.condition()?;
+    let is_many = call.method != "deleteOne" && !(call.method == "remove" && call.is_one()?);
+    Ok(Statement::Delete { collection, condition, is_many })
+}
+
+fn sort(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {
+    let sort = call.parsed(Sort::of_json)?;
+    find.sort = sort.ok_or_else(|| call.place.error("sort takes an object such as {age: -1}"))?;
+    Ok(None)
+}
+
+/// MongoDB's shells disagree on whether `count()` applies `skip` and `limit`, so that combination is rejected.
+fn count_found(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {
+    if find.skip > 0 || find.limit.is_some() || find.is_explained {
+        let instead = "remove them, or use aggregate with $limit and $count";
+        return Err(call.place.error(format!("count() cannot follow skip(), limit() or explain(): {instead}")));
+    }
+    Ok(Some(Statement::Count {
+        collection: find.collection.clone(),
+        filter: find.filter.clone(),
+        hint: find.hint.take(),
+    }))
+}

@@ -1,0 +1,57 @@
+//! Checks the generated tables of the reference pages. `UPDATE_DOCS=1 cargo test --lib reference` rewrites them.
+
+use crate::dialect::{mongo, scalar, sql};
+use crate::document::table::Entry;
+use crate::document::{array_projection, expression, filter, update};
+use crate::query::aggregate;
+
+fn markdown<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
+    let rows: String = rows.into_iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
+    format!("| {} |\n|{}\n{rows}", header.join(" | "), "---|".repeat(N))
+}
+
+/// Compares the text between `<!-- generated: name -->` and `<!-- end -->` with each table.
+fn check(page: &str, tables: &[(&str, String)]) {
+    let path = format!("{}/../docs/reference/{page}", env!("CARGO_MANIFEST_DIR"));
+    let stored = std::fs::read_to_string(&path).unwrap();
+    let generated = tables.iter().fold(stored.clone(), |text, (name, table)| {
+        let marker = format!("<!-- generated: {name} -->\n");
+        let (before, rest) = text.split_once(&marker).unwrap_or_else(|| panic!("{page} lacks {marker}"));
+        format!("{before}{marker}{table}{}", &rest[rest.find("<!-- end -->").unwrap()..])
+    });
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        std::fs::write(&path, generated).unwrap();
+    } else {
+        assert!(stored == generated, "{page} is out of date: run this test with UPDATE_DOCS=1");
+    }
+}
+
+#[test]
+fn the_query_language_page_lists_the_tables() {
+    let [methods, cursor_methods] = mongo::reference();
+    let family = |(heading, rows)| format!("### {heading}\n\n{}", markdown(["operator", "arguments", "result"], rows));
+    check(
+        "query-language.md",
+        &[
+            ("methods", markdown(["method", "arguments and result"], methods)),
+            ("cursor methods", markdown(["method", "arguments and effect"], cursor_methods)),
+            ("filters", markdown(["operator", "matches if"], filter::reference())),
+            ("projections", markdown(["operator", "effect"], array_projection::reference())),
+            ("updates", markdown(["operator", "effect on each path"], update::reference())),
+            ("stages", markdown(["stage", "operand and effect"], aggregate::stages())),
+            ("accumulators", markdown(["accumulator", "result"], aggregate::accumulators())),
+            ("expressions", expression::reference().into_iter().map(family).collect::<Vec<_>>().join("\n")),
+        ],
+    );
+}
+
+#[test]
+fn the_sql_page_lists_the_tables() {
+    check(
+        "sql.md",
+        &[
+            ("aggregates", markdown(["aggregate", "result"], sql::AGGREGATES.iter().map(Entry::row))),
+            ("functions", markdown(["function", "arguments and result"], scalar::FUNCTIONS.iter().map(Entry::row))),
+        ],
+    );
+}

@@ -1,0 +1,172 @@
+//! The projection operators that return part of an array: `$slice`, `$elemMatch` and the positional `$`.
+
+use super::compose::{ArrayWriter, ObjectWriter};
+use super::filter::{ElementTest, Filter};
+use super::json::Fields;
+use super::path::Path;
+use super::place::{Place, quoted, unknown};
+use super::table::{self, Entry, entry};
+use super::value::{self, Kind};
+use crate::error::{Error, Result};
+
+/// An operator with the path of its array.
+#[derive(Debug, Clone)]
+pub(super) struct ArrayProjection {
+    pub path: Path,
+    selection: Selection,
+}
+
+#[derive(Debug, Clone)]
+enum Selection {
+    /// A negative start counts from the end.
+    Slice { start: i64, length: usize },
+    /// The first element that passes.
+    Passing(Box<ElementTest>),
+    /// The element that the filter of the query matched.
+    Matched,
+}
+
+type Parse = fn(&[u8], &Place) -> Result<Selection>;
+
+static OPERATORS: &[Entry<Parse>] = &[
+    entry(
+        "$slice",
+        "`n` or `[start, n]`: part of the array. Negative numbers count from the end. Other fields are not affected",
+        slice,
+    ),
+    entry(
+        "$elemMatch",
+        "Includes only the first element that matches, or omits the field. Top-level fields only",
+        passing,
+    ),
+];
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub(crate) fn reference() -> Vec<[String; 2]> {
+    OPERATORS.iter().map(Entry::row).collect()
+}
+
+fn slice(json: &[u8], at: &Place) -> Result<Selection> {
+    let length = |n: i64| usize::try_from(n.unsigned_abs()).unwrap_or(usize::MAX);
+    match (value::integer(json), &value::elements(json).take(3).map(value::integer).collect::<Vec<_>>()[..]) {
+        (Some(n), _) => Ok(Selection::Slice { start: n.min(0), length: length(n) }),
+        (_, &[Some(start), Some(n @ 1..)]) => Ok(Selection::Slice { start, length: length(n) }),
+        _ => Err(at.error(format!("$slice takes an integer or [start, positive count], not {}", quoted(json)))),
+    }
+}
+
+fn passing(json: &[u8], at: &Place) -> Result<Selection> {
+    if value::kind(json) != Kind::Object {
+        return Err(at.error(format!("$elemMatch takes an object, not {}", quoted(json))));
+    }
+    Ok(Selection::Passing(Box::new(ElementTest::parse(json, at)?)))
+}
+
+impl ArrayProjection {
+    /// Parses a member of a projection; `None` if it has no operator.
+    pub fn parse(name: &str, json: &[u8], top: &Place) -> Result<Option<ArrayProjection>> {
+        let at = top.below(name);
+        if let Some(path) = name.strip_suffix(".$") {
+            if json != b"true" && value::integer(json).is_none_or(|flag| flag == 0) {
+                return Err(at.error(format!("fields: {name} takes 1, not {}", quoted(json))));
+            }
+            return Ok(Some(ArrayProjection { path: Path::parse(path)?, selection: Selection::Matched }));
+        }
+        let mut members = value::members(json);
+        let (Some((operator, operand)), None) =
+            (members.next().filter(|(name, _)| name.starts_with('$')), members.next())
+        else {
+            return Ok(None);
+        };
+        let here = at.below(&operator);
+        let found = table::find(OPERATORS, &operator)
+            .ok_or_else(|| unknown(&operator, &at, &here, &table::names(OPERATORS)))?;
+        let selection = (found.value)(operand, &here)?;
+        if matches!(selection, Selection::Passing(_)) && name.contains('.') {
+            return Err(here.error("fields: $elemMatch is supported only on a top-level field"));
+        }
+        Ok(Some(ArrayProjection { path: Path::parse(name)?, selection }))
+    }
+
+    /// Whether the operator alone makes a projection omit all other fields.
+    pub fn includes(&self) -> bool {
+        !matches!(self.selection, Selection::Slice { .. })
+    }
+
+    pub fn is_positional(&self) -> bool {
+        matches!(self.selection, Selection::Matched)
+    }
+
+    /// The document with the array reduced. `filter` is that of the query.
+    pub fn apply(&self, document: &[u8], filter: &Filter) -> Result<Vec<u8>> {
+        let mut out = Vec::with_capacity(document.len());
+        self.write(&self.path.names().collect::<Vec<_>>(), document, filter, &mut out)?;
+        Ok(out)
+    }
+
+    /// Copies a value in which the array is at `names`. Recursion is limited by the length of the path.
+    fn write(&self, names: &[&str], json: &[u8], filter: &Filter, out: &mut Vec<u8>) -> Result<()> {
+        match (value::kind(json), names) {
+            (Kind::Object, [name, rest @ ..]) => {
+                let mut object = ObjectWriter::new(out);
+                for field in Fields::of_object(json).into_iter().flatten().map_while(Result::ok) {
+                    match &self.selection {
+                        _ if !field.is_called(name) => object.raw_key(field.raw_key()).extend_from_slice(field.value),
+                        Selection::Passing(test) => {
+                            if let Some(element) = first_passing(test, field.value)? {
+                                write_array(std::iter::once(element), object.raw_key(field.raw_key()));
+                            }
+                        }
+                        _ => self.write(rest, field.value, filter, object.raw_key(field.raw_key()))?,
+                    }
+                }
+                object.end();
+            }
+            (Kind::Array, []) => {
+                let (start, length) = match self.selection {
+                    Selection::Slice { start, length } => (offset(start, json), length),
+                    _ => (filter.position(self.path.text(), json)?, 1),
+                };
+                write_array(value::elements(json).skip(start).take(length), out);
+            }
+            (Kind::Array, _) if self.is_positional() => {
+                let message =
+                    format!("fields: {}.$ passes through an array: put $ directly after that array", self.path);
+                return Err(Error::bad_request(message));
+            }
+            (Kind::Array, _) => {
+                let mut array = ArrayWriter::new(out);
+                for element in value::elements(json) {
+                    match value::kind(element) {
+                        Kind::Object => self.write(names, element, filter, array.element())?,
+                        _ => array.push(element),
+                    }
+                }
+                array.end();
+            }
+            _ => out.extend_from_slice(json),
+        }
+        Ok(())
+    }
+}
+
+fn offset(start: i64, array: &[u8]) -> usize {
+    let distance = usize::try_from(start.unsigned_abs()).unwrap_or(usize::MAX);
+    if start < 0 { value::elements(array).count().saturating_sub(distance) } else { distance }
+}
+
+fn first_passing<'a>(test: &ElementTest, array: &'a [u8]) -> Result<Option<&'a [u8]>> {
+    for element in value::elements(array) {
+        if test.holds(element, false)? {
+            return Ok(Some(element));
+        }
+    }
+    Ok(None)
+}
+
+fn write_array<'a>(elements: impl Iterator<Item = &'a [u8]>, out: &mut Vec<u8>) {
+    let mut array = ArrayWriter::new(out);
+    elements.for_each(|element| array.push(element));
+    array.end();
+}

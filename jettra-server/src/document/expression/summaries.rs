@@ -1,0 +1,67 @@
+//! Sums, means and extremes of several values, or of the elements of a single array.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
+use super::Value;
+use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number};
+use crate::document::statistics::{Deviation, Sum};
+use crate::document::value::{self, Kind};
+use crate::error::Result;
+
+pub(super) static OPERATORS: &[Operator] = &[
+    list("$sum", 0, MANY, "The sum of the numbers among the arguments, or in a single array", |args| {
+        number(sum(args)?.total()?)
+    }),
+    list("$avg", 0, MANY, "The mean of the numbers", |args| sum(args)?.average()?.map_or_else(null, number)),
+    list("$min", 0, MANY, "The least value, ignoring nulls", |args| extreme(args, Ordering::Less))
+        .yielding(Yields::Argument),
+    list("$max", 0, MANY, "The greatest value, ignoring nulls", |args| extreme(args, Ordering::Greater))
+        .yielding(Yields::Argument),
+    list("$stdDevPop", 0, MANY, "The population standard deviation", |args| deviation(args, false)),
+    list("$stdDevSamp", 0, MANY, "The sample standard deviation", |args| deviation(args, true)),
+];
+
+/// Visits each argument, or each element if the only argument is an array. Missing values are skipped.
+pub(super) fn each(args: Arguments<'_, '_>, mut visit: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
+    for n in 0..args.count() {
+        match args.value(n)? {
+            Some(array) if args.count() == 1 && value::kind(&array) == Kind::Array => {
+                value::elements(&array).try_for_each(&mut visit)?;
+            }
+            Some(value) => visit(&value)?,
+            None => {}
+        }
+    }
+    Ok(())
+}
+
+fn sum(args: Arguments<'_, '_>) -> Result<Sum> {
+    let mut sum = Sum::default();
+    each(args, |value| if value::kind(value) == Kind::Number { sum.add(value) } else { Ok(()) })?;
+    Ok(sum)
+}
+
+fn extreme<'a>(args: Arguments<'a, '_>, wanted: Ordering) -> Result<Value<'a>> {
+    // The value, and the form in which it is compared.
+    let mut best: Option<(Vec<u8>, Vec<u8>)> = None;
+    each(args, |value| {
+        let comparable = args.comparable(value);
+        if value != b"null" && best.as_ref().is_none_or(|(_, best)| value::compare(&comparable, best) == wanted) {
+            best = Some((value.to_vec(), comparable.into_owned()));
+        }
+        args.scope.note(best.as_ref().map_or(0, |(_, best)| best.len()))
+    })?;
+    best.map_or_else(null, |(value, _)| Ok(Some(Cow::Owned(value))))
+}
+
+fn deviation<'a>(args: Arguments<'a, '_>, is_sample: bool) -> Result<Value<'a>> {
+    let mut deviation = Deviation::default();
+    each(args, |value| {
+        if value::kind(value) == Kind::Number {
+            deviation.add(value);
+        }
+        Ok(())
+    })?;
+    deviation.result(is_sample)?.map_or_else(null, number)
+}

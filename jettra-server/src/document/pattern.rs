@@ -1,0 +1,125 @@
+//! Regular expressions, compiled within limits.
+//!
+//! Rules and schemas compile patterns inside `apply`, so the limits and the error texts here are replicated logic.
+
+use std::sync::atomic::Ordering;
+
+use regex::{Regex, RegexBuilder};
+
+use super::names::shown;
+use super::place::Place;
+use super::value::{self, Kind};
+use crate::error::{Error, Result};
+
+/// Bytes in the longest regular expression.
+const LONGEST_REGEX: usize = 4 << 10;
+/// Bytes that a regular expression may take once it is compiled. How many it takes is only known by trying.
+const REGEX_BYTES: [usize; 4] = [4 << 10, 32 << 10, 256 << 10, 1 << 20];
+/// The same for all those that are parsed together.
+const ALL_REGEXES: usize = 16 << 20;
+
+/// A regular expression, as it was written and ready for use.
+#[derive(Debug, Clone)]
+pub(crate) struct Pattern {
+    pub text: Box<str>,
+    pub options: Box<str>,
+    pub regex: Regex,
+    /// How much it takes once it is compiled, in bytes, about.
+    pub bytes: usize,
+}
+
+impl Pattern {
+    /// What is always looked through: a small expression, and as much work as takes some seconds at worst.
+    const SMALL: usize = 32 << 10;
+    const WORK: usize = 16 << 30;
+
+    /// Whether it finds something in a text.
+    ///
+    /// # Errors
+    /// `too_large` where that could take minutes: there is no stopping in the middle.
+    pub fn finds(&self, text: &str) -> Result<bool> {
+        if self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
+            return Err(Error::too_large(format!(
+                "a text of {} bytes is too long for a regular expression as large as {}: use a simpler one",
+                text.len(),
+                shown(&self.text)
+            )));
+        }
+        Ok(self.regex.is_match(text))
+    }
+
+    /// Whether a value is a text in which it finds something, or, where `elements` count, has such an element.
+    pub fn holds(&self, value: &[u8], elements: bool) -> Result<bool> {
+        match value::kind(value) {
+            Kind::String => self.finds(&value::text(value)),
+            Kind::Array if elements => {
+                for element in value::elements(value).filter(|element| value::kind(element) == Kind::String) {
+                    if self.finds(&value::text(element))? {
+                        return Ok(true);
+                    }
+                }
+                Ok(false)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// What every string begins with that it finds; empty where nothing is sure.
+    pub(crate) fn prefix(&self) -> String {
+        let plain = |c: &char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '-' | '@' | ':' | '/' | ',');
+        let Some(rest) = self.text.strip_prefix('^').filter(|rest| self.options.is_empty() && !rest.contains('|'))
+        else {
+            return String::new();
+        };
+        let mut prefix: String = rest.chars().take_while(plain).collect();
+        // The last one may be there never.
+        if rest[prefix.len()..].starts_with(['*', '?', '{']) {
+            prefix.pop();
+        }
+        prefix
+    }
+}
+
+/// Compiles a regular expression within bounds.
+pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
+    if text.len() > LONGEST_REGEX {
+        let message = format!("the regular expression has {} bytes and {LONGEST_REGEX} are the most", text.len());
+        return Err(at.error(message));
+    }
+    if let Some(other) = options.chars().find(|option| !"imsx".contains(*option)) {
+        return Err(at.error(format!("the option {other:?} is none of i, m, s, x")));
+    }
+    let has = |option| options.contains(option);
+    let mut builder = RegexBuilder::new(text);
+    builder.case_insensitive(has('i')).multi_line(has('m')).dot_matches_new_line(has('s')).ignore_whitespace(has('x'));
+    builder.nest_limit(64);
+    let mut failed = None;
+    let built = REGEX_BYTES.into_iter().find_map(|bytes| {
+        match builder.size_limit(bytes).dfa_size_limit((16 * bytes).min(1 << 20)).build() {
+            Ok(regex) => Some((regex, bytes)),
+            Err(error) => {
+                failed = Some(error);
+                None
+            }
+        }
+    });
+    let Some((regex, bytes)) = built else {
+        let reason = failed.map(|error| error.to_string()).unwrap_or_default();
+        let reason = reason.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned();
+        return Err(at.error(format!("{} is no regular expression that is taken: {reason}", shown(text))));
+    };
+    if at.together.regexes.fetch_add(bytes, Ordering::Relaxed) + bytes > ALL_REGEXES {
+        let message = format!("the regular expressions take more than {} MiB together", ALL_REGEXES >> 20);
+        return Err(at.error(format!("{message}: use fewer, or simpler ones")));
+    }
+    Ok(Pattern { text: text.into(), options: options.into(), regex, bytes })
+}
+
+/// The text and options of `{"$regex":"…","$options":"…"}`, which is how mongosh's `/text/options` arrives.
+pub(crate) fn literal_parts(json: &[u8]) -> Option<(&[u8], Option<&[u8]>)> {
+    let is_part = |(name, part): (std::borrow::Cow<'_, str>, &[u8])| {
+        matches!(&*name, "$regex" | "$options") && value::kind(part) == Kind::String
+    };
+    let text = value::member(json, "$regex").filter(|_| value::members(json).all(is_part))?;
+    Some((text, value::member(json, "$options")))
+}

@@ -1,0 +1,86 @@
+//! The position of a value within a filter, expression or pipeline, and the error messages that name it.
+
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, OnceLock};
+
+use jettra_client::nearest;
+
+use crate::error::Error;
+
+/// What is counted over all that is parsed together.
+#[derive(Debug, Default)]
+pub(crate) struct Together {
+    /// Bytes of regular expressions.
+    pub regexes: AtomicUsize,
+    /// Expressions with loops: they share what may be gone through for a document.
+    pub loops: AtomicUsize,
+    /// The value of `$$NOW` in milliseconds since 1970, fixed at its first use.
+    pub now_ms: OnceLock<u64>,
+}
+
+/// Where in a filter something stands: `$or.1.age`.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Place {
+    pub text: String,
+    pub depth: usize,
+    /// What all have in common that is parsed together.
+    pub together: Arc<Together>,
+    /// Whether values were put in, which may be as long as they are.
+    pub is_bound: bool,
+    /// Whether `_id` is the id of a stored document, and therefore a string.
+    pub has_text_ids: bool,
+    /// Whether only the syntax of feature level 7 is accepted: no date literals, `$exists: 1` or nested patterns.
+    pub is_legacy: bool,
+    /// Whether `apply` evaluates the result. Expressions are then rejected: they may read the clock or time zone data.
+    pub is_replicated: bool,
+}
+
+impl Place {
+    pub fn of(text: &str) -> Place {
+        Place { text: text.to_owned(), ..Place::default() }
+    }
+
+    pub fn below(&self, name: &str) -> Place {
+        let dot = if self.text.is_empty() { "" } else { "." };
+        let text = format!("{}{dot}{name}", self.text);
+        Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
+    }
+
+    /// The same place for what is parsed later, by itself, with values put in.
+    pub fn anew(&self) -> Place {
+        let together = Arc::new(Together { now_ms: self.together.now_ms.clone(), ..Together::default() });
+        Place { text: self.text.clone(), together, is_bound: true, ..*self }
+    }
+
+    pub fn error(&self, message: impl Into<String>) -> Error {
+        Error::bad_request(message).with("at", self.text.clone())
+    }
+
+    /// ` at total`, or nothing at the top.
+    pub fn said(&self) -> String {
+        if self.text.is_empty() { String::new() } else { format!(" at {}", self.text) }
+    }
+}
+
+/// The error for an unknown operator, with the most similar known one.
+pub(crate) fn unknown(name: &str, at: &Place, here: &Place, known: &[&'static str]) -> Error {
+    let near = nearest(name, known.iter().copied());
+    let near =
+        near.map_or_else(|| format!("; expected one of {}", known.join(" ")), |near| format!("; did you mean {near}?"));
+    here.error(format!("unknown operator {}{}{near}", cut(name), at.said()))
+}
+
+/// A value for a message.
+pub(crate) fn quoted(json: &[u8]) -> String {
+    cut(&String::from_utf8_lossy(json))
+}
+
+/// A text for a message, short enough.
+pub(crate) fn cut(text: &str) -> String {
+    const LONGEST: usize = 64;
+    if text.chars().count() <= LONGEST {
+        text.to_owned()
+    } else {
+        format!("{}…", text.chars().take(LONGEST).collect::<String>())
+    }
+}

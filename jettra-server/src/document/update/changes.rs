@@ -1,0 +1,46 @@
+//! The tree of paths that an update changes. No place may be changed twice.
+
+use super::{Action, Change, Changes};
+use crate::error::{Error, Result};
+
+impl Changes {
+    /// Adds an action at a valid path; `at` is the position of its operator.
+    pub(super) fn insert(&mut self, path: &str, at: &str, action: Action) -> Result<()> {
+        let mut change = Change::Here { at: at.into(), action };
+        let mut parent = path;
+        let name = loop {
+            let Some((above, name)) = parent.rsplit_once('.') else { break parent };
+            let mut inside = Changes { array: name.starts_with('$').then(|| above.into()), ..Changes::default() };
+            inside.merge(name, change);
+            (change, parent) = (Change::Inside(inside), above);
+        };
+        if self.merge(name, change) {
+            return Ok(());
+        }
+        let message = format!("{path} is changed twice, or overlaps another path of the update: change each path once");
+        Err(Error::bad_request(message).with("at", at))
+    }
+
+    /// Adds a change to a member. Returns false if it conflicts with an existing one.
+    fn merge(&mut self, name: &str, change: Change) -> bool {
+        if let Some((_, known)) = self.places.get(name).and_then(|place| self.list.get_mut(*place)) {
+            return known.merge(change);
+        }
+        // As in MongoDB, an array is updated either by `$[…]` or by position.
+        if self.list.first().is_some_and(|(first, _)| first.starts_with("$[") != name.starts_with("$[")) {
+            return false;
+        }
+        self.places.insert(name.into(), self.list.len());
+        self.list.push((name.into(), change));
+        true
+    }
+}
+
+impl Change {
+    /// Combines two changes of one value. Returns false if they conflict. Recursion is limited by the length of paths.
+    pub(super) fn merge(&mut self, other: Change) -> bool {
+        let (Change::Inside(own), Change::Inside(other)) = (self, other) else { return false };
+        own.array = own.array.take().or(other.array);
+        other.list.into_iter().all(|(name, change)| own.merge(&name, change))
+    }
+}
