@@ -94,7 +94,7 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
             began = &mut began => (began, false),
             () = &mut shutdown => {
                 // It may wait for others, and ends now.
-                cluster.ask_to_stop();
+                cluster.request_stop();
                 (began.await, true)
             }
         }
@@ -116,7 +116,7 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
             }
         }
     };
-    cluster.ask_to_stop();
+    cluster.request_stop();
     tracing::info!("stopping");
     let stop = async {
         // Leadership first, so that the requests under way can be finished by the new leader.
@@ -291,7 +291,8 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
         if config.distributed && !config.bootstrap {
             tracing::info!(url = cluster.url(), "waiting to be registered by a member of a cluster");
             if !peers.is_empty() {
-                cluster.keep("the registration with the peers", cluster.clone().ask_peers(peers, config.voter));
+                cluster
+                    .keep("the registration with the peers", cluster.clone().request_registration(peers, config.voter));
             }
             return Ok(());
         }
@@ -302,11 +303,11 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
                 peer = url,
                 "Bootstrap is true, but a peer already belongs to a cluster: requesting to join it"
             );
-            cluster.keep("the registration with the peers", cluster.clone().ask_peers(peers, config.voter));
+            cluster.keep("the registration with the peers", cluster.clone().request_registration(peers, config.voter));
             return Ok(());
         }
         if config.distributed
-            && let Some(claim) = cluster.listen_before_it_begins().await
+            && let Some(claim) = cluster.wait_for_claim().await
         {
             tracing::warn!(
                 cluster = claim.cluster,
@@ -315,7 +316,8 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
                  be registered instead of creating a cluster"
             );
             if !peers.is_empty() {
-                cluster.keep("the registration with the peers", cluster.clone().ask_peers(peers, config.voter));
+                cluster
+                    .keep("the registration with the peers", cluster.clone().request_registration(peers, config.voter));
             }
             return Ok(());
         }
@@ -327,7 +329,7 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
         // The first node finishes what a crash during its first start may have left; once it is noted that Raft has
         // begun, an empty log was refused before this.
         consensus.initialize(cluster.member()).await?;
-        cluster.keep_promised().await?;
+        cluster.record_promised().await?;
         cluster.keep("the assignment of the cluster id", give_identity(cluster.clone()));
     }
     tracing::info!(

@@ -127,7 +127,7 @@ pub struct Database {
     db: DatabaseName,
     pin: Pin,
     /// Collections whose documents are not those of the state.
-    laid_over: BTreeMap<String, Rc<dyn Source>>,
+    member_overlay: BTreeMap<String, Rc<dyn Source>>,
     /// How all others are seen, where that is not as they are stored.
     seen: Option<Seen>,
     sources: RefCell<BTreeMap<String, Rc<dyn Source>>>,
@@ -136,13 +136,13 @@ pub struct Database {
 impl Database {
     /// What `db` held when `pin` was taken.
     pub fn new(state: State, db: DatabaseName, pin: Pin) -> Self {
-        Database { state, db, pin, laid_over: BTreeMap::new(), seen: None, sources: RefCell::default() }
+        Database { state, db, pin, member_overlay: BTreeMap::new(), seen: None, sources: RefCell::default() }
     }
 
     /// The same with other documents in one collection.
     #[must_use]
     pub fn with(mut self, collection: &str, source: Rc<dyn Source>) -> Self {
-        self.laid_over.insert(collection.to_owned(), source);
+        self.member_overlay.insert(collection.to_owned(), source);
         self
     }
 
@@ -154,7 +154,7 @@ impl Database {
 
     /// One of its collections; an empty one where it is not there.
     pub fn source(&self, collection: &str) -> Rc<dyn Source> {
-        if let Some(source) = self.laid_over.get(collection) {
+        if let Some(source) = self.member_overlay.get(collection) {
             return Rc::clone(source);
         }
         let view = || match &self.seen {

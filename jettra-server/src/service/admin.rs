@@ -19,7 +19,7 @@ pub async fn run(service: &Service, context: &Context, call: ClusterCall, dry_ru
     context.principal.require(ADMINISTER)?;
     match &call {
         ClusterCall::Stop { node, .. } if !service.config.distributed => {
-            let stopped = service.cluster.stop_alone(node, &context.principal.name, dry_run).await?;
+            let stopped = service.cluster.stop_standalone(node, &context.principal.name, dry_run).await?;
             return serde_json::to_value(stopped).map_err(internal);
         }
         // A standalone node is a cluster of one member, so it has a feature level too.
@@ -86,7 +86,7 @@ pub async fn change_settings(
     Settings::check(&changes)?;
     let names: Vec<&str> = changes.keys().map(String::as_str).collect();
     if !names.is_empty() {
-        service.cluster.note_asked(&context.principal.name, "change", &names.join(", ")).await;
+        service.cluster.record_request(&context.principal.name, "change", &names.join(", ")).await;
     }
     let committed = service.propose(context, Op::SetSettings(changes)).await?;
     committed.outcome.into_result()?;

@@ -30,8 +30,8 @@ const EXAMPLES = [
 ];
 // Never one press of a key away.
 const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop|dropIndex|deleteMany|deleteOne|remove)\s*\(/i;
-const UPDATES = /^\s*UPDATE\b|\.\s*(?:updateMany|updateOne|replaceOne)\s*\(/i;
-const WRITES = /^\s*(?:INSERT|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save)\w*\s*\(/i;
+const UPDATES = /^\s*(?:UPDATE|REPLACE|INSERT\s+OR\s+REPLACE)\b|\.\s*(?:updateMany|updateOne|replaceOne)\s*\(/i;
+const WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save)\w*\s*\(/i;
 // While the tab is open.
 const NOTHING = { text: "", db: null, col: null, sort: "", fields: "", tx: null };
 const kept = { ...NOTHING };

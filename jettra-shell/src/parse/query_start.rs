@@ -102,13 +102,15 @@ pub fn query_start(statement: &str, is_final: bool) -> Result<Option<usize>, Nee
 
 fn is_query(first: &Piece, mut rest: Pieces<'_>) -> Result<bool, NeedsMoreInput> {
     // `insert into {…}` is about a collection named "into".
-    let mut is_followed_by =
-        |keyword: &str| Ok(rest.next()?.text == keyword && rest.next().map(|name| !name.is_json() && !name.is_end())?);
+    let mut is_followed_by = |keywords: &[&str]| {
+        Ok(rest.next()?.is_any(keywords) && rest.next().map(|name| !name.is_json() && !name.is_end())?)
+    };
     match first.text.as_str() {
         "select" | "with" | "alter" | "truncate" | "merge" => Ok(true),
         "db" => Ok(rest.next()?.is_any(&[".", "["])),
-        "insert" => is_followed_by("into"),
-        "find" | "aggregate" => is_followed_by("in"),
+        "insert" => is_followed_by(&["into", "or"]),
+        "replace" => is_followed_by(&["into"]),
+        "find" | "aggregate" => is_followed_by(&["in"]),
         "delete" => Ok(rest.next()?.text == "from" && !rest.next()?.is_json()),
         "update" => is_sql_update(rest),
         "create" | "drop" => is_sql_definition(rest),

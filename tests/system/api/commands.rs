@@ -312,7 +312,8 @@ async fn updates_of_the_same_documents_at_once_lose_nothing() {
                 1 => "UPDATE counters SET n = n + 1 WHERE _id >= 'c00'",
                 _ => "db.counters.updateOne({_id: 'c07'}, {$inc: {one: 1}})",
             };
-            run(node, command).await.ok();
+            // A statement retries until its deadline, and the default one depends on the speed of the machine.
+            node.post("/api/command?db=t&timeout=30", json!({ "command": command })).await.ok();
         }
     });
     join_all(clients).await;

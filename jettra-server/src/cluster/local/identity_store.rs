@@ -51,7 +51,7 @@ impl IdentityStore {
     }
 
     /// Whether the secret was made by the cluster, so that it may go to nodes of the same user.
-    pub fn hands_out_secret(&self) -> bool {
+    pub fn may_share_secret(&self) -> bool {
         *self.secret_is_ours.read()
     }
 

@@ -104,7 +104,7 @@ impl Lifecycle {
     }
 
     /// Asks the process to end.
-    pub fn ask_to_stop(&self) {
+    pub fn request_stop(&self) {
         self.stop.send_if_modified(|stop| {
             let running = *stop == Stop::Running;
             if running {

@@ -138,7 +138,7 @@ pub async fn send_membership(
 
 /// The secret, if it may be handed to a node that has none.
 fn shareable_secret(local: &LocalNode, url: &str) -> Result<Secret> {
-    local.identity.secrets().map(|secrets| secrets.now).filter(|_| local.identity.hands_out_secret()).ok_or_else(|| {
+    local.identity.secrets().map(|secrets| secrets.now).filter(|_| local.identity.may_share_secret()).ok_or_else(|| {
         Error::forbidden(format!(
             "{url} has no cluster secret, but this cluster has a configured one: set the same ClusterSecret on \
              that node"

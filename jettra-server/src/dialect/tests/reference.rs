@@ -1,4 +1,4 @@
-//! Checks the generated tables of the reference pages. `UPDATE_DOCS=1 cargo test --lib reference` rewrites them.
+//! Checks the generated tables of the reference pages. `JETTRA_WRITE_EXPECTED=1 cargo test --workspace --lib reference` rewrites them.
 
 use crate::dialect::{mongo, scalar, sql};
 use crate::document::table::Entry;
@@ -19,10 +19,10 @@ fn check(page: &str, tables: &[(&str, String)]) {
         let (before, rest) = text.split_once(&marker).unwrap_or_else(|| panic!("{page} lacks {marker}"));
         format!("{before}{marker}{table}{}", &rest[rest.find("<!-- end -->").unwrap()..])
     });
-    if std::env::var_os("UPDATE_DOCS").is_some() {
+    if std::env::var_os("JETTRA_WRITE_EXPECTED").is_some() {
         std::fs::write(&path, generated).unwrap();
     } else {
-        assert!(stored == generated, "{page} is out of date: run this test with UPDATE_DOCS=1");
+        assert!(stored == generated, "{page} is out of date: run this test with JETTRA_WRITE_EXPECTED=1");
     }
 }
 

@@ -238,7 +238,7 @@ async fn answer_stranger(app: &Arc<App>, name: &str, parts: &Parts, body: Body) 
     let stranger = Unauthenticated { ends: ends(parts)? };
     match call.who {
         Audience::Unauthenticated => {}
-        Audience::SameUser if app.service.cluster.hands_out_secret() => stranger.is_same_user().await?,
+        Audience::SameUser if app.service.cluster.may_share_secret() => stranger.is_same_user().await?,
         Audience::SameUser | Audience::Member => return Err(refused(Refused::UnknownSession)),
     }
     let read = tokio::time::timeout(STRANGER, axum::body::to_bytes(body, LITTLE)).await;

@@ -39,7 +39,7 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
     let cluster = &app.service.cluster;
     if request.to == 0 {
         // A node that has just started may be about to begin a cluster of its own.
-        cluster.wait_whose(WHOSE).await;
+        cluster.wait_for_membership(WHOSE).await;
     }
     let Some(secrets) = cluster.secrets() else {
         stranger.is_same_user().await?;
@@ -50,7 +50,7 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
         Ok(secret) => secret,
         Err(e) => {
             // This cluster has made its secret itself, so another one that was begun on this machine has another secret.
-            if request.to != 0 && cluster.hands_out_secret() && stranger.is_same_user().await.is_ok() {
+            if request.to != 0 && cluster.may_share_secret() && stranger.is_same_user().await.is_ok() {
                 cluster.note_claim(&request);
             }
             return Err(e);

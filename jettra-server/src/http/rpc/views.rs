@@ -48,7 +48,7 @@ pub(super) async fn report(app: &Arc<App>, caller: Caller, body: Bytes) -> Resul
 /// `doctor`: what is wrong with the cluster, as this node sees it.
 pub(super) async fn doctor(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     between_members::<Nothing>(app, caller.member()?, &body)?;
-    json_bytes(&app.service.cluster.doctor_here().await?)
+    json_bytes(&app.service.cluster.examine_for_peer().await?)
 }
 
 /// `samples`: what the cluster did of late.
@@ -57,5 +57,5 @@ pub(super) async fn samples(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
     if call.body.clock == 0 {
         return json_bytes(&app.service.cluster.samples.after(call.body.after));
     }
-    json_bytes(&app.service.cluster.tell_samples(call.from, call.body.after, call.body.clock))
+    json_bytes(&app.service.cluster.samples_for_peer(call.from, call.body.after, call.body.clock))
 }

@@ -6,7 +6,7 @@ use std::time::Instant;
 use bytes::{Bytes, BytesMut};
 use serde_json::value::RawValue;
 
-use super::rows::{QueryResult, ReadPosition, RowFormat, reencode};
+use super::rows::{QueryResult, ReadPosition, RowFormat, convert_rows};
 use super::spec::{CountSpec, FindSpec, ParsedFind, parse_filter};
 use super::view::{self, BUFFERED_BYTES, Head, QueryError, Scope, View};
 use crate::error::Result;
@@ -33,7 +33,7 @@ pub async fn find(
     if let Some(owner) = relay::owner(service, context) {
         let operation = Operation::Find { db: db.to_string(), col: col.to_string(), spec };
         let rows: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;
-        return rows.try_map(|rows| reencode(&rows, format));
+        return rows.try_map(|rows| convert_rows(&rows, format));
     }
     let (scope, query) = parse((db, col.clone()), spec)?;
     view::stream(service, context, scope, move |sink, view| write_page(sink, view, col.as_str(), &query, format)).await
@@ -97,7 +97,7 @@ pub async fn aggregate(
         let pipeline = String::from_utf8_lossy(json).into_owned();
         let operation = Operation::Aggregate { db: db.to_string(), col: col.to_string(), pipeline };
         let rows: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;
-        return rows.try_map(|rows| reencode(&rows, format));
+        return rows.try_map(|rows| convert_rows(&rows, format));
     }
     view::stream(service, context, Scope::new((db, col.clone())), move |sink, view| {
         let budget = view.budget(sink);

@@ -71,7 +71,7 @@ impl RowFormat for JsonArray {
 }
 
 /// Encodes the JSON array of rows that another node returned.
-pub fn reencode(rows: &RawValue, mut format: impl RowFormat) -> Result<Output> {
+pub fn convert_rows(rows: &RawValue, mut format: impl RowFormat) -> Result<Output> {
     let mut out = BytesMut::with_capacity(rows.get().len());
     format.start(&mut out);
     for row in serde_json::from_str::<Vec<&RawValue>>(rows.get()).map_err(internal)? {

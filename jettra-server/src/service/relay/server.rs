@@ -22,7 +22,7 @@ use crate::state::Command;
 pub async fn admit(service: &Service, caller: Caller) -> Result<(Principal, Call)> {
     let (principal, call) = caller.into_parts();
     if let Some(consensus) = service.cluster.running() {
-        service.cluster.check_right_of(&consensus, call.by.as_ref(), call.left()).await?;
+        service.cluster.check_forwarded_permission(&consensus, call.by.as_ref(), call.left()).await?;
     }
     Ok((principal, call))
 }

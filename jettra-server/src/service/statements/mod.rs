@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 
 pub use self::result::{StatementResult, WriteSummary};
 use super::context::Context;
-use super::query::rows::{RowFormat, reencode};
+use super::query::rows::{RowFormat, convert_rows};
 use super::relay::{self, Operation};
 use super::shared::Service;
 use super::stream::Output;
@@ -28,7 +28,7 @@ pub async fn execute(
     if let Some(owner) = relay::owner(service, context) {
         let operation = Operation::Statement { db: db.to_string(), text, parameters };
         return Ok(match owner.call::<StatementResult<Box<RawValue>>>(service, context, operation).await? {
-            StatementResult::Rows(rows) => StatementResult::Rows(rows.try_map(|rows| reencode(&rows, format))?),
+            StatementResult::Rows(rows) => StatementResult::Rows(rows.try_map(|rows| convert_rows(&rows, format))?),
             StatementResult::Value(value) => {
                 StatementResult::Value(value.map(|json| Output::Complete(relay::bytes_of(json))))
             }

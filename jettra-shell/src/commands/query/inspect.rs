@@ -26,7 +26,8 @@ pub fn without_trailing_comments(query: &str) -> &str {
 
 /// What to tell a person before a query runs, if it deletes or overwrites data.
 pub fn warning(query: &str) -> Option<&'static str> {
-    let verb = first_word(query);
+    let words: Vec<String> = query.split_whitespace().take(3).map(str::to_lowercase).collect();
+    let verb = if words == ["insert", "or", "replace"] { "replace".to_owned() } else { first_word(query) };
     let mut actions = methods(query);
     actions.push(&verb);
     actions.into_iter().find_map(|action| match action {
@@ -34,6 +35,7 @@ pub fn warning(query: &str) -> Option<&'static str> {
         "update" | "updateMany" | "updateOne" | "replaceOne" => {
             Some("This statement modifies the documents that it matches.")
         }
+        "replace" => Some("This statement overwrites the documents that have the same ids."),
         _ => None,
     })
 }
