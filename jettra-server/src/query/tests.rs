@@ -336,7 +336,7 @@ fn a_plan_says_what_it_does_and_why() {
         explained(&memory, "{}", "", Some("nix"))
             .unwrap_err()
             .message()
-            .contains("there is no index \"nix\"; there are total, other, x,total, _id")
+            .contains("there is no index \"nix\"; the indexes are total, other, x,total, _id")
     );
     assert!(explained(&memory, "{}", "", Some("total")).unwrap_err().message().contains("no_condition"));
     let told = explained(&memory, r#"{"$or":[{"total":5},{"other":1}]}"#, "", None).unwrap();

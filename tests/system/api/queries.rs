@@ -559,8 +559,8 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
         (r#"{"col":"values"}"#, "db"),
         (r#"{"db":"t","col":"values","sort":{"v":"up"}}"#, "sort"),
         (r#"{"db":"t","db":"u","col":"values"}"#, "db"),
-        (r#"{"db":"t","col":"values","sort":[["v",-1]]}"#, "sort is an object"),
-        (r#"{"db":"t","col":"values","fields":["v"]}"#, "fields is an object"),
+        (r#"{"db":"t","col":"values","sort":[["v",-1]]}"#, "sort must be an object"),
+        (r#"{"db":"t","col":"values","fields":["v"]}"#, "fields must be an object"),
         (r#"["t","values",null,null,null,null,null,null,null,null]"#, "an array"),
     ] {
         let error = node.post("/api/query", body).await.error("bad_request");

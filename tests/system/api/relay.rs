@@ -15,7 +15,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/api/doc?col=c&id=new", ""),
     ("GET", "/api/doc?col=c&id=y", ""),
     ("GET", "/api/doc?col=c&id=a&consistency=local", ""),
-    ("GET", "/api/query?col=c&sort=-n&fields=n&limit=2", ""),
+    ("GET", "/api/query?col=c&sort=n:desc&fields=n&limit=2", ""),
     ("GET", "/api/query?col=c&filter=%7B%22$nope%22:1%7D", ""),
     ("POST", "/api/query?col=c", r#"{"filter":{"n":{"$gt":2}},"limit":0}"#),
     ("GET", "/api/query?col=large&limit=0", ""),

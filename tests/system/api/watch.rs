@@ -548,7 +548,7 @@ async fn many_slow_watchers_of_large_documents_hold_little_together() {
     let mut most = 0_f64;
     eventually(LIMIT, "the first of them is cut off", async || {
         most = most.max(memory(&node).await);
-        if node.log().contains("cut off") { Ok(()) } else { Err("none is".to_owned()) }
+        if node.log().contains("disconnected a watcher") { Ok(()) } else { Err("none is".to_owned()) }
     })
     .await;
     let mib = (most - before) / 1048576.0;

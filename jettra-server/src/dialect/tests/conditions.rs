@@ -201,7 +201,7 @@ fn expressions_are_exact() {
         1 / 0 → NULLIF
         age % 0 → division by 0
         UPPER(age) → UPPER takes text, not 30
-        CAST(name AS INT) → "Alice" is no number
+        CAST(name AS INT) → "Alice" is not a number
         9999999999999999999999999999999999 * 10.1 → 34 digits
         tags || 'x' → || takes text
         CONCAT(name, " ", name) → " " could be text or a field: write ' ', or users." "

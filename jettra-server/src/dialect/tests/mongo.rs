@@ -121,7 +121,7 @@ fn whatever_is_wrong_is_named() {
         db.c.insertMany([]) → non-empty
         db.c.createIndex({a:'text'}) → takes 1 (ascending) or -1
         db.c.createIndex({a:1}, {background:true}) → the option "background"
-        db.c.find({a: 1, a: 2}) → stands twice
+        db.c.find({a: 1, a: 2}) → appears twice
         db.c.find({a: NaN}) → NaN is not a supported value
         db.c.find({a: -Infinity}) → invalid number: -Infinity
         db.c.find({a: ObjectId(5)}) → ObjectId takes a string

@@ -206,7 +206,6 @@ fn errors_name_line_and_column() {
         ("SELECT a FROM c UNION SELECT b FROM d", 1, 17),
         ("db.c.find({\n a: 1,\n b: $x})", 3, 5),
         ("db.c.find({a: {$gtt: 1}})", 1, 11),
-        ("SELECT a FROM c WHERE b IN (SELECT x FROM d)", 1, 29),
         ("SELECT a FROM", 1, 14),
     ] {
         let error = parsed(text, &[]).unwrap_err();

@@ -122,7 +122,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         assert!(error.message().contains(told), "{update}: {error}");
         assert_eq!(error.detail("at").and_then(|at| at.as_str()), Some(at), "{update}");
     }
-    for (update, told) in [("[]", "pipelines"), ("5", "JSON object"), ("{", "not JSON"), (&deep, "nested deeper")] {
+    for (update, told) in [("[]", "JSON object"), ("5", "JSON object"), ("{", "not JSON"), (&deep, "nested deeper")] {
         assert!(updated(update, DOCUMENT).unwrap_err().message().contains(told), "{update}");
     }
 }

@@ -339,7 +339,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
             "did you mean $limit?",
         ),
         (r#"[{"$lookup":{"from":"b","let":{"X":1},"pipeline":[],"as":"c"}}]"#, "0.$lookup.let.X", "lowercase letter"),
-        (r#"[{"$facet":{"a":[{"$facet":{"b":[]}}]}}]"#, "0.$facet.a.0.$facet", "inside $facet"),
+        (r#"[{"$facet":{"a":[{"$facet":{"b":[]}}]}}]"#, "0.$facet.a.0.$facet", "nested in $facet"),
         (r#"[{"$sample":{}}]"#, "0.$sample", "takes {\"size\""),
         (r#"[{"$replaceRoot":"$a"}]"#, "0.$replaceRoot", "newRoot"),
         (r#"[{"$bucket":{"groupBy":"$a","boundaries":[3,1]}}]"#, "0.$bucket.boundaries", "greater than the one before"),
@@ -367,7 +367,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         assert!(error.message().contains(told), "{pipeline}: {error}");
         assert_eq!(error.detail("at").and_then(|at| at.as_str()), Some(at), "{pipeline}");
     }
-    for (pipeline, told) in [("[", "not JSON"), (&format!("[{}]", " ".repeat(300_000)), "262144 are the most")] {
+    for (pipeline, told) in [("[", "not JSON"), (&format!("[{}]", " ".repeat(300_000)), "the limit is 262144")] {
         assert!(run(&store, pipeline).unwrap_err().message().contains(told));
     }
 }

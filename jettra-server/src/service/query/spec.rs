@@ -15,7 +15,7 @@ const DEFAULT_LIMIT: i64 = 100;
 pub struct FindSpec {
     /// A filter as JSON.
     pub filter: Option<String>,
-    /// A JSON object, or a list of paths such as `age,-name`.
+    /// A JSON object, or a list of paths such as `age:desc,name`.
     pub sort: Option<String>,
     /// The projection: a JSON object or a list of paths.
     pub fields: Option<String>,

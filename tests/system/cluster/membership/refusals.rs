@@ -11,8 +11,8 @@ fn says(error: &Value, before: [u64; 4], after: [u64; 4]) {
     };
     assert_eq!((&error["before"], &error["after"]), (&quorum(before), &quorum(after)), "{error}");
     let message = error["message"].as_str().unwrap();
-    assert!(message.contains(&format!("now: {}", words(before))), "{message}");
-    assert!(message.contains(&format!("then: {}", words(after))), "{message}");
+    assert!(message.contains(&format!("before: {}", words(before))), "{message}");
+    assert!(message.contains(&format!("after: {}", words(after))), "{message}");
     assert!(message.contains(error["next"].as_str().unwrap()), "{message}");
 }
 
