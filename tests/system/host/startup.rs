@@ -333,7 +333,7 @@ async fn the_demo_reports_a_node_that_dies_and_keeps_what_dir_holds() {
     signal(demo.pid_of("node2"), Signal::SIGKILL);
     let mut errors = BufReader::new(demo.process.stderr.take().unwrap()).lines();
     let reported = tokio::time::timeout(10 * SECOND, errors.next_line()).await.expect("a report").unwrap().unwrap();
-    assert!(reported.contains("node2") && reported.contains("died") && reported.contains("log"), "{reported}");
+    assert!(reported.contains("node2") && reported.contains("has failed") && reported.contains("log"), "{reported}");
     get(&document).await.unwrap();
 
     let port = demo.port;

@@ -67,7 +67,9 @@ fn links_and_anchors_are_read_outside_code_only() {
 #[test]
 fn every_relative_link_resolves() {
     let (mut checked, mut broken) = (0, Vec::new());
-    for (path, page) in text_files().iter().filter(|(path, _)| is_markdown(path)) {
+    // Markdown under `src` is a template, whose links are checked in the generated page.
+    let is_page = |path: &Path| is_markdown(path) && !path.to_string_lossy().contains("jettra-server/src/");
+    for (path, page) in text_files().iter().filter(|(path, _)| is_page(path)) {
         for link in relative_links(page) {
             let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
             let target = if file.is_empty() { path.clone() } else { path.with_file_name(file) };

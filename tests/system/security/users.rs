@@ -310,7 +310,7 @@ async fn nobody_takes_all_of_a_node() {
         }
         streams.push(stream);
     };
-    assert!(refused.contains("this user has 48 pages"), "{refused}");
+    assert!(refused.contains("limit of 48 concurrent web UI streams"), "{refused}");
     node.request("GET", "/api/cluster/stream").send().await.unwrap().error_for_status().unwrap();
 }
 

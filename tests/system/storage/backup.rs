@@ -470,7 +470,7 @@ async fn a_forged_backup_stops_no_node() {
     std::fs::write(&path, forged(&std::fs::read(&path).unwrap(), ("a", rev), whole, broken)).unwrap();
 
     let refused = node.post("/api/restore", json!({ "file": made["file"], "db": "db1" })).await;
-    assert!(refused.status == 400 && refused.body.contains("is not JSON"), "{}", refused.shown());
+    assert!(refused.status == 400 && refused.body.contains("not valid compact JSON"), "{}", refused.shown());
     assert_eq!(node.get("/api/doc?db=db1&col=c&id=a").await.ok()["n"], 1);
 }
 

@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "aggregate",
     aliases: &[],
     usage: "aggregate <col> [pipeline]",
-    help: "run a MongoDB-style aggregation pipeline, such as [{$sortByCount: '$city'}]",
+    help: "run a MongoDB-style aggregation pipeline, such as [{$sortByCount: '$city'}], on a collection",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
