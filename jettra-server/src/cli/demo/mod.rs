@@ -142,7 +142,7 @@ async fn watch(nodes: &mut Vec<RunningNode>, signals: &mut Signals) -> u8 {
     while !nodes.is_empty() {
         let (place, status) = tokio::select! {
             signal = signals.next() => {
-                stdio::complain(format_args!("{signal}: stopping {} nodes; a second signal kills them", nodes.len()));
+                stdio::complain(format_args!("{signal}: stopping the demo; a second signal kills its nodes"));
                 return 0;
             }
             ended = first_to_end(nodes) => ended,

@@ -203,14 +203,14 @@ fn expressions_are_exact() {
         UPPER(age) → UPPER takes text, not 30
         CAST(name AS INT) → "Alice" is not a number
         9999999999999999999999999999999999 * 10.1 → 34 digits
-        tags || 'x' → || takes text
+        tags || 'x' → CONCAT takes text
         CONCAT(name, " ", name) → " " could be text or a field: write ' ', or users." "
         name || "x" → "x" could be text or a field
         COALESCE(nick, "none") → write 'none'
         CASE WHEN age > 17 THEN "adult" ELSE "child" END → write 'adult'
         CAST(1234.5 AS DECIMAL(5, 2)) → number of 5 digits
         SUBSTRING(name, 1, -1) → negative
-        ROUND(1, 1.5) → whole numbers
+        ROUND(1, 1.5) → takes an integer
         "#,
     ) {
         let error = run(&memory, &format!("SELECT {expression} AS x FROM users WHERE _id = 'u1'"), &[]).unwrap_err();
