@@ -329,6 +329,10 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
         // The first node finishes what a crash during its first start may have left; once it is noted that Raft has
         // begun, an empty log was refused before this.
         consensus.initialize(cluster.member()).await?;
+        // The note must not reach the disk before the entry does.
+        let log = consensus.log().clone();
+        let synced = tokio::task::spawn_blocking(move || log.wait_durable()).await.map_err(|e| e.to_string())?;
+        synced.map_err(|e| e.to_string())?;
         cluster.record_promised().await?;
         cluster.keep("the assignment of the cluster id", give_identity(cluster.clone()));
     }

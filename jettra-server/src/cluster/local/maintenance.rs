@@ -133,7 +133,7 @@ impl Maintenance {
                 }
                 Err(e) => return self.local.lifecycle.fail(e.to_string()),
             }
-            if !consensus.log().is_pristine()
+            if consensus.log().has_durable_record()
                 && let Err(e) = self.local.identity.record_promised().await
             {
                 return self.local.lifecycle.fail(e);

@@ -21,7 +21,7 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -100,6 +100,8 @@ struct Shared {
     mark: Mutex<Mark>,
     /// Index of the first entry kept, as it is on disk.
     purged: AtomicU64,
+    /// Whether a vote, a purge or a truncation is on disk.
+    has_synced: AtomicBool,
     fsyncs: Fsyncs,
     chunks: Chunks,
     dir: PathBuf,
@@ -111,7 +113,7 @@ struct Shared {
     failed: Notify,
     /// The next flush that is done panics.
     #[cfg(test)]
-    dies: std::sync::atomic::AtomicBool,
+    dies: AtomicBool,
 }
 
 impl Shared {
@@ -243,6 +245,7 @@ impl LogStore {
             return Err(damaged(&format!("{} ends at {}", dir.display(), show(last)), mark.get()));
         }
         let purged = log.log_state().purged().map_or(0, |id| id.0.index + 1);
+        let has_synced = log.log_state().vote().is_some() || purged > 0;
         Ok(LogStore {
             shared: Arc::new(Shared {
                 writer: Mutex::new(Writer::new(log)),
@@ -250,6 +253,7 @@ impl LogStore {
                 durable: watch::Sender::new(Durable { last, epoch: 0 }),
                 mark: Mutex::new(mark),
                 purged: AtomicU64::new(purged),
+                has_synced: AtomicBool::new(has_synced),
                 fsyncs: Fsyncs::default(),
                 chunks: Chunks::default(),
                 dir: dir.to_owned(),
@@ -342,6 +346,11 @@ impl LogStore {
         let writer = self.shared.writer.lock();
         let state = writer.log.log_state();
         state.last().is_none() && state.vote().is_none() && state.purged().is_none()
+    }
+
+    /// Whether the log holds something that survives a power cut.
+    pub fn has_durable_record(&self) -> bool {
+        self.shared.has_synced.load(Ordering::Acquire) || self.shared.durable.borrow().last.is_some()
     }
 
     /// The vote last saved.
@@ -484,7 +493,9 @@ impl LogStore {
         };
         self.shared.note(asked)?;
         let stopped = |_| Err(io::Error::other("the log's writer has stopped"));
-        self.shared.note(rx.await.unwrap_or_else(stopped))
+        self.shared.note(rx.await.unwrap_or_else(stopped))?;
+        self.shared.has_synced.store(true, Ordering::Release);
+        Ok(())
     }
 
     /// The log id of the entry at `index`; `None` where the log has none.
