@@ -2,10 +2,8 @@
 acknowledged is on the disks of a majority."""
 import glob
 import json
-import math
 import os
 import random
-import re
 import shutil
 import signal
 import socket
@@ -102,39 +100,7 @@ def run_load(command, url, mode, consistency, clients, seconds, watch):
     return [{**row, **more} for row, more in zip(json.loads(result)["rows"], found, strict=True)]
 
 
-class Cluster:
-    """Three nodes. They stand still (`hold`) while others are measured."""
-
-    nodes: list  # the process ids that are held, and whose cost is counted
-
-    def go_on(self):
-        """Lets them run, until they have nothing left to do and a leader."""
-        processes.let_go(self.nodes)
-        processes.wait_until_idle(self.nodes)
-        self.wait_until_ready()
-
-    def hold(self):
-        processes.hold(self.nodes)
-
-
-class Loaded(Cluster):
-    """One that is measured with a closed loop of this repository: `jettra-shell bench` or `etcd-bench`."""
-
-    load: list  # the command without what is to be measured
-    consistencies = {}  # its own names of them, where they are others
-
-    def measure(self, mode, consistency, clients, seconds):
-        """A row for each number of clients, with what the nodes and the load took meanwhile."""
-        def cost(load):
-            nodes, generator = processes.Cost(self.nodes), processes.Cost([load])
-            time.sleep(seconds)
-            return {"nodes": nodes.so_far(), "generator": generator.so_far(), "residentMB": max(processes.rss(self.nodes).values())}
-
-        consistency = self.consistencies.get(consistency, consistency)
-        return run_load(self.load, self.leader(), mode, consistency, clients, seconds, cost)
-
-
-class Jettra(Loaded):
+class Jettra:
     """`jettra-server demo`."""
 
     name = "JettraDB"
@@ -179,15 +145,14 @@ class Jettra(Loaded):
             self.demo.wait()
 
 
-class Etcd(Loaded):
+class Etcd:
     """etcd as its packages bring it."""
 
     name = "etcd"
-    consistencies = {"local": "serializable"}
 
-    def __init__(self, load):
-        self.load = [load]
-        self.version = version("etcd")
+    def __init__(self, program="etcd"):
+        self.program = program
+        self.version = version(program)
         self.nodes = []
         self.started = []
 
@@ -198,7 +163,7 @@ class Etcd(Loaded):
         members = ",".join(f"e{place}={peer}" for place, peer in enumerate(peers))
         os.mkdir(folder)
         for place, (url, peer) in enumerate(zip(self.urls, peers)):
-            command = ["etcd", "--name", f"e{place}", "--data-dir", f"{folder}/{place}", "--initial-cluster", members]
+            command = [self.program, "--name", f"e{place}", "--data-dir", f"{folder}/{place}", "--initial-cluster", members]
             command += ["--listen-client-urls", url, "--advertise-client-urls", url]
             command += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
             # Long measurements write more than the 2 GB after which it stops to write.
@@ -226,7 +191,7 @@ class Etcd(Loaded):
             node.wait()
 
 
-class Postgres(Cluster):
+class Postgres:
     """A primary whose commits wait for its disk and that of one of two standbys: the same durability, but nobody takes
     over when it fails."""
 
@@ -240,13 +205,6 @@ shared_buffers = 256MB
 wal_sender_timeout = 0
 wal_receiver_timeout = 0
 """
-    scripts = {
-        "put": f"""\\set k random(0, {KEYS - 1})
-insert into c values ('k' || :k, jsonb_build_object('v', repeat(chr(97 + :k % 26), {BYTES})))
-on conflict (id) do update set doc = excluded.doc;
-""",
-        "get": f"\\set k random(0, {KEYS - 1})\nselect doc from c where id = 'k' || :k;\n",
-    }
 
     @staticmethod
     def programs():
@@ -272,7 +230,7 @@ on conflict (id) do update set doc = excluded.doc;
 
     def start(self, folder):
         self.folder = folder
-        port = free_ports(3)
+        self.port = port = free_ports(3)
         self.where = ["-h", "127.0.0.1", "-p", str(port), "-U", "postgres"]
         os.mkdir(folder)
         if os.getuid() == 0:
@@ -288,10 +246,6 @@ on conflict (id) do update set doc = excluded.doc;
             self.run("pg_ctl", "-D", f"{folder}/{place}", "-w", "-l", f"{folder}/{place}.log", "-o", options, "start")
         self.sql("alter system set synchronous_standby_names = 'ANY 1 (s1, s2)'")
         self.sql("select pg_reload_conf()")
-        self.sql("create table c (id text primary key, doc jsonb not null)")
-        values = f"select 'k' || g, jsonb_build_object('v', repeat('x', {BYTES})) from generate_series(0, {KEYS - 1}) g"
-        self.sql(f"insert into c {values}")
-        self.sql("vacuum analyze c")
         self.wait_until_ready()
 
     @property
@@ -306,24 +260,6 @@ on conflict (id) do update set doc = excluded.doc;
     def wait_until_ready(self):
         states = "select sync_state from pg_stat_replication"
         wait_for("a quorum of PostgreSQL", lambda: self.sql(states) == ["quorum", "quorum"])
-
-    def measure(self, mode, consistency, clients, seconds):
-        """A row for each number of clients. Of local reads there are none: all are made where the writes are."""
-        if consistency == "local":
-            return []
-        script = f"{self.folder}/{mode}.sql"
-        with open(script, "w", encoding="utf-8") as file:
-            file.write(self.scripts[mode])
-        rows = []
-        for count in clients:
-            bench = [*self.where, "-n", "-M", "prepared", "-f", script, "-c", str(count), "-j", "1", "postgres"]
-            warm_up = self.run("pgbench", "-t", "50", *bench)
-            # The time that it is given runs while it connects; the rate that it tells is without that.
-            connecting = float(re.search(r"initial connection time = ([\d.]+)", warm_up)[1]) / 1000
-            told = self.run("pgbench", "-T", str(seconds + math.ceil(connecting)), *bench)
-            rate = float(re.search(r"tps = ([\d.]+)", told)[1])
-            rows.append({"operation": mode, "clients": count, "seconds": seconds, "opsPerSecond": rate, "errors": 0})
-        return rows
 
     def stop(self):
         if self.folder:

@@ -1,149 +1,129 @@
-//! The load of `jettra-shell bench`, on etcd by its gRPC door: the same closed loop, and the same JSON as a result.
+//! The load generator of `bench/run`. It runs on one thread, because it shares the machine with the nodes.
+//!
+//! # Layout
+//!
+//! - `workload`: the operations; `documents`: their data
+//! - `drivers`: a minimal client for each protocol
+//! - `prepare`: loads the data; `measure`: runs the closed loop
+//! - `relay`: a proxy that delays traffic between nodes
 
-// Not a copy: both loads are to count alike.
+// Shared with `jettra-shell bench`, so that both count in the same way.
 #[path = "../../jettra-shell/src/bench/closed_loop/mod.rs"]
 mod closed_loop;
+mod documents;
+mod drivers;
+mod measure;
+mod prepare;
+mod relay;
+mod workload;
 
+use std::net::SocketAddr;
+use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Parser, ValueEnum};
-use closed_loop::{Client, Mode, Plan, Row, measure};
-use etcd_client::{ConnectOptions, Error, GetOptions, Txn, TxnOp};
-use serde_json::json;
+use clap::{Args, Parser, ValueEnum};
+use serde_json::Value;
 
-/// Measure writes and reads of etcd under load; prints the result as JSON
+use drivers::{Driver, Etcd, Http, Mongo, Postgres};
+use workload::Workload;
+
+type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+/// The load generator of bench/run
 #[derive(Debug, Parser)]
 #[command(version)]
-struct Options {
-    /// Nodes to ask, separated by ','; the clients are dealt out to them in turn
-    #[arg(long, value_delimiter = ',', default_value = "http://localhost:2379")]
-    url: Vec<String>,
-
-    /// How many clients at once, each on a connection of its own; one measurement for each number
-    #[arg(long, value_delimiter = ',', default_value = "1,16,64", value_parser = clap::value_parser!(u16).range(1..=4096))]
-    clients: Vec<u16>,
-
-    /// How long each measurement lasts, in seconds
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=3600))]
-    seconds: u64,
-
-    /// How long the load runs before each measurement without being counted, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
-    warm_up: u64,
-
-    /// How large each value is, in bytes
-    #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
-    size: u32,
-
-    /// What the clients do [default: puts, then gets]
-    #[arg(long, value_enum)]
-    mode: Option<Mode>,
-
-    /// What gets promise
-    #[arg(long, value_enum, default_value = "linearizable")]
-    consistency: Consistency,
-
-    /// How many different keys there are
-    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    keys: u32,
+enum Command {
+    /// Create the documents and indexes that a workload needs
+    Prepare {
+        #[command(flatten)]
+        target: Target,
+        /// Fill the queue up to this many new jobs
+        #[arg(long, default_value_t = 10_000)]
+        jobs: u64,
+    },
+    /// Run a workload, check every reply, and print the result as JSON
+    Measure {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        load: measure::Load,
+    },
+    /// Send one MongoDB command to the admin database and print the reply as JSON
+    Admin {
+        address: SocketAddr,
+        /// The command as a JSON object
+        command: String,
+    },
+    /// Forward connections, with a delay in each direction
+    Relay {
+        listen: SocketAddr,
+        destination: SocketAddr,
+        /// The one-way delay in milliseconds
+        delay_ms: u64,
+    },
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Consistency {
-    /// The newest that was acknowledged when they began
-    Linearizable,
-    /// What the asked node has
-    Serializable,
+#[derive(Debug, Args)]
+struct Target {
+    protocol: Protocol,
+    workload: Workload,
+    /// The nodes as ip:port; connections are distributed among them in turn
+    #[arg(required = true)]
+    addresses: Vec<SocketAddr>,
 }
 
-/// One client, with a connection of its own.
-struct Connection {
-    etcd: etcd_client::Client,
-    /// What gets are asked with.
-    get: GetOptions,
-    /// etcd compresses nothing, so one value is as good as many.
-    value: Vec<u8>,
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Protocol {
+    Http,
+    Mongo,
+    Etcd,
+    Postgres,
 }
 
-impl Connection {
-    /// How long one request may take before it counts as an error.
-    const PATIENCE: Duration = Duration::from_secs(10);
-
-    async fn open(options: &Options, place: usize) -> Result<Connection, Error> {
-        let node = &options.url[place % options.url.len()];
-        let etcd =
-            etcd_client::Client::connect([node], Some(ConnectOptions::new().with_timeout(Self::PATIENCE))).await?;
-        let get = match options.consistency {
-            Consistency::Linearizable => GetOptions::new(),
-            Consistency::Serializable => GetOptions::new().with_serializable(),
-        };
-        Ok(Connection { etcd, get, value: vec![b'x'; options.size as usize] })
-    }
+/// What to do once the protocol is known.
+enum Action {
+    Prepare { jobs: u64 },
+    Measure(measure::Load),
 }
 
-impl Client for Connection {
-    async fn put(&mut self, number: u32) -> Result<(), String> {
-        let put = self.etcd.put(key(number), self.value.clone(), None).await;
-        put.map(drop).map_err(|error| error.to_string())
-    }
-
-    async fn get(&mut self, number: u32) -> Result<(), String> {
-        match self.etcd.get(key(number), Some(self.get.clone())).await {
-            Ok(answer) if answer.kvs().is_empty() => Err("the key is not there".into()),
-            Ok(_) => Ok(()),
-            Err(error) => Err(error.to_string()),
-        }
-    }
-}
-
-fn key(number: u32) -> String {
-    format!("k{number:07}")
-}
-
-// One thread, as in `jettra-shell bench`: the load is to take as little as it can from the nodes beside it.
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let options = Options::parse();
-    let consistency =
-        options.consistency.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
-    prepare(&options).await?;
-    let mut rows: Vec<Row> = Vec::new();
-    for mode in options.mode.map_or_else(|| vec![Mode::Put, Mode::Get], |mode| vec![mode]) {
-        let what = match mode {
-            Mode::Put => "puts".to_owned(),
-            Mode::Get => format!("{consistency} gets"),
-            Mode::Mixed => format!("puts and {consistency} gets"),
-        };
-        let plan = Plan { what, mode, keys: options.keys, warm_up: options.warm_up, seconds: options.seconds };
-        for &count in &options.clients {
-            let mut clients = Vec::new();
-            for place in 0..count.into() {
-                clients.push(Connection::open(&options, place).await?);
-            }
-            rows.extend(measure(&plan, clients).await?);
+async fn main() -> ExitCode {
+    match run(Command::parse()).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::FAILURE
         }
     }
-    let result = json!({
-        "urls": options.url,
-        "bytes": options.size,
-        "keys": options.keys,
-        "consistency": consistency,
-        "warmUpSeconds": options.warm_up,
-        "rows": rows.iter().map(Row::json).collect::<Vec<_>>(),
-    });
-    println!("{result}");
-    Ok(())
 }
 
-/// Saves every key once, so that gets find them.
-async fn prepare(options: &Options) -> Result<(), Error> {
-    /// What etcd takes in one transaction.
-    const MOST: u32 = 128;
-    let mut etcd = Connection::open(options, 0).await?;
-    for first in (0..options.keys).step_by(MOST as usize) {
-        let keys = first..options.keys.min(first + MOST);
-        let puts: Vec<_> = keys.map(|number| TxnOp::put(key(number), etcd.value.clone(), None)).collect();
-        etcd.etcd.txn(Txn::new().and_then(puts)).await?;
+async fn run(command: Command) -> Result<()> {
+    let (target, action) = match command {
+        Command::Prepare { target, jobs } => (target, Action::Prepare { jobs }),
+        Command::Measure { target, load } => (target, Action::Measure(load)),
+        Command::Admin { address, command } => {
+            let command: Value = serde_json::from_str(&command)?;
+            println!("{}", Mongo::connect(address).await?.admin(&command).await?);
+            return Ok(());
+        }
+        Command::Relay { listen, destination, delay_ms } => {
+            return relay::serve(listen, destination, Duration::from_millis(delay_ms)).await;
+        }
+    };
+    match target.protocol {
+        Protocol::Http => act::<Http>(&target, action).await,
+        Protocol::Mongo => act::<Mongo>(&target, action).await,
+        Protocol::Etcd => act::<Etcd>(&target, action).await,
+        Protocol::Postgres => act::<Postgres>(&target, action).await,
     }
-    Ok(())
+}
+
+async fn act<D: Driver>(target: &Target, action: Action) -> Result<()> {
+    match action {
+        Action::Prepare { jobs } => prepare::run(D::connect(target.addresses[0]).await?, target.workload, jobs).await,
+        Action::Measure(load) => {
+            println!("{}", measure::run::<D>(&target.addresses, target.workload, &load).await?);
+            Ok(())
+        }
+    }
 }

@@ -1,0 +1,51 @@
+"""The interface between `run` and a three-node cluster on loopback."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+
+import processes
+
+NODES = range(3)
+
+
+def address(port: int) -> str:
+    return f"127.0.0.1:{port}"
+
+
+class System(ABC):
+    name: str
+    version: str
+    protocols: tuple[str, ...]
+    # The measured round trip between nodes, if their traffic is delayed.
+    round_trip_ms: float | None = None
+
+    @abstractmethod
+    def start(self, folder: str) -> None:
+        """Creates `folder` and starts the nodes in it."""
+
+    @abstractmethod
+    def stop(self) -> None:
+        """Ends every process, also if `start` failed or the cluster is suspended."""
+
+    @abstractmethod
+    def pids(self) -> list[int]:
+        """Returns every process of every node."""
+
+    @abstractmethod
+    def leader(self) -> int:
+        """Waits until the cluster accepts writes, and returns the index of its leader."""
+
+    @abstractmethod
+    def port(self, node: int, protocol: str) -> int:
+        """Returns the port on which a node serves clients."""
+
+    def memory_mb(self) -> list[float]:
+        """Returns the resident memory of each node."""
+        return list(processes.rss(self.pids()).values())
+
+    def suspend(self) -> None:
+        processes.hold(self.pids())
+
+    def resume(self) -> None:
+        processes.let_go(self.pids())
