@@ -123,4 +123,11 @@ def against_baseline(rows: list[Row]) -> list[Row]:
 
 def loads(rows: list[Row]) -> list[Load]:
     """Returns the distinct loads, with the two sides of a row next to each other where possible."""
-    return list(dict.fromkeys(load for row in rows for load in (row.reference, row.ours) if load))
+    ordered: list[Load] = []
+    for row in rows:
+        sides = [row.reference, row.ours]
+        # Continue with the running system, because resuming another can take an election.
+        if ordered and ordered[-1].system == row.ours.system:
+            sides.reverse()
+        ordered += [load for load in sides if load and load not in ordered]
+    return ordered
