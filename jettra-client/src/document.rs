@@ -1,10 +1,11 @@
 //! Documents as the bytes they are.
 
 use std::borrow::Cow;
+use std::collections::HashMap;
 use std::fmt;
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
@@ -43,9 +44,28 @@ impl Document {
         Document { json, id, rev }
     }
 
-    /// The document's `_id`. Absent only where a query's `fields` left it out.
+    /// The document's `_id`, if it is a string and the query's `fields` included it.
     pub fn id(&self) -> Option<&str> {
         self.id.as_deref()
+    }
+
+    /// The text that identifies the document in a `bson` database, for calls that take an id. It is the JSON of `_id`,
+    /// except that a string has no quotes unless it would be JSON without them.
+    ///
+    /// ```
+    /// use jettra_client::Document;
+    ///
+    /// for (json, id) in [(r#"{"_id":"ada"}"#, "ada"), (r#"{"_id":5}"#, "5"), (r#"{"_id":"5"}"#, r#""5""#)] {
+    ///     assert_eq!(json.parse::<Document>()?.bson_id(), Some(id));
+    /// }
+    /// # Ok::<(), jettra_client::Error>(())
+    /// ```
+    pub fn bson_id(&self) -> Option<&str> {
+        let is_json = |text: &str| text.starts_with('{') || serde_json::from_str::<IgnoredAny>(text).is_ok();
+        self.id().filter(|id| !id.is_empty() && !is_json(id)).or_else(|| {
+            let fields: HashMap<String, &RawValue> = serde_json::from_str(self.json.get()).ok()?;
+            fields.get("_id").map(|id| id.get())
+        })
     }
 
     /// The revision of this state: the log index of the write that made it. Known where one

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use crate::wire::ErrorCode;
+use crate::wire::{BulkWriteResult, ErrorCode};
 
 /// The result of every call of the client.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -122,6 +122,13 @@ impl Error {
             | Error::AnswerTooLarge { written, .. } => *written,
             Error::Connect { .. } | Error::InvalidInput { .. } => false,
         }
+    }
+
+    /// If operations of a [bulk write](crate::Collection::bulk_write) failed, the effect of the others, which remain
+    /// applied.
+    pub fn partial_result(&self) -> Option<BulkWriteResult> {
+        let Error::Server { details, .. } = self else { return None };
+        serde_json::from_value(details.get("result")?.clone()).ok()
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Error {

@@ -37,6 +37,8 @@
 //! | Connect, authenticate, set timeouts | [`JettraClientBuilder`], [`Tls`] |
 //! | Read, write and query documents | [`Collection`], [`Find`] |
 //! | Write several documents atomically | [`JettraClient::write_batch`], [`JettraClient::transaction`] |
+//! | Change and return one document; mixed writes | [`Collection::find_one_and_update`], [`Collection::bulk_write`] |
+//! | Use MongoDB's types | [`Database::create_with_model`] |
 //! | Follow changes | [`Collection::watch`] |
 //! | Create indexes | [`IndexSpec`] |
 //! | Import and export files | [`ImportOptions`], [`ExportOptions`] |
@@ -121,7 +123,10 @@ pub mod tls_failure;
 mod transport;
 
 #[cfg(feature = "http")]
-pub use api::{BatchOperation, Change, Collection, CommandOutput, Database, Download, Find, Found, Transaction, Watch};
+pub use api::{
+    BatchOperation, BulkOperation, Change, Collection, CommandOutput, Database, Download, Find, FindAndModifyOptions,
+    Found, Transaction, Watch,
+};
 #[cfg(feature = "http")]
 pub use builder::JettraClientBuilder;
 #[cfg(feature = "http")]
@@ -143,4 +148,4 @@ pub use spec::{
 #[cfg(feature = "tls")]
 pub use tls::{Tls, TlsError};
 #[cfg(feature = "http")]
-pub use wire::ErrorCode;
+pub use wire::{ErrorCode, ValueModel};

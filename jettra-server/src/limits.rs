@@ -87,6 +87,13 @@ pub const LOGINS: usize = 10_000;
 /// How long a registration or a promotion is waited for before it goes on in the background.
 pub const JOIN: Duration = Duration::from_secs(30);
 
+/// Open cursors of one node, and likewise its open change streams.
+pub const CURSORS: usize = 1_000;
+/// A cursor that is not read for this long is closed.
+pub const CURSOR_IDLE: Duration = Duration::from_secs(10 * 60);
+/// Memory for the rows that all cursors of a node have read ahead.
+pub const CURSOR_BYTES: usize = 32 << 20;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -93,7 +93,7 @@ impl BatchOperation {
     }
 }
 
-fn serialize<T: Serialize>(document: &T) -> Result<Box<RawValue>> {
+pub(super) fn serialize<T: Serialize>(document: &T) -> Result<Box<RawValue>> {
     to_raw_value(document).map_err(|error| Error::invalid(format!("cannot serialize the document as JSON: {error}")))
 }
 

@@ -6,7 +6,9 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
 
+use super::command::CommandOutput;
 use super::find::{Find, is_everything};
 use super::transfer::Download;
 use super::watch::Watch;
@@ -256,6 +258,16 @@ impl<T> Collection<T> {
     /// Code `bad_request` for an invalid filter, order or field list.
     pub async fn export(&self, options: &ExportOptions) -> Result<Download> {
         self.client.export_with(self.place(), options, &self.read).await
+    }
+
+    /// Calls a mongosh method that writes. Each `?` in `arguments` stands for one of `params`.
+    pub(super) async fn write_with(
+        &self,
+        method: &str,
+        arguments: &str,
+        params: &[&RawValue],
+    ) -> Result<CommandOutput> {
+        self.client.method_with(self.place(), (method, arguments), params, &ReadOptions::new()).await
     }
 
     async fn write(&self, method: &str, arguments: &[&str]) -> Result<CommandAnswer> {

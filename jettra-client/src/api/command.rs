@@ -1,12 +1,14 @@
 //! Commands as text: SQL, JQL, or as typed in mongosh.
 
 use reqwest::Method;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
 
 use super::find::json as checked;
 use crate::client::{JettraClient, decode};
+use crate::document::DocumentBody;
 use crate::error::Result;
 use crate::options::ReadOptions;
 use crate::request::Request;
@@ -14,6 +16,13 @@ use crate::retry::Safety;
 use crate::wire::CommandAnswer;
 
 const COMMAND: &str = "/api/command";
+
+#[derive(Serialize)]
+struct Body<'a, P> {
+    command: &'a str,
+    #[serde(skip_serializing_if = "<[P]>::is_empty")]
+    params: &'a [P],
+}
 
 /// What a command answered: rows, one document, or what became of it.
 #[derive(Debug, Clone)]
@@ -85,6 +94,16 @@ impl JettraClient {
         params: &[Value],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
+        self.send_command(database, command, params, options).await
+    }
+
+    async fn send_command<P: Serialize>(
+        &self,
+        database: &str,
+        command: &str,
+        params: &[P],
+        options: &ReadOptions,
+    ) -> Result<CommandOutput> {
         let written = !only_reads(command);
         let request = if written {
             let mut request = Request::write(Method::POST, COMMAND);
@@ -93,18 +112,15 @@ impl JettraClient {
         } else {
             Request::post(COMMAND, Safety::Read).reading(options)
         };
-        let mut body = json!({"command": command});
-        if !params.is_empty() {
-            body["params"] = params.into();
-        }
-        let json = self.call_json(request.param("db", database).json(&body).at_length()).await?;
+        let body = DocumentBody::of(&Body { command, params })?.into_bytes();
+        let json = self.call_json(request.param("db", database).bytes(body).at_length()).await?;
         Ok(CommandOutput { json, written })
     }
 
     /// Calls a method of a collection as mongosh would. Its arguments are JSON.
     pub(super) async fn method(
         &self,
-        (database, collection): (&str, &str),
+        place: (&str, &str),
         method: &str,
         arguments: &[&str],
         options: &ReadOptions,
@@ -112,10 +128,21 @@ impl JettraClient {
         let checked =
             arguments.iter().map(|argument| Ok(checked(&format!("an argument of {method}"), argument)?.get()));
         let arguments = checked.collect::<Result<Vec<&str>>>()?.join(", ");
+        self.method_with(place, (method, &arguments), &[], options).await
+    }
+
+    /// Calls a method whose arguments are mongosh text, in which each `?` stands for one of `params`.
+    pub(super) async fn method_with(
+        &self,
+        (database, collection): (&str, &str),
+        (method, arguments): (&str, &str),
+        params: &[&RawValue],
+        options: &ReadOptions,
+    ) -> Result<CommandOutput> {
         // A name with other characters than those of a word stands in quotes.
         let is_word = collection.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         let place = if is_word { format!(".{collection}") } else { format!("[{}]", Value::from(collection)) };
-        self.command_with(database, &format!("db{place}.{method}({arguments})"), &[], options).await
+        self.send_command(database, &format!("db{place}.{method}({arguments})"), params, options).await
     }
 }
 

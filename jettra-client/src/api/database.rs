@@ -1,11 +1,16 @@
 //! The handle of one database.
 
+use reqwest::Method;
+use serde_json::json;
+
 use super::collection::Collection;
 use super::command::CommandOutput;
 use super::watch::Watch;
 use crate::client::JettraClient;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::options::{ReadOptions, WatchOptions};
+use crate::request::Request;
+use crate::wire::ValueModel;
 
 /// A database, from [`JettraClient::database`]. The handle is cheap to clone.
 ///
@@ -68,6 +73,46 @@ impl Database {
     /// Code `invalid_name` for an invalid or reserved name; `forbidden` unless the user is an administrator.
     pub async fn create(&self) -> Result<()> {
         self.client.create_database(&self.name).await
+    }
+
+    /// Creates the database with a value model, unless it exists with that model.
+    ///
+    /// # Errors
+    /// Code `conflict` if it exists with another model; [`Error::Decode`] if the server is too old to know value models
+    /// and has created a `json` database. Otherwise as [`create`](Self::create).
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> jettra_client::Result<()> {
+    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
+    /// # let client = node.client();
+    /// use jettra_client::ValueModel;
+    ///
+    /// let shop = client.database("shop");
+    /// assert_eq!(shop.model().await?, None);
+    /// shop.create_with_model(ValueModel::Bson).await?;
+    /// assert_eq!(shop.model().await?, Some(ValueModel::Bson));
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn create_with_model(&self, model: ValueModel) -> Result<()> {
+        let body = json!({"name": self.name, "model": model});
+        self.client.call(Request::write(Method::POST, "/api/dbs").json(&body)).await?;
+        // An older server ignores the field.
+        if model != ValueModel::Json && self.model().await? == Some(ValueModel::Json) {
+            let message = format!("database {} has the value model json instead of {}", self.name, model.as_str());
+            return Err(Error::Decode { call: "POST /api/dbs".to_owned(), message, written: true });
+        }
+        Ok(())
+    }
+
+    /// Returns the value model, or `None` if the database does not exist or the user may not access it.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn model(&self) -> Result<Option<ValueModel>> {
+        let databases = self.client.list_database_details().await?;
+        Ok(databases.into_iter().find(|database| database.name == self.name).map(|database| database.model))
     }
 
     /// Drops the database with all its collections, if it exists.

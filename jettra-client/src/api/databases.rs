@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::{Request, segment};
-use crate::wire::DatabaseInfo;
+use crate::wire::{DatabaseDetails, DatabaseInfo};
 
 impl JettraClient {
     /// The databases that the user may use, by name.
@@ -25,6 +25,14 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn list_databases(&self) -> Result<Vec<DatabaseInfo>> {
+        self.call_json(Request::read("/api/dbs")).await
+    }
+
+    /// Lists the same databases as [`list_databases`](JettraClient::list_databases), each with its value model.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn list_database_details(&self) -> Result<Vec<DatabaseDetails>> {
         self.call_json(Request::read("/api/dbs")).await
     }
 

@@ -64,7 +64,10 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
             }
         }
         "/api/dbs" => {
-            let entry = |(name, engine)| json!({"name": name, "engine": engine});
+            let entry = |(name, engine): (&String, &String)| match store.bson.contains(name) {
+                true => json!({"name": name, "engine": engine, "model": "bson"}),
+                false => json!({"name": name, "engine": engine}),
+            };
             Reply::json(&store.engines.iter().map(entry).collect())
         }
         "/api/tokens" => {
@@ -173,10 +176,7 @@ fn write_catalog(store: &mut Store, call: &Call) -> Reply {
     let renamed = |done: bool, what: &str| if done { Reply::status("renamed") } else { Reply::not_found(what) };
     let database = call.field("database");
     match (call.method.as_str(), call.path.as_str()) {
-        ("POST", "/api/dbs") => {
-            store.create_database(&call.field("name"), "JettraBasicStore");
-            Reply::status("created")
-        }
+        ("POST", "/api/dbs") => create_database(store, &call.field("name"), &call.field("model")),
         ("DELETE", "/api/dbs") => {
             store.delete_database(call.param("name"));
             Reply::status("deleted")
@@ -198,6 +198,16 @@ fn write_catalog(store: &mut Store, call: &Call) -> Reply {
         }
         _ => Reply::error(ErrorCode::Unsupported, "there is no such route"),
     }
+}
+
+fn create_database(store: &mut Store, name: &str, model: &str) -> Reply {
+    let is_bson = model == "bson";
+    if !model.is_empty() && store.engines.contains_key(name) && store.bson.contains(name) != is_bson {
+        return Reply::error(ErrorCode::Conflict, "the database exists with another value model");
+    }
+    store.create_database(name, "JettraBasicStore");
+    store.bson.extend(is_bson.then(|| name.to_owned()));
+    Reply::status("created")
 }
 
 fn bulk(store: &mut Store, call: &Call) -> Reply {

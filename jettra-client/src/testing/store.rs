@@ -52,6 +52,8 @@ pub(super) struct Store {
     pub(super) leader: String,
     pub(super) members: Vec<Member>,
     pub(super) engines: BTreeMap<String, String>,
+    /// The databases that were created as `bson`. They are only listed as such.
+    pub(super) bson: HashSet<String>,
     pub(super) login_required: bool,
     pub(super) tokens: HashSet<String>,
     pub(super) password: String,
@@ -72,6 +74,7 @@ impl Store {
             leader: "node1".into(),
             members: urls.into_iter().enumerate().map(member).collect(),
             engines: BTreeMap::new(),
+            bson: HashSet::new(),
             login_required: false,
             tokens: HashSet::new(),
             password: "password".into(),
@@ -124,12 +127,16 @@ impl Store {
 
     pub(super) fn delete_database(&mut self, name: &str) {
         self.engines.remove(name);
+        self.bson.remove(name);
         self.collections.remove(name);
     }
 
     pub(super) fn rename_database(&mut self, old: &str, new: &str) -> bool {
         let Some(engine) = self.engines.remove(old) else { return false };
         self.engines.insert(new.to_owned(), engine);
+        if self.bson.remove(old) {
+            self.bson.insert(new.to_owned());
+        }
         let collections = self.collections.remove(old).unwrap_or_default();
         self.collections.insert(new.to_owned(), collections);
         true

@@ -5,6 +5,7 @@
 
 mod backup;
 mod cluster;
+mod database;
 mod doctor;
 mod error;
 mod events;
@@ -21,12 +22,13 @@ pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,
     Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,
 };
+pub use database::{DatabaseDetails, ValueModel};
 pub use doctor::{Diagnosis, Finding};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
 pub use import::{ImportError, Imported};
 pub use index::{IndexReport, IndexState, IndexView, TtlReport};
-pub use query::{Candidate, CommandAnswer, Explanation};
+pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation};
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
 pub use user::{UserInfo, WhoAmI};

@@ -1,5 +1,7 @@
 //! What is told of queries and commands beside documents.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -60,6 +62,30 @@ pub struct CommandAnswer {
     /// The revision (log index) of the write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rev: Option<u64>,
+}
+
+/// The effect of a bulk write.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BulkWriteResult {
+    /// The number of documents that `insertOne` operations inserted.
+    pub inserted_count: u64,
+    /// The number of documents that updates and replacements matched.
+    pub matched_count: u64,
+    /// The number of matched documents that changed.
+    pub modified_count: u64,
+    /// The number of deleted documents.
+    pub deleted_count: u64,
+    /// The number of documents that upserts inserted.
+    pub upserted_count: u64,
+    /// The id of each inserted document, by the position of its operation.
+    #[cfg_attr(feature = "schemars", schemars(with = "BTreeMap<String, String>"))]
+    pub inserted_ids: BTreeMap<usize, String>,
+    /// The id of each upserted document, by the position of its operation.
+    #[cfg_attr(feature = "schemars", schemars(with = "BTreeMap<String, String>"))]
+    pub upserted_ids: BTreeMap<usize, String>,
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //!
 //! - `origin`: is it the user that this node runs as; `page`: is it a browser that was led here
 //! - `password`: Argon2id, and the memory of what was right
+//! - [`scram`], `scram_login`: the logins of MongoDB's clients
 //! - `attempts`: how fast passwords may be guessed
 //! - `users`: who there is, and which databases they may use
 //! - `token`: what login gives; `logins`: who has one
@@ -14,11 +15,14 @@ mod often;
 mod origin;
 mod page;
 mod password;
+pub mod scram;
+mod scram_login;
 mod token;
 mod users;
 
 pub use origin::{FarEnd, Origin};
 pub use page::{check_host, check_one_host, check_page, host_of};
+pub use scram_login::{ScramExchange, ScramLogin};
 pub use users::UserChange;
 
 pub use crate::state::UserRole as Role;
@@ -360,6 +364,10 @@ impl Auth {
             self.logins.note(&principal.name)?;
             self.keep_login(&state, &principal.name, record).await?;
         }
+        // In protected mode the password was not necessarily checked.
+        if let Some(user) = user.filter(|user| user.rev == principal.rev && principal.name == name) {
+            self.store_verifier(name, password, user.password_hash).await;
+        }
         Ok(LoginAnswer {
             token: format!("Bearer {token}"),
             role: principal.role.as_str().to_owned(),
@@ -444,7 +452,8 @@ impl Auth {
             None if name == ADMIN => (Role::Admin, vec!["*".to_owned()], None),
             None => return Err(Error::not_found(format!("there is no user {name:?}"))),
         };
-        let user = NewUser { name: name.to_owned(), role, password_hash: hash(new).await?, databases };
+        let password_hash = hash(new).await?;
+        let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
         // Who was changed or removed meanwhile stays so.
         let expected = rev.filter(|_| state.feature_level() >= crate::feature::USERS);
         let op = Op::SetUser { user, only_if_no_admin: protected, expected };
@@ -452,6 +461,7 @@ impl Auth {
         done.outcome.into_result()?;
         // Whoever asked this node next would be checked against what it knows.
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
+        self.store_verifier(name, new, password_hash).await;
         Ok(())
     }
 

@@ -65,6 +65,11 @@ impl Origin {
         Origin { address: far.far.ip().to_canonical(), is_passed_on, misnamed: None, far: Some(far.clone()) }
     }
 
+    /// The origin of a connection whose protocol has no headers.
+    pub fn direct(far: FarEnd) -> Self {
+        Origin { address: far.far.ip().to_canonical(), is_passed_on: false, misnamed: None, far: Some(Arc::new(far)) }
+    }
+
     /// The same where a proxy that is believed has written down for whom it asks: wrong passwords are that one's then.
     #[must_use]
     pub fn through(mut self, proxies: &[IpAddr], headers: &HeaderMap) -> Self {

@@ -223,6 +223,18 @@ impl Verifier {
         Err(self.refuse(from))
     }
 
+    /// Runs another check of a password under the same limits on guessing.
+    ///
+    /// # Errors
+    /// `unauthorized` if `check` gives nothing, or `busy` after too many wrong passwords.
+    pub fn throttled<T>(&self, name: &str, address: IpAddr, check: impl FnOnce() -> Option<T>) -> Result<T> {
+        let from = Network::of(address);
+        self.attempt(name, from)?;
+        let proved = check().ok_or_else(|| self.refuse(from))?;
+        self.attempts.give_back(name, from);
+        Ok(proved)
+    }
+
     fn attempt(&self, name: &str, from: Network) -> Result<()> {
         let Err(wait) = self.attempts.take(name, from) else { return Ok(()) };
         count("slowed");

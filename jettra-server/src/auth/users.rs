@@ -78,9 +78,12 @@ impl Auth {
                  password with POST /api/change-password"
             )));
         }
-        let user = NewUser { name: name.to_owned(), role, password_hash: hash(&secret).await?, databases };
+        let password_hash = hash(&secret).await?;
+        let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
         let set = Op::SetUser { user, only_if_no_admin: false, expected: Some(0) };
-        self.run(asked, set).await
+        self.run(asked, set).await?;
+        self.store_verifier(name, &secret, password_hash).await;
+        Ok(())
     }
 
     /// Changes a user. Tokens and streams of before end.
@@ -92,15 +95,19 @@ impl Auth {
         let role = change.role.as_deref().map_or(Ok(role), role_of)?;
         let databases = change.databases.unwrap_or(databases);
         check_databases(&databases)?;
-        let password_hash = match change.password {
+        let password_hash = match &change.password {
             Some(secret) => {
-                password::check_fitness("password", &secret)?;
-                hash(&secret).await?
+                password::check_fitness("password", secret)?;
+                hash(secret).await?
             }
             None => password_hash,
         };
-        let user = NewUser { name: name.to_owned(), role, password_hash, databases };
-        self.run(asked, Op::SetUser { user, only_if_no_admin: false, expected: Some(rev) }).await
+        let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
+        self.run(asked, Op::SetUser { user, only_if_no_admin: false, expected: Some(rev) }).await?;
+        if let Some(secret) = &change.password {
+            self.store_verifier(name, secret, password_hash).await;
+        }
+        Ok(())
     }
 
     /// Removes a user.

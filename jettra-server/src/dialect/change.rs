@@ -33,6 +33,15 @@ pub enum Editor<'a> {
 }
 
 impl Change {
+    /// The update and its array filters as JSON, unless the change computes values with expressions.
+    pub fn as_operators(&self) -> Option<(&[u8], &[u8])> {
+        match self {
+            Change::Operators(json) | Change::Replacement(json) => Some((json, b"[]")),
+            Change::Filtered { operators, array_filters } => Some((operators, array_filters)),
+            Change::Assignments(_) | Change::Pipeline(_) => None,
+        }
+    }
+
     /// Parses the change.
     ///
     /// # Errors

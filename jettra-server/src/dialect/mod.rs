@@ -27,7 +27,7 @@ mod text;
 use serde_json::value::RawValue;
 
 pub use change::Change;
-pub use statement::{Condition, Index, IndexChoice, Returning, Statement};
+pub use statement::{BulkOperation, Find, Index, IndexChoice, Modification, Returning, Statement};
 
 use crate::document::json;
 use crate::error::{Error, Result};

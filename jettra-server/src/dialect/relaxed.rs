@@ -1,14 +1,14 @@
 //! JSON as people type it into a Mongo shell: names without quotes, both kinds of quotes, commas at the end, comments,
 //! `ISODate("…")`, `/regex/i`, and parameters. What comes out is strict, checked and compact.
 
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU32, Ordering};
-
 use super::parameters::Dollars;
 use super::scalar::number;
 use super::text::Reader;
 use crate::document::date_literal;
+use crate::document::extended::Typed;
+use crate::document::extended::id::new_object_id;
 use crate::document::json::{self, push_string};
+use crate::document::model::is_bson;
 use crate::document::value::{self, Kind};
 use crate::error::Result;
 
@@ -35,6 +35,8 @@ pub(super) enum Position {
     Query,
     /// An object of update operators, which decide for their operands.
     Update,
+    /// The operations of `bulkWrite`, whose arguments have names.
+    Bulk,
 }
 
 impl Position {
@@ -43,6 +45,9 @@ impl Position {
         match (self, name) {
             (Position::Update, "$pull" | "$pullAll" | "$addToSet" | "$min" | "$max") => Position::Query,
             (Position::Update, _) | (Position::Query, "$literal") => Position::Document,
+            (Position::Bulk, "document" | "replacement") => Position::Document,
+            (Position::Bulk, "update") => Position::Update,
+            (Position::Bulk, "filter" | "arrayFilters") => Position::Query,
             (position, _) => position,
         }
     }
@@ -67,6 +72,13 @@ fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates)
     }
     match reader.peek() {
         Some('{') => write_object(reader, out, depth, dates),
+        // In place of update operators, a list is a pipeline.
+        Some('[') if dates.position == Position::Update => {
+            let around = std::mem::replace(&mut reader.dollars, Dollars::Paths);
+            write_array(reader, out, depth, Dates { position: Position::Query, ..dates })?;
+            reader.dollars = around;
+            Ok(())
+        }
         Some('[') => write_array(reader, out, depth, dates),
         Some('"' | '\'') => {
             let (place, text) = (reader.place(), reader.quoted()?);
@@ -111,6 +123,7 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates:
         reader.dollars = match &*name {
             "$expr" if around != Dollars::Plain => Dollars::Paths,
             "$match" if around == Dollars::Paths => Dollars::Operators,
+            "document" | "replacement" if dates.position == Position::Bulk => Dollars::Plain,
             "$literal" if around == Dollars::Paths => Dollars::Plain,
             _ => around,
         };
@@ -169,6 +182,7 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
     }
     let wants_number = match word {
         "ISODate" | "Date" | "ObjectId" => false,
+        "UUID" if is_bson() => false,
         "NumberLong" | "NumberInt" | "NumberDecimal" => true,
         _ => {
             return Err(place.error(format!(
@@ -187,7 +201,10 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
         return write_date(&inside, out, dates).map_err(|message| place.error(message));
     }
     if word == "ObjectId" && inside.is_empty() {
-        push_string(out, &new_object_id(dates.now_ms));
+        push_string(&mut inside, &new_object_id(dates.now_ms).to_hex());
+    }
+    if is_bson() {
+        write_wrapped(word, &inside, out);
         return Ok(());
     }
     match (value::kind(&inside), wants_number) {
@@ -204,19 +221,24 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
     Ok(())
 }
 
-/// An id in MongoDB's layout, as hex: four bytes of seconds, five that are random for this process, and a counter.
-fn new_object_id(now_ms: u64) -> String {
-    static PROCESS: LazyLock<String> = LazyLock::new(crate::sys::random::hex::<5>);
-    static COUNTER: AtomicU32 = AtomicU32::new(0);
-    let count = COUNTER.fetch_add(1, Ordering::Relaxed) & 0xff_ffff;
-    format!("{:08x}{}{count:06x}", (now_ms / 1_000) & 0xffff_ffff, *PROCESS)
+/// Writes the value of a constructor in a `bson` database. Compaction validates it.
+fn write_wrapped(constructor: &str, argument: &[u8], out: &mut Vec<u8>) {
+    let key = match constructor {
+        "NumberLong" => "$numberLong",
+        "NumberInt" => "$numberInt",
+        "NumberDecimal" => "$numberDecimal",
+        "UUID" => "$uuid",
+        _ => "$oid",
+    };
+    let quote = if argument.starts_with(b"\"") { "" } else { "\"" };
+    out.extend(format!("{{\"{key}\":{quote}{}{quote}}}", String::from_utf8_lossy(argument)).bytes());
 }
 
 /// Writes the date for the argument of a constructor, which is empty for the current time.
 fn write_date(argument: &[u8], out: &mut Vec<u8>, dates: Dates) -> Result<(), String> {
     let now = dates.now_ms.to_string();
     let date = date_literal::parse(if argument.is_empty() { now.as_bytes() } else { argument })?.to_json();
-    if dates.position == Position::Query {
+    if dates.position == Position::Query && !is_bson() {
         out.extend([CONSTRUCTED_DATE, date.as_slice(), b"}"].concat());
     } else {
         out.extend(date);
@@ -238,6 +260,10 @@ fn write_regex(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
         return Err(
             place.error(format!("the flag {other} of a regular expression is not supported; use i, m, s and x"))
         );
+    }
+    if is_bson() {
+        Typed::Regex { pattern: text.into(), options: flags.into() }.write(out);
+        return Ok(());
     }
     out.extend_from_slice(b"{\"$regex\":");
     push_string(out, &text);

@@ -6,6 +6,7 @@ use super::ambiguity::{Ambiguity, Exists};
 use super::change::Change;
 use super::scalar::{Scalar, superset};
 use super::select::{Output, Select, Subqueries};
+use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
 use crate::document::names::CollectionName;
@@ -14,6 +15,7 @@ use crate::document::projection::QueryProjection;
 use crate::document::sort::Sort;
 use crate::error::Result;
 use crate::query::{Budget, Collections};
+use crate::state::Image;
 
 /// A command, checked as far as it can be without the documents. JSON in it is compact and checked.
 #[derive(Debug, Clone)]
@@ -68,6 +70,20 @@ pub enum Statement {
         condition: Condition,
         is_many: bool,
     },
+    /// Changes or deletes one document, and returns one version of it.
+    FindAndModify {
+        collection: CollectionName,
+        modification: Box<Modification>,
+        image: Image,
+        fields: QueryProjection,
+    },
+    /// Writes that are applied one after the other, each atomically.
+    Bulk {
+        collection: CollectionName,
+        operations: Vec<BulkOperation>,
+        /// Whether the first error ends the statement.
+        is_ordered: bool,
+    },
     CreateIndex {
         collection: CollectionName,
         index: Index,
@@ -103,6 +119,8 @@ impl Statement {
             Statement::Insert { .. }
             | Statement::Replace { .. }
             | Statement::Returning(..)
+            | Statement::FindAndModify { .. }
+            | Statement::Bulk { .. }
             | Statement::CreateIndexes { .. }
             | Statement::Update { .. }
             | Statement::Delete { .. }
@@ -127,6 +145,26 @@ pub struct Find {
     pub is_one: bool,
     /// The answer is the plan.
     pub is_explained: bool,
+}
+
+/// An update, replacement, upsert or delete.
+#[derive(Debug, Clone)]
+pub struct Modification {
+    pub condition: Condition,
+    /// `None` deletes the documents.
+    pub change: Option<Change>,
+    pub is_many: bool,
+    pub is_upsert: bool,
+    /// Decides which document is the first.
+    pub sort: Sort,
+}
+
+/// One operation of a bulk write.
+#[derive(Debug, Clone)]
+pub enum BulkOperation {
+    /// A document as JSON.
+    Insert(Bytes),
+    Modify(Box<Modification>),
 }
 
 /// Which documents are meant.
@@ -171,6 +209,11 @@ impl Condition {
     /// for the new document.
     pub fn filter(&self) -> &Filter {
         &self.filter
+    }
+
+    /// Whether the filter alone decides which documents are meant.
+    pub fn is_plain(&self) -> bool {
+        self.exact.is_none() && self.ambiguities.is_empty()
     }
 
     /// Whether a document that passes the filter is meant.
@@ -249,6 +292,7 @@ impl Index {
             filter: self.filter.clone(),
             expire_after: self.expire_after_seconds,
             sequential: false,
+            model: ValueModel::current(),
         };
         // One place knows what an index can be.
         IndexDefinition::asked(&definition.to_json())

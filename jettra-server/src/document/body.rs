@@ -5,7 +5,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
+use super::compose::ObjectWriter;
+use super::extended;
 use super::json::{Fields, push_string, unquote};
+use super::model::is_bson;
 use super::names::shown;
 use super::{DocumentId, json};
 use crate::error::{Error, Result};
@@ -58,7 +61,10 @@ impl Document {
     /// `bad_request` for an `_id` that can be none: absent, null and `""` ask for another one.
     pub fn with_own_id(self, fresh: impl FnOnce() -> Result<DocumentId>) -> Result<IdentifiedDocument> {
         if let Some(id) = self.own_id()? {
-            return Ok(IdentifiedDocument { id, json: self.json });
+            return Ok(self.identified(id));
+        }
+        if is_bson() {
+            return self.with_id(fresh()?);
         }
         let plain = self.text(&self.plain_id_value).and_then(|id| DocumentId::parse(&id).ok());
         let id = plain.map_or_else(fresh, Ok)?;
@@ -67,13 +73,13 @@ impl Document {
 
     /// Whether its `_id` is a number.
     pub fn has_numeric_id(&self) -> bool {
-        self.id_value.as_ref().is_some_and(|value| matches!(self.json[value.start], b'-' | b'0'..=b'9'))
+        !is_bson() && self.id_value.as_ref().is_some_and(|value| matches!(self.json[value.start], b'-' | b'0'..=b'9'))
     }
 
     /// As [`Document::with_own_id`], for a document of a file. Other databases have numbers as ids: they become text, as they are written.
     pub fn with_imported_id(self, fresh: impl FnOnce() -> Result<DocumentId>) -> Result<IdentifiedDocument> {
         match self.id_value.clone().map(|place| &self.json[place]) {
-            Some(number @ [b'-' | b'0'..=b'9', ..]) => {
+            Some(number @ [b'-' | b'0'..=b'9', ..]) if !is_bson() => {
                 let id = DocumentId::parse(&String::from_utf8_lossy(number))?;
                 Ok(self.stored_as(id))
             }
@@ -84,13 +90,35 @@ impl Document {
     /// Under `id`; `bad_request` where its `_id` is another one.
     pub fn with_id(self, id: DocumentId) -> Result<IdentifiedDocument> {
         match self.own_id()? {
-            Some(own) if own == id => Ok(IdentifiedDocument { id, json: self.json }),
+            Some(own) if own == id => Ok(self.identified(id)),
             Some(own) => Err(Error::bad_request(format!(
                 "the document's _id is {}, but the request specifies {}; omit one of them",
                 shown(own.as_str()),
                 shown(id.as_str())
             ))),
+            None if is_bson() => {
+                let missing = || Error::bad_request("an id of this type must be repeated in the document's _id");
+                let value = extended::id::value_of(id.as_str()).ok_or_else(missing)?;
+                Ok(IdentifiedDocument { id, json: with_id_first(&value, &self.json).into() })
+            }
             None => Ok(self.stored_as(id)),
+        }
+    }
+
+    /// Under the id that a client names by `text`. In a `bson` database, a missing `_id` gets the exact type of the text.
+    pub(crate) fn with_client_id(self, text: &str) -> Result<IdentifiedDocument> {
+        let id = DocumentId::of_text(text)?;
+        if is_bson() && self.id_value.is_none() {
+            return Ok(IdentifiedDocument { id, json: with_id_first(&extended::id::parse(text)?, &self.json).into() });
+        }
+        self.with_id(id)
+    }
+
+    /// The document under its own id. A `bson` database stores `_id` first.
+    fn identified(self, id: DocumentId) -> IdentifiedDocument {
+        match self.id_value.filter(|_| is_bson() && !self.json.starts_with(br#"{"_id":"#)) {
+            Some(value) => IdentifiedDocument { id, json: with_id_first(&self.json[value], &self.json).into() },
+            None => IdentifiedDocument { id, json: self.json },
         }
     }
 
@@ -98,6 +126,9 @@ impl Document {
     fn own_id(&self) -> Result<Option<DocumentId>> {
         let Some(place) = &self.id_value else { return Ok(None) };
         let value = &self.json[place.clone()];
+        if is_bson() {
+            return DocumentId::of_value(value).map(Some);
+        }
         match unquote(value) {
             Some(text) if text.is_empty() => Ok(None),
             Some(text) => DocumentId::parse(&text).map(Some),
@@ -133,6 +164,20 @@ impl Document {
         }
         IdentifiedDocument { id, json: json.into() }
     }
+}
+
+/// The object with this `_id` as its first field.
+pub(super) fn with_id_first(id: &[u8], object: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(object.len() + id.len() + 8);
+    let mut writer = ObjectWriter::new(&mut out);
+    writer.key("_id").extend_from_slice(id);
+    for field in
+        Fields::of_object(object).into_iter().flatten().map_while(Result::ok).filter(|field| !field.is_called("_id"))
+    {
+        writer.raw_key(field.raw_key()).extend_from_slice(field.value);
+    }
+    writer.end();
+    out
 }
 
 /// Checks that `body` is one JSON object; compact, and the same memory where it was compact before.

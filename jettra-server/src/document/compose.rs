@@ -100,6 +100,7 @@ impl MergedObject {
     /// # Errors
     /// `too_large`.
     pub fn set(&mut self, name: &str, value: &[u8]) -> Result<()> {
+        super::extended::check_name(name)?;
         self.length += value.len();
         match self.positions.get(name).and_then(|position| self.members.get_mut(*position)) {
             Some((_, old)) => self.length -= std::mem::replace(old, value.into()).len(),

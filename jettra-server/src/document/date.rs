@@ -2,6 +2,8 @@
 //!
 //! From days to dates and back as in Howard Hinnant's "chrono-Compatible Low-Level Date Algorithms".
 
+use super::extended::Typed;
+use super::model::is_bson;
 use std::fmt;
 
 pub(crate) const SECOND: i64 = 1_000;
@@ -90,7 +92,7 @@ impl Moment {
 
     /// The canonical form as a JSON string.
     pub fn to_json(self) -> Vec<u8> {
-        format!("\"{self}\"").into_bytes()
+        if is_bson() { Typed::Date(self.ms).to_json() } else { format!("\"{self}\"").into_bytes() }
     }
 
     /// Milliseconds since the start of 1970.

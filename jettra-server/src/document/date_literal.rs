@@ -7,6 +7,8 @@ use std::convert::Infallible;
 
 use super::compose::{ArrayWriter, ObjectWriter};
 use super::date::Moment;
+use super::extended::Typed;
+use super::model::is_bson;
 use super::number::Number;
 use super::place::quoted;
 use super::value::{self, Kind};
@@ -63,8 +65,11 @@ pub(crate) fn canonical(json: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The instant of a stored value; `None` unless it is a date string.
+/// The instant of a stored value; `None` unless it is a date string, or a date in a `bson` database.
 pub(crate) fn instant(json: &[u8]) -> Option<Moment> {
+    if is_bson() {
+        return if let Some(Typed::Date(ms)) = Typed::parse(json) { Moment::of_ms(ms) } else { None };
+    }
     (value::kind(json) == Kind::String).then(|| Moment::parse_stored(&value::text(json))).flatten()
 }
 

@@ -2,6 +2,8 @@
 
 use super::date::Moment;
 use super::decimal::{Decimal, Rounding};
+use super::extended::Typed;
+use super::model::is_bson;
 use super::value::{self, Kind};
 use crate::feature;
 
@@ -11,6 +13,9 @@ const MIN_PLAUSIBLE_MS: i64 = 315_532_800_000;
 
 /// The time that a value represents at feature level `level`, in milliseconds since 1970.
 pub(super) fn date_ms(value: &[u8], level: u64) -> Option<i64> {
+    if is_bson() {
+        return if let Some(Typed::Date(ms)) = Typed::parse(value) { Some(ms) } else { None };
+    }
     match value::kind(value) {
         Kind::Number => {
             let ms = Decimal::of(value).ok()?.rounded(0, Rounding::Down).to_i64()?;

@@ -1,9 +1,11 @@
 //! What an index is: which documents it has, and under which keys.
 
+use super::compose::ObjectWriter;
 use super::expiry::date_ms;
 use super::filter::Filter;
 use super::index_key::{self, Missing};
 use super::json::push_string;
+use super::model::ValueModel;
 use super::names::shown;
 use super::path::Path;
 use super::sort::{MOST, Sort, SortPart};
@@ -13,7 +15,8 @@ use crate::error::{Error, Result};
 /// The name of the index that every collection has, by `_id`.
 pub const PRIMARY: &str = "_id";
 /// What a definition may say, and where its index goes.
-const MEMBERS: [&str; 12] = [
+const MEMBERS: [&str; 13] = [
+    "model",
     "keys",
     "field",
     "name",
@@ -47,6 +50,8 @@ pub struct IndexDefinition {
     pub expire_after: Option<u64>,
     /// Kept and reported for old clients, without effect.
     pub sequential: bool,
+    /// The value model of its database, which decides how its keys are encoded.
+    pub model: ValueModel,
 }
 
 impl IndexDefinition {
@@ -102,6 +107,9 @@ impl IndexDefinition {
     }
 
     fn read(json: &[u8]) -> Result<IndexDefinition> {
+        let model = value::member(json, "model").map(|name| ValueModel::parse(&value::text(name))).transpose()?;
+        let model = model.unwrap_or_else(ValueModel::current);
+        let _model = model.enter();
         if let Some((unknown, _)) = value::members(json).find(|(name, _)| !MEMBERS.contains(&&**name)) {
             let nearest = jettra_client::nearest(&unknown, MEMBERS.into_iter());
             let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
@@ -157,7 +165,7 @@ impl IndexDefinition {
         };
         check_name(&name)?;
         let (unique, sparse, sequential) = (flag("unique")?, flag("sparse")?, flag("sequential")?);
-        Ok(IndexDefinition { name, keys, unique, sparse, filter, expire_after, sequential })
+        Ok(IndexDefinition { name, keys, unique, sparse, filter, expire_after, sequential, model })
     }
 
     /// The name of an index on these paths that was given none.
@@ -175,6 +183,7 @@ impl IndexDefinition {
     /// # Errors
     /// `bad_request` where the document cannot be in it: see [`index_key::of`].
     pub(crate) fn keys_of(&self, document: &[u8]) -> Result<Vec<Vec<u8>>> {
+        let _model = self.model.enter();
         if let Some(filter) = &self.filter
             && !filter.matches(document)?
         {
@@ -190,6 +199,7 @@ impl IndexDefinition {
     /// When a document's time is over, in milliseconds since 1970; `None` where nothing at the path says so, or the index does not
     /// have the document. `level` is the feature level, which decides which numbers are dates.
     pub(crate) fn due_ms(&self, document: &[u8], level: u64) -> Option<u64> {
+        let _model = self.model.enter();
         let (part, seconds) = (self.keys.first()?, self.expire_after?);
         if self.filter.as_ref().is_some_and(|filter| !filter.matches(document).unwrap_or(false)) {
             return None;
@@ -221,10 +231,12 @@ impl IndexDefinition {
         if let Some(seconds) = self.expire_after {
             out.extend_from_slice(format!(",\"expireAfterSeconds\":{seconds}").as_bytes());
         }
+        if !self.model.is_json() {
+            out.extend_from_slice(format!(",\"model\":\"{}\"", self.model.as_str()).as_bytes());
+        }
         out.push(b'}');
         out
     }
-
     /// `[["a",1],["b",-1]]`.
     pub fn push_keys(&self, out: &mut Vec<u8>) {
         out.push(b'[');
@@ -282,6 +294,31 @@ fn pairs(json: &[u8]) -> Result<Vec<SortPart>> {
         return Err(Error::bad_request(format!("keys: {} paths exceed the limit of {MOST}", parts.len())));
     }
     Ok(parts)
+}
+
+/// Adds to an error the key that a unique index on `parts` already has: the details `keyPattern` and `keyValue`, as JSON
+/// text. Long values are omitted, since the error is stored for retries.
+pub(crate) fn duplicate_key(error: Error, parts: &[SortPart], document: &[u8]) -> Error {
+    const MAX_VALUE_BYTES: usize = 1_024;
+    let mut key = Vec::new();
+    let mut object = ObjectWriter::new(&mut key);
+    for part in parts {
+        let value = part.path.values(document).first().copied().unwrap_or(b"null");
+        if value.len() <= MAX_VALUE_BYTES {
+            object.key(part.path.text()).extend_from_slice(value);
+        }
+    }
+    object.end();
+    let text = |json: &[u8]| String::from_utf8_lossy(json).into_owned();
+    error.with("keyPattern", text(&Sort(parts.to_vec()).to_json())).with("keyValue", text(&key))
+}
+
+/// The same for a document whose `_id` exists already, in a `bson` database.
+pub(crate) fn duplicate_id(error: Error, document: &[u8]) -> Error {
+    match Sort::parse(PRIMARY) {
+        Ok(Sort(parts)) if super::model::is_bson() => duplicate_key(error, &parts, document),
+        _ => error,
+    }
 }
 
 #[cfg(test)]

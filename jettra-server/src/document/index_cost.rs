@@ -10,6 +10,7 @@ impl IndexDefinition {
     /// # Errors
     /// `too_large`.
     pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
+        let _model = self.model.enter();
         for _ in 0..if self.expire_after.is_some() { 2 } else { 1 } {
             if let Some(filter) = &self.filter {
                 filter.charge(budget, document, shape)?;

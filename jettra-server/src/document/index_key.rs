@@ -7,7 +7,7 @@
 use super::order_key;
 use super::path::Path;
 use super::sort::SortPart;
-use super::value;
+
 use crate::error::{Error, Result};
 
 /// Bytes of a key that was cut.
@@ -51,10 +51,11 @@ pub(crate) fn of(parts: &[SortPart], document: &[u8], missing: Missing) -> Resul
             continue;
         }
         if let Some(other) = over.replace(&part.path) {
-            return Err(Error::bad_request(format!(
+            let message = format!(
                 "{other} and {} are both arrays in this document, and an index takes one: store one of them otherwise, or drop the index",
                 part.path
-            )));
+            );
+            return Err(super::model::caused_by(Error::bad_request(message), "parallel_arrays"));
         }
         if values.len() > MOST {
             return Err(Error::bad_request(format!(
@@ -90,14 +91,9 @@ fn values(part: &SortPart, document: &[u8], missing: Missing) -> Vec<Vec<u8>> {
         values.push(bytes);
     };
     let mut is_missing = true;
-    part.path.any(document, &mut |value| {
+    part.path.sort_values(document, &mut |value| {
         is_missing = false;
-        let mut elements = value::elements(value).peekable();
-        if elements.peek().is_none() {
-            push(Some(value));
-        }
-        elements.for_each(|element| push(Some(element)));
-        false
+        push(Some(value));
     });
     if is_missing {
         push(match missing {

@@ -5,6 +5,7 @@
 //!
 //! - [`names`]: the names of databases, collections and nodes, and documents' ids
 //! - [`json`]: JSON that stays as it was written
+//! - [`model`]: the value model of a database; [`extended`]: BSON types as JSON; [`numeric`]: arithmetic in either model
 //! - `body`: a whole document on its way in
 //! - [`value`], [`number`]: what stands in it, in its one total order; [`decimal`]: arithmetic; [`date`]: moments
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
@@ -15,6 +16,7 @@
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
+//! - [`difference`]: the fields that an update changed
 //! - [`compose`]: objects and arrays that are made of others; [`statistics`]: sums and deviations; `zone`: time zones
 //! - [`table`]: operator tables; [`place`]: positions in error messages; `pattern`: regular expressions
 
@@ -24,15 +26,19 @@ pub mod compose;
 pub mod date;
 pub mod date_literal;
 pub mod decimal;
+pub mod difference;
 mod expiry;
 pub mod expression;
+pub mod extended;
 pub mod filter;
 pub mod index;
 mod index_cost;
 pub mod index_key;
 pub mod json;
+pub mod model;
 pub mod names;
 pub mod number;
+pub mod numeric;
 pub mod numeric_id;
 pub mod order_key;
 mod patch;
@@ -55,6 +61,7 @@ mod zone;
 pub use body::{Document, IdentifiedDocument, too_large};
 pub use filter::Filter;
 pub use index::IndexDefinition;
+pub use model::ValueModel;
 pub use names::{CollectionName, DatabaseName, DocumentId, NodeName};
 pub use patch::MergePatch;
 pub use projection::Projection;

@@ -6,6 +6,8 @@ use std::fmt;
 use unicode_normalization::char::is_combining_mark;
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 
+use super::extended::{Typed, id};
+use super::model::is_bson;
 use crate::error::{Error, Result};
 
 /// Characters in the longest name of a database, a collection or a node.
@@ -158,6 +160,41 @@ impl DocumentId {
         Ok(DocumentId(id.into()))
     }
 
+    /// The id of the document that a client names by this text. In a `bson` database the text may be Extended JSON.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub(crate) fn of_text(text: &str) -> Result<Self> {
+        if is_bson() { Self::of_value(&id::parse(text)?) } else { Self::parse(text) }
+    }
+
+    /// The id of a document in a `bson` database whose `_id` is this value.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub(crate) fn of_value(json: &[u8]) -> Result<Self> {
+        id::check(json)?;
+        let key = id::key(json);
+        if !Self::is_usable(&key) {
+            let (limit, found) = (MAX_DOCUMENT_ID - 1, super::place::quoted(json));
+            return Err(Error::bad_request(format!(
+                "_id {found} is too long: a string may have {limit} bytes, other types half of that"
+            )));
+        }
+        Ok(DocumentId(key.into()))
+    }
+
+    /// A new id that sorts by time: a UUID of version 7, or an ObjectId in a `bson` database.
+    ///
+    /// # Errors
+    /// None in practice.
+    pub(crate) fn generate() -> Result<Self> {
+        if is_bson() {
+            return Self::of_value(&Typed::ObjectId(id::new_object_id(crate::sys::clock::now_ms())).to_json());
+        }
+        Self::parse(&uuid::Uuid::now_v7().to_string())
+    }
+
     /// Whether `id` may be a document's id.
     pub fn is_usable(id: &str) -> bool {
         !id.is_empty() && id.len() <= MAX_DOCUMENT_ID
@@ -167,6 +204,7 @@ impl DocumentId {
 /// A value for a message: quoted, and cut where it is long.
 pub fn shown(value: &str) -> String {
     const LONGEST: usize = 64;
+    let value = &*id::for_client(value, None);
     if value.len() <= LONGEST {
         return format!("{value:?}");
     }

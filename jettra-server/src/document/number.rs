@@ -5,6 +5,10 @@
 
 use std::cmp::Ordering;
 
+/// The magnitudes of infinity and NaN, above that of any written number.
+const INFINITE: i128 = 10i128.pow(31);
+const NAN: i128 = INFINITE + 1;
+
 /// A JSON number taken apart. Zero has no digits.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Number<'a> {
@@ -16,8 +20,13 @@ pub(crate) struct Number<'a> {
 }
 
 impl<'a> Number<'a> {
-    /// Reads a number that was checked before.
+    /// Reads a number that was checked before, bare or wrapped. Infinities lie beyond all other numbers, and NaN below them.
     pub fn of(text: &'a [u8]) -> Number<'a> {
+        let text = if text.first() == Some(&b'{') { super::extended::number_text(text) } else { text };
+        if let Some(last @ (b'N' | b'y')) = text.last() {
+            let (is_negative, magnitude) = if *last == b'N' { (true, NAN) } else { (text[0] == b'-', INFINITE) };
+            return Number { is_negative, digits: [b"1", &[]], magnitude };
+        }
         let (is_negative, text) = match text.split_first() {
             Some((b'-', rest)) => (true, rest),
             _ => (false, text),
@@ -49,9 +58,13 @@ impl<'a> Number<'a> {
         self.is_negative
     }
 
+    pub fn is_nan(&self) -> bool {
+        self.magnitude == NAN
+    }
+
     /// Whether it has no fraction.
     pub fn is_whole(&self) -> bool {
-        self.is_zero() || self.magnitude >= self.digit_count() as i128
+        self.is_zero() || (self.digit_count() as i128..INFINITE).contains(&self.magnitude)
     }
 
     /// Places from the first digit to the point; of `1` it is 1, of `0.01` it is -1.

@@ -6,13 +6,14 @@
 use std::borrow::Cow;
 
 use super::compose::ArrayWriter;
+use super::model::is_bson;
 use super::number::Number;
 use super::place::quoted;
 use super::value::{self, Kind};
 
 /// The id that a number stands for, as a JSON string. Other values are unchanged.
 pub(crate) fn of(json: &[u8]) -> Cow<'_, [u8]> {
-    if value::kind(json) != Kind::Number {
+    if value::kind(json) != Kind::Number || is_bson() {
         return Cow::Borrowed(json);
     }
     Cow::Owned(match Number::of(json).to_i64() {
@@ -38,7 +39,7 @@ pub(crate) fn number(id: &[u8]) -> Option<&[u8]> {
     let digits = id.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
     let is_number =
         value::kind(digits) == Kind::Number && super::json::compact(digits).is_ok_and(|json| *json == *digits);
-    (is_number && *of(digits) == *id).then_some(digits)
+    (is_number && !is_bson() && *of(digits) == *id).then_some(digits)
 }
 
 /// The error message for an ordering comparison of `_id` with a number.

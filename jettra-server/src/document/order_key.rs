@@ -16,7 +16,13 @@
 //! | false, true | `07`, `08` |
 //!
 //! Of a descending part each byte is complemented.
+//!
+//! A `bson` database has a second encoding. A value begins with the number of its `Kind`, and a missing one counts as null. A
+//! member of an object begins with the number of its value's type instead of `01`, since MongoDB compares that first.
+//! Numbers and strings continue as above; `push_wrapped` defines the other types.
 
+use super::extended::Typed;
+use super::model::is_bson;
 use super::number::Number;
 use super::value::{self, Kind};
 
@@ -34,6 +40,9 @@ const END: u8 = 0x00;
 
 /// What the bytes of all values of a type start with.
 pub(crate) fn first_byte(kind: Kind) -> u8 {
+    if is_bson() {
+        return kind as u8;
+    }
     match kind {
         Kind::Null => NULL,
         Kind::Number => NUMBER,
@@ -41,7 +50,7 @@ pub(crate) fn first_byte(kind: Kind) -> u8 {
         Kind::Object => OBJECT,
         Kind::Array => ARRAY,
         Kind::False => FALSE,
-        Kind::True => TRUE,
+        _ => TRUE,
     }
 }
 
@@ -49,7 +58,7 @@ pub(crate) fn first_byte(kind: Kind) -> u8 {
 pub(crate) fn push(out: &mut Vec<u8>, value: Option<&[u8]>, is_descending: bool) {
     let start = out.len();
     match value {
-        None => out.push(MISSING),
+        None => out.push(if is_bson() { Kind::Null as u8 } else { MISSING }),
         Some(value) => push_value(out, value),
     }
     if is_descending {
@@ -79,7 +88,11 @@ fn push_value(out: &mut Vec<u8>, value: &[u8]) {
         Kind::String => push_text(out, &value::text(value)),
         Kind::Object => {
             for (key, value) in value::members(value) {
-                out.push(1);
+                out.push(match value::kind(value) {
+                    _ if !is_bson() => 1,
+                    Kind::True => Kind::False as u8,
+                    kind => kind as u8,
+                });
                 push_text(out, &key);
                 push_value(out, value);
             }
@@ -92,7 +105,48 @@ fn push_value(out: &mut Vec<u8>, value: &[u8]) {
             out.push(END);
         }
         Kind::Null | Kind::False | Kind::True => {}
+        _ => Typed::parse(value).into_iter().for_each(|typed| push_wrapped(out, typed)),
     }
+}
+
+fn push_wrapped(out: &mut Vec<u8>, value: Typed<'_>) {
+    match value {
+        Typed::ObjectId(id) => out.extend(id.bytes()),
+        Typed::Date(ms) => out.extend((ms.cast_unsigned() ^ (1 << 63)).to_be_bytes()),
+        Typed::Timestamp { seconds, increment } => {
+            out.extend([seconds, increment].map(u32::to_be_bytes).as_flattened())
+        }
+        Typed::Binary { subtype, bytes } => {
+            out.extend((bytes.len() as u32).to_be_bytes());
+            out.push(subtype);
+            out.extend_from_slice(&bytes);
+        }
+        Typed::Regex { pattern, options } => [pattern, options].iter().for_each(|text| push_text(out, text)),
+        Typed::DbPointer { namespace, id } => {
+            out.extend((namespace.len() as u32).to_be_bytes());
+            push_text(out, &namespace);
+            out.extend(id.bytes());
+        }
+        Typed::Code { code, scope } => {
+            out.push(scope.is_some().into());
+            push_text(out, &code);
+            scope.into_iter().for_each(|scope| push_value(out, &scope));
+        }
+        _ => {}
+    }
+}
+
+/// The number whose bytes, after the type, are these, as JSON. `None` if its magnitude exceeds 100.
+pub(crate) fn number_of(bytes: &[u8]) -> Option<String> {
+    let (sign, mut rest) = bytes.split_first().map(|(sign, rest)| (*sign, rest.to_vec()))?;
+    match sign {
+        1 => complement(&mut rest),
+        2 => return Some("0".to_owned()),
+        _ => {}
+    }
+    let [magnitude @ 28..=228, pairs @ .., END] = &rest[..] else { return None };
+    let digits: String = pairs.iter().map(|pair| format!("{:02}", pair.wrapping_sub(1))).collect();
+    Some(format!("{}0.{digits}e{}", if sign == 1 { "-" } else { "" }, i32::from(*magnitude) - 128))
 }
 
 fn push_number(out: &mut Vec<u8>, number: Number<'_>) {

@@ -22,7 +22,11 @@ impl MergePatch {
         let broken = |error: JsonError| Error::bad_request(format!("the patch is not JSON: {error}"));
         for field in Fields::of_object(&patch).map_err(broken)? {
             let field = field.map_err(broken)?;
-            if field.key() == "_id" && unquote(field.value).as_deref() != Some(id.as_str()) {
+            let is_same_id = || match super::model::is_bson() {
+                true => is_kept(field.value) && super::extended::id::key(field.value) == id.as_str(),
+                false => unquote(field.value).as_deref() == Some(id.as_str()),
+            };
+            if field.key() == "_id" && !is_same_id() {
                 return Err(Error::bad_request(format!(
                     "the patch changes the _id of {}; save the document under the other id instead",
                     shown(id.as_str())
@@ -48,6 +52,12 @@ impl MergePatch {
         merge(Some(target), &self.0, &mut out)?;
         Ok(out)
     }
+}
+
+/// Whether a patch stores this value unchanged, which it does not if the value is null or has a field that is null.
+fn is_kept(value: &[u8]) -> bool {
+    let mut merged = Vec::new();
+    value != b"null" && merge(None, value, &mut merged).is_ok() && merged == value
 }
 
 /// The `MergePatch` of RFC 7396, section 2. It recurses no deeper than the patch nests, which was checked.

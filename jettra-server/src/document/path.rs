@@ -2,7 +2,9 @@
 
 use std::collections::HashSet;
 
+use super::extended::UNDEFINED;
 use super::json::is_object;
+use super::model::is_bson;
 use super::names::shown;
 use super::value::{self, Kind};
 use crate::error::{Error, Result};
@@ -43,7 +45,9 @@ impl Path {
         if text.split('.').any(str::is_empty) {
             return wrong("there is no name between two dots, or at an end");
         }
-        if text.split('.').any(|name| name.starts_with('$')) {
+        // These are the fields of a DBRef.
+        let is_reference = |name: &str| is_bson() && matches!(name, "$ref" | "$id" | "$db");
+        if text.split('.').any(|name| name.starts_with('$') && !is_reference(name)) {
             return wrong("a name in it starts with $");
         }
         let names = text.split('.').map(|name| Name { text: name.into(), place: place(name) });
@@ -94,6 +98,40 @@ impl Path {
             }
         }
         lacks(&self.names, document)
+    }
+
+    /// Whether MongoDB's `{path: null}` matches because a field is missing. Only objects count among the elements of an array.
+    pub(crate) fn has_gap(&self, document: &[u8]) -> bool {
+        fn lacks(names: &[Name], value: &[u8], seen: &mut HashSet<(*const u8, usize)>) -> bool {
+            let Some((name, rest)) = names.split_first() else { return false };
+            match value::kind(value) {
+                Kind::Object => value::member(value, &name.text).is_none_or(|member| lacks(rest, member, seen)),
+                Kind::Array if name.place.is_some() && !seen.insert((value.as_ptr(), names.len())) => false,
+                Kind::Array => value::elements(value).enumerate().any(|(place, element)| {
+                    let is_container = matches!(value::kind(element), Kind::Object | Kind::Array);
+                    (is_object(element) && lacks(names, element, seen))
+                        || (name.place == Some(place) && is_container && lacks(rest, element, seen))
+                }),
+                _ => true,
+            }
+        }
+        lacks(&self.names, document, &mut HashSet::new())
+    }
+
+    /// Visits the values by which a document is sorted and indexed: those at the path, with arrays element by element.
+    pub(crate) fn sort_values<'a>(&self, document: &'a [u8], visit: &mut dyn FnMut(&'a [u8])) {
+        let is_bson = is_bson();
+        self.any(document, &mut |value| {
+            let mut elements = value::elements(value).peekable();
+            if elements.peek().is_none() {
+                visit(if is_bson && value == b"[]" { UNDEFINED } else { value });
+            }
+            elements.for_each(&mut *visit);
+            false
+        });
+        if is_bson && self.names.len() > 1 && (self.has_gap(document) || self.is_missing_somewhere(document)) {
+            visit(b"null");
+        }
     }
 
     /// The one value that it yields without a look into arrays, but for places that it names.

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use regex::{Regex, RegexBuilder};
 
+use super::model::is_bson;
 use super::names::shown;
 use super::place::Place;
 use super::value::{self, Kind};
@@ -52,9 +53,12 @@ impl Pattern {
     pub fn holds(&self, value: &[u8], elements: bool) -> Result<bool> {
         match value::kind(value) {
             Kind::String => self.finds(&value::text(value)),
+            Kind::Regex => Ok(literal_parts(value).is_some_and(|(text, options)| {
+                value::text(text) == *self.text && options.map(value::text).unwrap_or_default() == *self.options
+            })),
             Kind::Array if elements => {
-                for element in value::elements(value).filter(|element| value::kind(element) == Kind::String) {
-                    if self.finds(&value::text(element))? {
+                for element in value::elements(value).filter(|element| value::kind(element) != Kind::Array) {
+                    if self.holds(element, false)? {
                         return Ok(true);
                     }
                 }
@@ -86,7 +90,7 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
         let message = format!("the regular expression has {} bytes and {LONGEST_REGEX} are the most", text.len());
         return Err(at.error(message));
     }
-    if let Some(other) = options.chars().find(|option| !"imsx".contains(*option)) {
+    if let Some(other) = options.chars().find(|option| !(if is_bson() { "imsxu" } else { "imsx" }).contains(*option)) {
         return Err(at.error(format!("the option {other:?} is none of i, m, s, x")));
     }
     let has = |option| options.contains(option);
@@ -117,6 +121,13 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
 
 /// The text and options of `{"$regex":"…","$options":"…"}`, which is how mongosh's `/text/options` arrives.
 pub(crate) fn literal_parts(json: &[u8]) -> Option<(&[u8], Option<&[u8]>)> {
+    if value::kind(json) == Kind::Regex {
+        let parts = super::json::Fields::of_object(json).ok()?.find("$regularExpression")?;
+        return Some((
+            value::member(parts, "pattern")?,
+            value::member(parts, "options").filter(|options| *options != b"\"\""),
+        ));
+    }
     let is_part = |(name, part): (std::borrow::Cow<'_, str>, &[u8])| {
         matches!(&*name, "$regex" | "$options") && value::kind(part) == Kind::String
     };

@@ -172,6 +172,11 @@ impl QueryProjection {
 }
 
 impl ArrayProjections {
+    /// Whether one of them is `$`.
+    pub fn has_positional(&self) -> bool {
+        self.0.iter().any(ArrayProjection::is_positional)
+    }
+
     /// Applies the array operators to a document that `filter` selected.
     ///
     /// # Errors

@@ -69,12 +69,9 @@ impl Sort {
         if value::kind(json) != Kind::Object {
             return Err(Error::bad_request("sort is an object such as {\"age\":-1,\"name\":1}"));
         }
-        let parts = value::members(json).map(|(path, direction)| {
-            let direction = if value::kind(direction) == Kind::Number { super::number::short(direction) } else { None };
-            match direction {
-                Some(direction @ (1 | -1)) => Ok((Path::parse(&path)?, direction < 0)),
-                _ => Err(Error::bad_request(format!("sort: {} takes 1 (ascending) or -1 (descending)", shown(&path)))),
-            }
+        let parts = value::members(json).map(|(path, direction)| match value::integer(direction) {
+            Some(direction @ (1 | -1)) => Ok((Path::parse(&path)?, direction < 0)),
+            _ => Err(Error::bad_request(format!("sort: {} takes 1 (ascending) or -1 (descending)", shown(&path)))),
         });
         Sort::of_parts(parts.collect::<Result<_>>()?)
     }
@@ -149,8 +146,8 @@ impl ElementOrder {
     /// # Errors
     /// As [`Sort::parse`].
     pub fn of_json(json: &[u8]) -> Result<ElementOrder> {
-        match json {
-            b"1" | b"-1" => Ok(ElementOrder::Whole { is_descending: json == b"-1" }),
+        match value::integer(json) {
+            Some(direction @ (1 | -1)) => Ok(ElementOrder::Whole { is_descending: direction < 0 }),
             _ => Sort::of_json(json).map(ElementOrder::By),
         }
     }
@@ -174,15 +171,7 @@ pub(crate) fn extreme<'a>(path: &Path, document: &'a [u8], greatest: bool) -> Op
             found = Some(value);
         }
     };
-    path.any(document, &mut |value| {
-        let mut elements = value::elements(value).peekable();
-        // An array without elements counts as itself.
-        if elements.peek().is_none() {
-            take(value);
-        }
-        elements.for_each(&mut take);
-        false
-    });
+    path.sort_values(document, &mut take);
     found
 }
 

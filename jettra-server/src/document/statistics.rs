@@ -1,39 +1,54 @@
 //! Running sums and standard deviations, shared by expressions and accumulators.
 
-use super::decimal::Decimal;
+use super::model::is_bson;
 use super::number;
+use super::numeric::Numeric;
 use crate::error::{Error, Result};
 
 /// An exact sum. Whole numbers of the common size are added by themselves, which is much faster.
 pub(crate) struct Sum {
     count: i64,
     whole: i64,
-    others: Decimal,
+    others: Numeric,
+    /// The rounding error of a sum of doubles (Neumaier's compensated summation).
+    error: f64,
 }
 
 impl Default for Sum {
     fn default() -> Self {
-        Sum { count: 0, whole: 0, others: Decimal::ZERO }
+        Sum { count: 0, whole: 0, others: Numeric::from(0), error: 0.0 }
     }
 }
 
 impl Sum {
     pub fn add(&mut self, value: &[u8]) -> Result<()> {
         self.count += 1;
-        match number::short(value).and_then(|value| self.whole.checked_add(value)) {
+        match number::short(value).filter(|_| !is_bson()).and_then(|value| self.whole.checked_add(value)) {
             Some(whole) => self.whole = whole,
-            None => self.others = self.others.add(Decimal::of(value)?)?,
+            None => {
+                let (old, value) = (self.others, Numeric::of(value)?);
+                self.others = old.add(value)?;
+                if let Numeric::Double(sum) = self.others
+                    && sum.is_finite()
+                {
+                    let (a, b) = (old.to_f64(), value.to_f64());
+                    self.error += if a.abs() >= b.abs() { (a - sum) + b } else { (b - sum) + a };
+                }
+            }
         }
         Ok(())
     }
 
-    pub fn total(&self) -> Result<Decimal> {
-        self.others.add(Decimal::from(self.whole))
+    pub fn total(&self) -> Result<Numeric> {
+        match self.others {
+            Numeric::Double(sum) => Ok(Numeric::Double(sum + self.error)),
+            others => others.add(self.whole.into()),
+        }
     }
 
     /// The mean; `None` without values.
-    pub fn average(&self) -> Result<Option<Decimal>> {
-        Ok(self.total()?.divide(Decimal::from(self.count)))
+    pub fn average(&self) -> Result<Option<Numeric>> {
+        Ok(self.total()?.divide(Numeric::from(self.count)))
     }
 }
 
@@ -47,6 +62,7 @@ pub(crate) struct Deviation {
 
 impl Deviation {
     pub fn add(&mut self, number: &[u8]) {
+        let number = if number.starts_with(b"{") { super::extended::number_text(number) } else { number };
         let value = std::str::from_utf8(number).ok().and_then(|text| text.parse().ok()).unwrap_or(f64::NAN);
         self.count += 1;
         let distance = value - self.mean;
@@ -55,9 +71,9 @@ impl Deviation {
     }
 
     /// The standard deviation of a sample or of a population; `None` if there are too few values.
-    pub fn result(&self, is_sample: bool) -> Result<Option<Decimal>> {
+    pub fn result(&self, is_sample: bool) -> Result<Option<Numeric>> {
         let Some(count) = self.count.checked_sub(is_sample.into()).filter(|count| *count > 0) else { return Ok(None) };
         let overflow = || Error::bad_request("the standard deviation is out of the range of a 64-bit float");
-        Decimal::of_f64((self.squares / count as f64).sqrt()).ok_or_else(overflow).map(Some)
+        Numeric::of_f64((self.squares / count as f64).sqrt()).ok_or_else(overflow).map(Some)
     }
 }

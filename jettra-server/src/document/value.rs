@@ -7,19 +7,33 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
+use super::extended::{Typed, wrapped_kind};
 use super::json::{Fields, unquote};
+use super::model::is_bson;
 use super::number;
+use super::order_key;
 
-/// The types of values, in their order.
+/// The types of values, in their order. Those that JSON lacks occur only in `bson` databases, whose keys contain these
+/// numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Kind {
-    Null,
-    Number,
-    String,
-    Object,
-    Array,
-    False,
-    True,
+    MinKey = 1,
+    Undefined = 2,
+    Null = 3,
+    Number = 4,
+    String = 5,
+    Object = 6,
+    Array = 7,
+    Binary = 8,
+    ObjectId = 9,
+    False = 10,
+    True = 11,
+    Date = 12,
+    Timestamp = 13,
+    Regex = 14,
+    DbPointer = 15,
+    Code = 16,
+    MaxKey = 17,
 }
 
 impl Kind {
@@ -34,7 +48,7 @@ impl Kind {
 pub(crate) fn kind(value: &[u8]) -> Kind {
     match value.first() {
         Some(b'"') => Kind::String,
-        Some(b'{') => Kind::Object,
+        Some(b'{') => wrapped_kind(value).unwrap_or(Kind::Object),
         Some(b'[') => Kind::Array,
         Some(b'f') => Kind::False,
         Some(b't') => Kind::True,
@@ -49,6 +63,13 @@ pub(crate) fn compare(a: &[u8], b: &[u8]) -> Ordering {
     match kinds {
         (Kind::Number, Kind::Number) => number::compare(a, b),
         (Kind::String, Kind::String) => text(a).cmp(&text(b)),
+        // Stored ObjectIds and dates of one length sort as their text does.
+        (Kind::ObjectId, Kind::ObjectId) => a.cmp(b),
+        (Kind::Date, Kind::Date) if a.ends_with(b"Z\"}") && b.ends_with(b"Z\"}") => a.cmp(b),
+        (
+            Kind::Object | Kind::Binary | Kind::Date | Kind::Timestamp | Kind::Regex | Kind::DbPointer | Kind::Code,
+            other,
+        ) if kinds.0 == other && is_bson() => order_key::of(a).cmp(&order_key::of(b)),
         (Kind::Object, Kind::Object) => {
             let (mut a, mut b) = (members(a), members(b));
             loop {
@@ -84,7 +105,11 @@ pub(crate) fn equal(a: &[u8], b: &[u8]) -> bool {
 
 /// What a string reads as; empty for other values.
 pub(crate) fn text(value: &[u8]) -> Cow<'_, str> {
-    unquote(value).unwrap_or_default()
+    let symbol = || match Typed::parse(value).filter(|_| wrapped_kind(value).is_some())? {
+        Typed::Symbol(text) => Some(text),
+        _ => None,
+    };
+    unquote(value).or_else(symbol).unwrap_or_default()
 }
 
 /// The value as an integer; `None` for a fraction, a number beyond 64 bits, or another type.
@@ -94,7 +119,7 @@ pub(crate) fn integer(value: &[u8]) -> Option<i64> {
 
 /// The members of an object, by key; none of other values.
 pub(crate) fn members(value: &[u8]) -> impl Iterator<Item = (Cow<'_, str>, &[u8])> {
-    Fields::of_object(value).into_iter().flatten().map_while(Result::ok).map(|field| (field.key(), field.value))
+    fields(value).into_iter().flatten().map_while(Result::ok).map(|field| (field.key(), field.value))
 }
 
 /// The elements of an array; none of other values.
@@ -104,7 +129,12 @@ pub(crate) fn elements(value: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// The member of an object with this key.
 pub(crate) fn member<'a>(value: &'a [u8], key: &str) -> Option<&'a [u8]> {
-    Fields::of_object(value).ok()?.find(key)
+    fields(value)?.find(key)
+}
+
+/// A wrapped value has no fields.
+fn fields(value: &[u8]) -> Option<Fields<'_>> {
+    Fields::of_object(value).ok().filter(|_| wrapped_kind(value).is_none())
 }
 
 #[cfg(test)]

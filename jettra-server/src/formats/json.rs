@@ -7,6 +7,7 @@ use super::encoding::Text;
 use super::entry::{Entry, Limits, invalid_at};
 use super::{Format, extended};
 use crate::document::json::compact;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
@@ -189,12 +190,13 @@ pub(super) fn is_array_of_objects(text: &[u8]) -> bool {
     text.trim_ascii_start().strip_prefix(b"[").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"{"))
 }
 
-fn may_be_extended(json: &[u8]) -> bool {
-    json.contains(&b'$') && json.windows(2).any(|two| two == b"\"$")
+/// Whether an import may have to convert a value. A `bson` database stores Extended JSON as it is.
+fn may_need_conversion(json: &[u8]) -> bool {
+    !is_bson() && json.contains(&b'$') && json.windows(2).any(|two| two == b"\"$")
 }
 
 fn without_extensions(entry: Entry) -> Entry {
-    let Some(json) = entry.json.as_ref().ok().filter(|json| may_be_extended(json)) else { return entry };
+    let Some(json) = entry.json.as_ref().ok().filter(|json| may_need_conversion(json)) else { return entry };
     match extended::plain(json) {
         Ok(Cow::Borrowed(_)) => entry,
         Ok(Cow::Owned(plain)) => Entry::new(entry.line, plain),
@@ -205,7 +207,7 @@ fn without_extensions(entry: Entry) -> Entry {
 /// A stored document as an export writes it. If an import would convert part of the document, such as `{"$oid":…}`, then
 /// every `$` after a quote is written as an escape. The JSON value is the same, and an import does not convert it.
 pub fn exported(document: &[u8]) -> Cow<'_, [u8]> {
-    if !may_be_extended(document) || extended::plain(document).is_ok_and(|plain| *plain == *document) {
+    if !may_need_conversion(document) || extended::plain(document).is_ok_and(|plain| *plain == *document) {
         return Cow::Borrowed(document);
     }
     Cow::Owned(String::from_utf8_lossy(document).replace("\"$", "\"\\u0024").into_bytes())

@@ -4,6 +4,7 @@ use encoding_rs::Encoding;
 
 use super::Format;
 use super::table::{Decimal, Type};
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
@@ -110,7 +111,11 @@ fn delimiter(value: &str) -> Option<u8> {
 fn types(text: &str) -> Result<Vec<(String, Type)>> {
     let (mut types, mut pending) = (Vec::new(), String::new());
     let invalid = |name: &str| {
-        Error::bad_request(format!("types: {} is not one of string, number, boolean, json, dmy, mdy, any", shown(name)))
+        let date = if is_bson() { "date, " } else { "" };
+        Error::bad_request(format!(
+            "types: {} is not one of string, number, boolean, json, {date}dmy, mdy, any",
+            shown(name)
+        ))
     };
     for part in text.split(',').filter(|part| !part.trim().is_empty()) {
         pending.push_str(part);

@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use crate::auth::{Origin, Principal};
 use crate::cluster::Call;
 use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName, DocumentId};
+use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::{Context, Namespace, ReadLevel, ReadOptions};
@@ -154,14 +154,6 @@ impl Query {
             other => return Err(not_one_of("consistency", other, "linearizable, lease, local")),
         };
         Ok(ReadOptions { level, min_index, max_lag })
-    }
-
-    /// `id`.
-    ///
-    /// # Errors
-    /// `bad_request`.
-    pub fn id(&self) -> Result<DocumentId> {
-        DocumentId::parse(self.required("id")?)
     }
 }
 

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use jettra_client::wire::{ChangeData, ChangeOp, CollectionPath, CompactedData, Position, ProgressData};
 use serde::Serialize;
 
+use crate::document::extended::id;
 use crate::document::value;
 use crate::service::watch::EventFormat;
 use crate::state::{Change, Changed};
@@ -25,9 +26,12 @@ fn document(event: &[u8]) -> Option<&[u8]> {
 
 /// A change as an event.
 fn change(changed: &Changed) -> Bytes {
+    // A `bson` database stores a document under a key, and records its `_id` in the detail.
+    let exact_id = changed.detail.as_ref().and_then(|detail| value::member(detail, "_id"));
+    let for_client = |key: &String| Some(exact_id.map_or_else(|| key.clone(), |json| id::text(json).into_owned()));
     let (op, id, to) = match &changed.change {
-        Change::Saved { id } => (ChangeOp::Save, Some(id.clone()), None),
-        Change::Deleted { id } | Change::Expired { id } => (ChangeOp::Delete, Some(id.clone()), None),
+        Change::Saved { id } => (ChangeOp::Save, for_client(id), None),
+        Change::Deleted { id } | Change::Expired { id } => (ChangeOp::Delete, for_client(id), None),
         Change::Dropped => (ChangeOp::DeleteCollection, None, None),
         Change::Renamed { db, col } => {
             (ChangeOp::RenameCollection, None, Some(CollectionPath { db: db.clone(), col: col.clone() }))

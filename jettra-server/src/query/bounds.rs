@@ -4,7 +4,10 @@ use std::cmp::Ordering;
 
 use crate::document::date::{DAY, Moment};
 use crate::document::date_literal;
+use crate::document::extended::UNDEFINED;
 use crate::document::filter::{Comparison, Condition, DateCondition, ElementTest, Operand, Test, TypeName};
+use crate::document::filter::{has_null, is_nan};
+use crate::document::model::is_bson;
 use crate::document::order_key;
 use crate::document::path::Path;
 use crate::document::value::Kind;
@@ -99,7 +102,7 @@ fn of_element(condition: &Condition, found: &mut dyn FnMut(Bounds)) {
         Condition::All(conditions) => conditions.iter().for_each(|condition| of_element(condition, found)),
         // An element that is an array passes as well where one of its own is null.
         Condition::Equal(operand) | Condition::Compare(_, operand) if operand.is_null() => {}
-        Condition::In(operands) if operands.first().is_some_and(Operand::is_null) => {}
+        Condition::In(operands) if has_null(operands) => {}
         condition => Bounds::of(condition).into_iter().for_each(found),
     }
 }
@@ -112,6 +115,11 @@ impl Bounds {
             Condition::In(operands) if operands.len() <= MOST => Some(Bounds::points(operands)),
             Condition::Compare(comparison, operand) => Bounds::compared(*comparison, operand),
             Condition::Date(date) => Bounds::dated(date),
+            // A `bson` index has a missing field under null.
+            Condition::Exists(false) if is_bson() => Some(Bounds::inexact(vec![Range::point(b"null")])),
+            Condition::Exists(true) if is_bson() => {
+                Some(Bounds::inexact(vec![Range::from(&[Kind::MinKey as u8], "(-∞")]))
+            }
             Condition::Exists(false) => Some(Bounds::exact(vec![missing()])),
             Condition::Exists(true) => Some(Bounds::exact(vec![Range::from(&[order_key::MISSING + 1], "(missing")])),
             Condition::Type(names) => Bounds::typed(names),
@@ -119,7 +127,9 @@ impl Bounds {
                 let prefix = pattern.prefix();
                 let kind = Kind::String;
                 let range = if prefix.is_empty() { Range::of_kind(kind) } else { Range::beginning(&prefix) };
-                Some(Bounds { ranges: vec![range], are_exact: false, are_points: false })
+                Some(Bounds::inexact(
+                    [range].into_iter().chain(is_bson().then(|| Range::of_kind(Kind::Regex))).collect(),
+                ))
             }
             Condition::Remainder { .. } => {
                 Some(Bounds { ranges: vec![Range::of_kind(Kind::Number)], are_exact: false, are_points: false })
@@ -137,12 +147,20 @@ impl Bounds {
         Bounds { ranges, are_exact: true, are_points: false }
     }
 
+    fn inexact(ranges: Vec<Range>) -> Bounds {
+        Bounds { ranges, are_exact: false, are_points: false }
+    }
+
     /// Values that equal one of these.
     fn points(operands: &[Operand]) -> Bounds {
         let (mut ranges, mut are_exact) = (Vec::new(), true);
         for operand in operands {
             ranges.push(Range::point(&operand.0));
-            if operand.is_null() {
+            if is_bson() {
+                // An empty array is indexed as undefined, and a missing field as null.
+                ranges.extend((*operand.0 == *b"[]").then(|| Range::point(UNDEFINED)));
+                are_exact &= !matches!(&*operand.0, b"[]" | b"null" | UNDEFINED);
+            } else if operand.is_null() {
                 ranges.push(missing());
             }
             // A whole array is found by its first element.
@@ -155,7 +173,7 @@ impl Bounds {
     }
 
     fn compared(comparison: Comparison, operand: &Operand) -> Option<Bounds> {
-        if operand.is_null() {
+        if operand.is_null() || (operand.kind() == Kind::Number && is_nan(&operand.0)) {
             return Some(if comparison.takes_equal() {
                 Bounds::points(std::slice::from_ref(operand))
             } else {
@@ -163,12 +181,16 @@ impl Bounds {
             });
         }
         // A whole array has no entry of its own.
-        if operand.kind() == Kind::Array {
+        if matches!(operand.kind(), Kind::Array | Kind::MinKey | Kind::MaxKey | Kind::Undefined) {
             return None;
         }
         let value = order_key::of(&operand.0);
         let text = String::from_utf8_lossy(&operand.0).chars().take(64).collect::<String>();
         let mut range = Range::of_kind(operand.kind());
+        if is_bson() && operand.kind() == Kind::Number {
+            // NaN sorts below all numbers without being less than them.
+            range.from = order_key::of(br#"{"$numberDouble":"-Infinity"}"#);
+        }
         match comparison {
             Comparison::Greater => (range.from, range.shown[0]) = (after_prefix(&value)?, format!("({text}")),
             Comparison::GreaterOrEqual => (range.from, range.shown[0]) = (value, format!("[{text}")),
@@ -213,6 +235,11 @@ impl Bounds {
                 TypeName::String => ranges.push(Range::of_kind(Kind::String)),
                 TypeName::Object => ranges.push(Range::of_kind(Kind::Object)),
                 TypeName::Array => return None,
+                TypeName::Bson(bson) if bson.kind == Kind::Array => return None,
+                TypeName::Bson(bson) => {
+                    ranges.push(Range::of_kind(bson.kind));
+                    are_exact = false;
+                }
             }
         }
         Some(Bounds { ranges: in_order(ranges), are_exact, are_points: false })
@@ -220,11 +247,15 @@ impl Bounds {
 
     /// Whether what is missing lies there.
     fn take_missing(&self) -> bool {
-        self.ranges.iter().any(|range| range.from[..] <= [order_key::MISSING][..])
+        let missing = if is_bson() { Kind::Null as u8 } else { order_key::MISSING };
+        self.ranges.iter().any(|range| range.from[..] <= [missing][..])
     }
 
     /// The same in an index where what is missing stands as null.
     pub fn with_missing_as_null(mut self) -> Bounds {
+        if is_bson() {
+            return self;
+        }
         let null = Range::point(b"null");
         for range in &mut self.ranges {
             let ends_before_values = range.to.as_ref().is_some_and(|to| *to <= null.from);

@@ -60,6 +60,13 @@ impl<'a> Budget<'a> {
         Budget { memory: Cell::new(MEMORY), steps: Cell::new(0), go_on: Box::new(go_on) }
     }
 
+    /// A whole budget that ends at a deadline.
+    pub fn until(deadline: std::time::Instant) -> Self {
+        Budget::new(move || {
+            if std::time::Instant::now() <= deadline { Ok(()) } else { Err(Error::timeout("the pipeline timed out")) }
+        })
+    }
+
     /// Nothing yet, of which all that is taken goes back together.
     pub fn held(&'a self) -> Held<'a> {
         Held { budget: self, bytes: 0 }

@@ -6,7 +6,9 @@ use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 
 use super::source::Found;
+use crate::document::DocumentId;
 use crate::document::filter::Filter;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::sort::Sort;
 use crate::error::{Error, Result};
@@ -75,7 +77,8 @@ impl Cursor {
             return Ok(Cursor { values, id: String::from_utf8_lossy(id).into_owned() });
         }
         if sort.0.is_empty() && !is_token {
-            return Ok(Cursor { values: Values::Whole(Vec::new()), id: text.to_owned() });
+            let id = if is_bson() { DocumentId::of_text(text)?.into() } else { text.to_owned() };
+            return Ok(Cursor { values: Values::Whole(Vec::new()), id });
         }
         Err(Error::bad_request(format!(
             "after: {} does not belong to this filter and sort: use X-Jettra-Next from a response to the same query",

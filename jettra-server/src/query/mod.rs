@@ -4,6 +4,7 @@
 //! - `bounds`: what of an index a condition needs
 //! - `plan`: which index serves a query, and why not the others
 //! - `find`: running it; `cursor`: where the next page begins; `explain`: what it did, for people
+//! - `locate`: the plan of an update that `apply` evaluates
 //! - [`budget`]: the memory and time of one request
 //! - `aggregate`: pipelines
 //! - `view`: the state as such a source
@@ -16,6 +17,7 @@ pub mod collections;
 mod cursor;
 mod explain;
 mod find;
+mod locate;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod model;
@@ -31,4 +33,5 @@ pub use collections::Collections;
 pub use cursor::Cursor;
 pub use explain::explain;
 pub use find::{Find, count, exists, find};
+pub use locate::locate;
 pub use view::{Database, Held, Pinned, Sources};

@@ -6,9 +6,12 @@ use std::ops::Bound;
 
 use super::bounds::{self, Bounds, Range};
 use super::source::{Index, Source};
+use crate::document::DocumentId;
+use crate::document::extended::id;
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test};
 use crate::document::index::PRIMARY;
 use crate::document::index_key::KEPT;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::order_key;
 use crate::document::sort::{Sort, SortPart};
@@ -456,6 +459,19 @@ fn ids(conjuncts: &[&Test]) -> Option<(bool, Vec<IdRange>)> {
         Condition::In(operands) => {
             points.get_or_insert_with(|| texts(operands));
         }
+        Condition::Compare(comparison, operand) if is_bson() => {
+            let (kind, key) = (operand.kind(), id::key(&operand.0));
+            if matches!(kind, Kind::MinKey | Kind::MaxKey | Kind::False | Kind::True) || !DocumentId::is_usable(&key) {
+                return;
+            }
+            if !std::mem::replace(&mut has_range, true) {
+                from = Bound::Included(id::class(kind).into());
+                to = Bound::Excluded(char::from(id::class(kind) as u8 + 1).into());
+            }
+            // Any one bound on each side will do, because the whole filter is evaluated too.
+            *(if comparison.is_below() { &mut to } else { &mut from }) =
+                if comparison.takes_equal() { Bound::Included(key) } else { Bound::Excluded(key) };
+        }
         Condition::Compare(comparison, operand) if operand.kind() == Kind::String => {
             let text = value::text(&operand.0).into_owned();
             let bound = if comparison.takes_equal() { Bound::Included(text) } else { Bound::Excluded(text) };
@@ -487,6 +503,9 @@ fn ids(conjuncts: &[&Test]) -> Option<(bool, Vec<IdRange>)> {
 }
 
 fn texts(operands: &[Operand]) -> Vec<String> {
+    if is_bson() {
+        return operands.iter().map(|operand| id::key(&operand.0)).filter(|key| DocumentId::is_usable(key)).collect();
+    }
     operands
         .iter()
         .filter(|operand| operand.kind() == Kind::String)

@@ -25,18 +25,24 @@ pub struct Pinned {
 impl Pinned {
     /// What `view` shows.
     pub fn new(view: CollectionView) -> Self {
-        let indexes = view.indexes().iter().map(|index| Index {
-            id: index.id.0,
-            definition: index.definition.clone(),
-            is_ready: index.is_ready(),
-            is_multikey: index.is_multikey,
-        });
+        let indexes = view.indexes().iter().map(|index| Index::from(&**index));
         Pinned { indexes: indexes.collect(), view: Rc::new(view) }
     }
 
     /// What it shows.
     pub fn view(&self) -> &Rc<CollectionView> {
         &self.view
+    }
+}
+
+impl From<&crate::state::Index> for Index {
+    fn from(index: &crate::state::Index) -> Self {
+        Index {
+            id: index.id.0,
+            definition: index.definition.clone(),
+            is_ready: index.is_ready(),
+            is_multikey: index.is_multikey,
+        }
     }
 }
 

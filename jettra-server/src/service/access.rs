@@ -47,7 +47,7 @@ pub fn check_write(principal: &Principal, db: &DatabaseName, col: &CollectionNam
 }
 
 /// Checks that the user may drop a collection or change its indexes.
-pub(super) fn check_schema_change(principal: &Principal, db: &DatabaseName, col: &CollectionName) -> Result<()> {
+pub fn check_schema_change(principal: &Principal, db: &DatabaseName, col: &CollectionName) -> Result<()> {
     principal.require(CHANGE_SCHEMA)?;
     check_write(principal, db, col)
 }

@@ -5,8 +5,10 @@ use jettra_client::wire::DatabaseInfo;
 use super::access::{ADMINISTER, CHANGE_SCHEMA};
 use super::context::Context;
 use super::shared::Service;
+use crate::document::ValueModel;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
+use crate::error::Error;
 use crate::error::Result;
 use crate::state::Op;
 
@@ -42,10 +44,68 @@ pub async fn create_database(
     context: &Context,
     name: DatabaseName,
     engine: Option<String>,
+    model: Option<ValueModel>,
 ) -> Result<u64> {
     context.principal.require(ADMINISTER)?;
     name.check_creatable()?;
-    change(service, context, Op::CreateDatabase { name, engine }).await
+    let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or_default() };
+    let index = change(service, context, op).await?;
+    match service.cluster.state()?.value_model(&name) {
+        Some(existing) if model.is_some_and(|wanted| wanted != existing) => Err(Error::conflict(format!(
+            "database {name} exists with the value model {}, which cannot be changed: choose another name",
+            existing.as_str()
+        ))),
+        _ => Ok(index),
+    }
+}
+
+/// The value model of a database that is about to be written to. A missing one is created with `model`.
+///
+/// # Errors
+/// `forbidden` if it is missing and the user is not an administrator.
+pub async fn ensure_database(
+    service: &Service,
+    context: &Context,
+    db: &DatabaseName,
+    model: ValueModel,
+) -> Result<ValueModel> {
+    context.principal.may_use(db.as_str())?;
+    if let Some(existing) = service.model(context, db).await {
+        return Ok(existing);
+    }
+    if context.principal.role < ADMINISTER {
+        return Err(Error::forbidden(format!("database {db} does not exist, and only an administrator can create it")));
+    }
+    db.check_creatable()?;
+    let context = Context { idempotency_key: Ok(None), ..context.clone() };
+    Box::pin(change(service, &context, Op::CreateDatabase { name: db.clone(), engine: None, model })).await?;
+    Ok(service.cluster.state()?.value_model(db).unwrap_or(model))
+}
+
+/// The size of a collection.
+pub struct CollectionSize {
+    pub name: CollectionName,
+    pub documents: u64,
+    /// The size of the documents as JSON.
+    pub bytes: u64,
+    /// The name and the size of the keys of each secondary index.
+    pub indexes: Vec<(String, u64)>,
+}
+
+/// The sizes of a database's collections, without those whose name begins with `_`.
+///
+/// # Errors
+/// `forbidden`, or no leader.
+pub async fn sizes(service: &Service, context: &Context, db: &DatabaseName) -> Result<Vec<CollectionSize>> {
+    let (names, _) = collections(service, context, db).await?;
+    let state = service.cluster.state()?;
+    let size = |name: CollectionName| {
+        let (stats, indexes) = (state.stats(db, &name), state.indexes(db, &name));
+        let indexes =
+            indexes.iter().map(|(index, _)| (index.definition.name.clone(), state.index_bytes(index))).collect();
+        CollectionSize { name, documents: stats.count, bytes: stats.bytes, indexes }
+    };
+    Ok(names.into_iter().filter(|name| !name.as_str().starts_with('_')).map(size).collect())
 }
 
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<u64> {

@@ -33,6 +33,15 @@ pub struct Context {
 }
 
 impl Context {
+    /// The context for the next step of a long operation: the default timeout applies to each step.
+    pub(super) fn renewed(&self, service: &super::Service) -> Context {
+        let mut context = self.clone();
+        if !self.has_timeout {
+            context.call.deadline = std::time::Instant::now() + service.config.request_timeout;
+        }
+        context
+    }
+
     /// The idempotency key, for an operation that uses it.
     pub fn key(&self) -> Result<Option<RequestKey>> {
         self.idempotency_key.clone()

@@ -15,9 +15,9 @@ use crate::document::{DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::state::{Action, Answer, Doc, Halt, Op, State, Version, Write, WriteResult};
 
-/// Generates a document id: a UUID of version 7, which sorts by time.
+/// Generates a document id that sorts by time, in the current value model.
 pub fn fresh_id() -> Result<DocumentId> {
-    DocumentId::parse(&uuid::Uuid::now_v7().to_string())
+    DocumentId::generate()
 }
 
 /// The result of a write or a batch.
@@ -83,10 +83,11 @@ pub async fn save_many(
     }
     let mut ids: Vec<String> = documents.iter().map(|document| document.id.to_string()).collect();
     let last_position: HashMap<&str, usize> = ids.iter().enumerate().map(|(n, id)| (id.as_str(), n)).collect();
+    let winners: Vec<usize> = ids.iter().map(|id| last_position[id.as_str()]).collect();
     let (positions, writes): (Vec<usize>, Vec<Write>) = documents
         .into_iter()
         .enumerate()
-        .filter(|(n, document)| last_position.get(document.id.as_str()) == Some(n))
+        .filter(|(n, _)| winners[*n] == *n)
         .map(|(n, document)| {
             (n, Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None })
         })
@@ -96,7 +97,7 @@ pub async fn save_many(
     for (position, result) in positions.into_iter().zip(written.results.drain(..)) {
         ids[position] = result.id;
     }
-    Ok((ids, Some(written)))
+    Ok((winners.into_iter().map(|n| ids[n].clone()).collect(), Some(written)))
 }
 
 /// Applies an `Op::Write` or `Op::Batch`, or adds it to the context's transaction.

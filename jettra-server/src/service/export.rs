@@ -40,14 +40,15 @@ pub async fn export(
     FileOptions { format, csv, compressor }: FileOptions,
 ) -> Result<Export> {
     let fields = spec.fields.clone();
-    let mut query = ParsedFind::parse(FindSpec { limit: Some(0), ..spec })?;
-    let mut table = table_writer(format, csv, fields.as_deref())?;
+    let model = service.model(context, &db).await.unwrap_or_default();
+    let mut query = model.scope(|| ParsedFind::parse(FindSpec { limit: Some(0), ..spec }))?;
+    let mut table = model.scope(|| table_writer(format, csv, fields.as_deref()))?;
     // Named columns are looked up in the stored document, because a projection drops positions in arrays.
     if table.as_ref().is_some_and(TableWriter::has_given_columns) {
         query.fields = Projection::default();
     }
     let (send_warning, warning) = std::sync::mpsc::channel();
-    let scope = Scope { is_full_scan: true, ..Scope::new((db, col.clone())) };
+    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, col.clone())) };
     let file = view::stream(service, context, scope, move |sink, view| {
         let mut text = Vec::new();
         if let Some(table) = &mut table {

@@ -109,7 +109,11 @@ fn is_untyped_form(existing: &IndexDefinition, wanted: &IndexDefinition) -> bool
         _ => false,
     };
     let unfiltered = |definition: &IndexDefinition| IndexDefinition { filter: None, ..definition.clone() };
-    has_date(wanted) && !has_date(existing) && unfiltered(&old) == unfiltered(&new) && is_equivalent()
+    wanted.model.is_json()
+        && has_date(wanted)
+        && !has_date(existing)
+        && unfiltered(&old) == unfiltered(&new)
+        && is_equivalent()
 }
 
 /// Proposes an index and waits for its build, without an access check. Returns its status and the log index of the command.

@@ -3,10 +3,10 @@
 //! A protocol builds a [`Context`] for each request, calls a function of one of these modules, and renders the typed result.
 //!
 //! - [`access`]: the roles that operations require; every operation checks them itself
-//! - [`documents`], [`update_many`], [`query`], [`statements`], [`transactions`]: reads and writes
+//! - [`documents`], [`update_many`], `update_one`, [`bulk_write`], [`query`], [`cursors`], [`statements`], [`transactions`]: reads and writes
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
-//! - [`watch`]: the change feed
+//! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`health`]: administration
 //! - [`relay`]: operations of a transaction that another node owns
 //! - [`stream`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
@@ -15,8 +15,11 @@ pub mod access;
 pub mod admin;
 pub mod backups;
 mod bulk_load;
+pub mod bulk_write;
 pub mod catalog;
+pub mod changes;
 mod context;
+pub mod cursors;
 pub mod documents;
 pub mod export;
 pub mod health;
@@ -38,6 +41,7 @@ pub mod stream;
 pub mod transactions;
 mod ttl_report;
 pub mod update_many;
+mod update_one;
 pub mod users;
 pub mod violations;
 pub mod watch;

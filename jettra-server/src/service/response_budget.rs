@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 /// Responses up to this size need no permit: the number of connections limits them.
 pub const SMALL_RESPONSE_BYTES: usize = 16 << 10;
 /// How long a read waits for memory for its response.
-pub(super) const MAX_WAIT: Duration = Duration::from_secs(2);
+pub const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// A memory budget.
 pub struct ResponseBudget {
@@ -59,7 +59,7 @@ impl ResponseBudget {
     ///
     /// # Errors
     /// `busy` after `timeout`.
-    pub(super) async fn acquire(&self, bytes: usize, timeout: Duration) -> Result<BudgetPermit> {
+    pub async fn acquire(&self, bytes: usize, timeout: Duration) -> Result<BudgetPermit> {
         match tokio::time::timeout(timeout, self.free_kib.clone().acquire_many_owned(self.kib(bytes))).await {
             Ok(Ok(permit)) => Ok(BudgetPermit::new(permit)),
             _ => Err(exhausted()),

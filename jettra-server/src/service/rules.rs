@@ -6,16 +6,24 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use super::indexes::{self, CreationStatus};
 use super::shared::Service;
 use crate::cluster::Call;
-use crate::document::CollectionName;
 use crate::document::rule::{Needed, Rules};
 use crate::document::steps::StepBudget;
+use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{Action, RULES, Write};
+
+/// The error for rules in a `bson` database.
+pub(super) fn unsupported() -> Error {
+    Error::bad_request("a bson database does not support validation rules")
+}
 
 /// The document of rules that a write makes, if it does.
 fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
     match &write.action {
         _ if write.col.as_str() != RULES => Ok(None),
+        Action::Save(_) if service.cluster.state()?.value_model(&write.db) == Some(ValueModel::Bson) => {
+            Err(unsupported())
+        }
         Action::Save(document) => Ok(Some(document.json.clone())),
         Action::Update { id, patch } => {
             let known = service.cluster.state()?.get(&write.db, &write.col, id);

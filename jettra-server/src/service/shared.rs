@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::context::Context;
+use super::cursors;
 use super::query_pool::QueryPool;
 use super::quotas::Quotas;
 use super::response_budget::ResponseBudget;
@@ -13,7 +14,9 @@ use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::config::Config;
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::limits;
 use crate::raft::Committed;
 use crate::state::{Command, Halt, Op, State};
@@ -37,6 +40,7 @@ pub struct Service {
     pub(super) relay_budget: ResponseBudget,
     pub(super) snapshots: Snapshots,
     pub(super) transactions: Transactions,
+    pub(super) cursors: cursors::Cursors,
     /// One permit per running import.
     pub(super) imports: Arc<Semaphore>,
     /// One permit per running scan.
@@ -58,6 +62,7 @@ impl Service {
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             snapshots: Snapshots::default(),
             transactions: Transactions::default(),
+            cursors: cursors::Cursors::default(),
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
             scans: Arc::new(Semaphore::new(limits::SCANS)),
             query_pool: QueryPool::default(),
@@ -72,6 +77,20 @@ impl Service {
     pub(super) async fn wait_until_readable(&self, context: &Context) -> Result<u64> {
         let options = context.read_options.clone()?;
         self.cluster.ready_to_read(&context.call, options.consistency(), options.min_index).await
+    }
+
+    /// The value model of a database; `None` if it does not exist. Requests must be parsed in that model. If the database is
+    /// created with another one before they run, they fail without effect.
+    pub async fn model(&self, context: &Context, db: &DatabaseName) -> Option<ValueModel> {
+        let state = self.cluster.state().ok()?;
+        let known = state.value_model(db);
+        if known.is_some() || state.feature_level() < feature::BSON {
+            return known;
+        }
+        // It may just have been created through another node. The operation itself reports a failure to find out.
+        let consistency = context.read_options.clone().unwrap_or_default().consistency();
+        Box::pin(self.cluster.ready_to_read(&context.call, consistency, None)).await.ok()?;
+        self.cluster.state().ok()?.value_model(db)
     }
 
     /// Reads the state on a blocking thread, because the read may go to disk.

@@ -42,13 +42,14 @@ impl CommitResult {
     }
 }
 
-/// Aborts expired transactions until the node stops.
+/// Aborts expired transactions and closes idle cursors until the node stops.
 pub async fn expire_periodically(service: Arc<Service>) {
     let mut tick = tokio::time::interval(EXPIRY_INTERVAL);
     loop {
         tick.tick().await;
         let cluster = &service.cluster;
         service.transactions.tidy(cluster.is_disk_full(), |by| cluster.check_permission(Some(by)).is_ok());
+        service.cursors.expire(cluster.is_disk_full());
         metrics::gauge!("jettra_transactions").set(service.transactions.count() as f64);
     }
 }
@@ -186,6 +187,15 @@ pub async fn rollback(service: &Service, context: &Context, id: &str) -> Result<
     }
     service.transactions.end_undone(id, "it was rolled back");
     Ok(())
+}
+
+/// Rolls back a transaction of this node if it is still open and nobody has asked to commit it.
+pub async fn abandon(service: &Service, context: &Context, id: &str) {
+    if let Ok(transaction) = service.transactions.find(id, context.call.by.as_ref())
+        && tokio::time::timeout(service.config.request_timeout, transaction.roll_back()).await == Ok(true)
+    {
+        service.transactions.end_undone(id, "it was aborted");
+    }
 }
 
 /// Determines the result of a rollback after relaying it to the transaction's owner failed with `error`.

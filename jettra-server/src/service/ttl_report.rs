@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::{CollectionName, DatabaseName, IndexDefinition};
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::query::Pinned;
@@ -32,6 +32,9 @@ pub struct ExpiryReport {
     /// Documents that are overdue only because the current feature level reads every number as milliseconds.
     #[serde(skip)]
     misread: u64,
+    /// Decides which values are dates.
+    #[serde(skip)]
+    model: ValueModel,
 }
 
 impl ExpiryReport {
@@ -46,10 +49,10 @@ impl ExpiryReport {
         let permit = service.scan_permit().await?;
         let (state, now_ms) = (service.cluster.state()?, service.cluster.time_ms());
         let scan = tokio::task::spawn_blocking(move || -> Result<ExpiryReport> {
-            let _permit = permit;
+            let (_permit, _model) = (permit, definition.model.enter());
             let (pin, level) = (state.pin(), state.feature_level());
             let source = Pinned::new(state.collection_at(&db, col.as_str(), &pin));
-            let mut report = ExpiryReport::default();
+            let mut report = ExpiryReport { model: definition.model, ..ExpiryReport::default() };
             for found in source.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
                 if Instant::now() > until {
                     return Ok(report);
@@ -105,7 +108,11 @@ impl fmt::Display for ExpiryReport {
             "of {first}{examined} documents, {expire_now} expire immediately and {without_date} have no usable date"
         )?;
         if *without_date > 0 {
-            f.write_str(" (an RFC 3339 time with a zone, or milliseconds since 1970) and never expire")?;
+            let usable = match self.model {
+                ValueModel::Json => "an RFC 3339 time with a zone, or milliseconds since 1970",
+                ValueModel::Bson => "a value of the type date",
+            };
+            write!(f, " ({usable}) and never expire")?;
         }
         Ok(())
     }

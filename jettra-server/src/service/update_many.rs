@@ -2,6 +2,7 @@
 //!
 //! The matching documents are read and their new versions are computed outside the state machine. One command then writes
 //! all of them, on the condition that the same documents still match. After a conflict the update starts again.
+//! Most updates of a single document need none of this, because `apply` evaluates them (`update_one`).
 
 use std::collections::HashSet;
 use std::rc::Rc;
@@ -16,14 +17,21 @@ use super::context::{Context, Namespace};
 use super::documents::{fresh_id, unexpected_result};
 use super::shared::{Service, blocking};
 use super::{access, rules, transactions};
-use crate::dialect::{Change, Condition, Returning};
-use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Sort};
+use crate::dialect::{Change, Returning};
+
+use super::query::rows::project_match;
+use super::update_one;
+use crate::dialect::Modification;
+use crate::document::ValueModel;
+use crate::document::projection::QueryProjection;
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::limits;
+use crate::query::Cursor;
 use crate::query::source::Source;
 use crate::query::{Budget, Find, Pinned, Sources, exists, find};
+use crate::state::Image;
 use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, RequestKey, Search, State, Write};
 
 /// Between two attempts at documents that somebody else has changed.
@@ -65,6 +73,12 @@ pub struct UpdateResult {
     /// The rows of `RETURNING`; `None` if the result is that of an earlier attempt.
     #[serde(skip)]
     pub rows: Option<Vec<Bytes>>,
+    /// The version of the document that was asked for.
+    #[serde(skip)]
+    pub document: Option<Bytes>,
+    /// Where an update that was split continues.
+    #[serde(skip)]
+    next: Option<Cursor>,
 }
 
 impl UpdateResult {
@@ -78,18 +92,87 @@ impl UpdateResult {
             rev: first.map(|result| result.rev),
             index,
             rows: None,
+            document: None,
+            next: None,
         }
+    }
+
+    /// The result in the outcome of an `amend` or a `modify`, which reflects the log up to `index`.
+    pub(super) fn of_outcome(outcome: state::Outcome, index: u64) -> Result<Self> {
+        let rev = outcome.rev;
+        let state::Answer::Amended { matched, mut written, document } = outcome.into_result()? else {
+            return Err(unexpected_result());
+        };
+        // The result of a check has the document's earlier revision.
+        written.retain(|result| result.rev == rev);
+        Ok(UpdateResult { document: document.map(Bytes::from), ..UpdateResult::new(matched, &written, index) })
     }
 }
 
-/// What becomes of which documents.
-pub(super) struct UpdateSpec {
-    pub condition: Condition,
-    /// None: they are deleted.
-    pub change: Option<Change>,
-    pub is_many: bool,
-    pub is_upsert: bool,
-    pub returning: Option<Returning>,
+/// An update or a delete, and how it is carried out.
+#[derive(Clone)]
+pub struct UpdateSpec {
+    /// The value model in which it was parsed.
+    pub(super) model: ValueModel,
+    pub(super) modification: Modification,
+    pub(super) returning: Option<Returning>,
+    /// The version of a single document to return.
+    pub(super) image: Option<Image>,
+    /// Whether more documents than fit into one command are changed in several, and so not atomically.
+    pub(super) may_split: bool,
+    /// The last document of the previous part.
+    pub(super) after: Option<Cursor>,
+}
+
+impl UpdateSpec {
+    pub fn new(model: ValueModel, modification: Modification) -> Self {
+        UpdateSpec { model, modification, returning: None, image: None, may_split: false, after: None }
+    }
+}
+
+/// Changes or deletes one document, and returns one version of it with a projection.
+///
+/// # Errors
+/// Those of the update.
+pub async fn find_and_modify(
+    service: &Service,
+    context: &Context,
+    namespace: Namespace,
+    spec: UpdateSpec,
+    (image, fields): (Image, &QueryProjection),
+) -> Result<UpdateResult> {
+    let (model, filter) = (spec.model, spec.modification.condition.filter().clone());
+    if fields.arrays.has_positional() {
+        return Err(Error::bad_request(
+            "the positional projection $ is not supported when a document is modified: use $elemMatch",
+        ));
+    }
+    let mut result = run(service, context, namespace, UpdateSpec { image: Some(image), ..spec }).await?;
+    if result.document.is_none() && (result.matched > 0 || (result.written > 0 && image == Image::After)) {
+        let message = "an earlier attempt of this request was applied in the transaction, and its result was not stored: read the document";
+        return Err(Error::conflict(message).with("applied", true));
+    }
+    result.document =
+        model.scope(|| result.document.take().map(|document| project_match(fields, &filter, document)).transpose())?;
+    Ok(result)
+}
+
+/// Like [`run`], in as many commands as the matching documents need. Only the first uses the idempotency key.
+pub(super) async fn run_in_parts(
+    service: &Service,
+    context: &Context,
+    namespace: Namespace,
+    spec: UpdateSpec,
+) -> Result<UpdateResult> {
+    let mut spec = UpdateSpec { may_split: context.transaction.is_none(), ..spec };
+    let mut total = run(service, context, namespace.clone(), spec.clone()).await?;
+    while let Some(after) = total.next.take() {
+        (spec.after, spec.modification.is_upsert) = (Some(after), false);
+        let context = Context { idempotency_key: Ok(None), ..context.renewed(service) };
+        let part = run(service, &context, namespace.clone(), spec.clone()).await?;
+        total = UpdateResult { matched: total.matched + part.matched, written: total.written + part.written, ..part };
+    }
+    Ok(total)
 }
 
 /// Updates or deletes the documents that `spec` selects, atomically.
@@ -100,6 +183,18 @@ pub(super) async fn run(
     spec: UpdateSpec,
 ) -> Result<UpdateResult> {
     access::check_write(&context.principal, &db, &col)?;
+    if let Some(result) = update_one::run(service, context, (&db, &col), &spec).await? {
+        return Ok(result);
+    }
+    Box::pin(read_and_propose(service, context, (db, col), spec)).await
+}
+
+async fn read_and_propose(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    spec: UpdateSpec,
+) -> Result<UpdateResult> {
     let (spec, mut attempts) = (Arc::new(spec), 0);
     if let Some(entered) = transactions::enter(service, context).await? {
         let (now_ms, until, limit) = (service.cluster.time_ms(), context.call.deadline, service.config.max_body_bytes);
@@ -108,17 +203,17 @@ pub(super) async fn run(
             let (session, place) = (entered.session(), (db, col));
             let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
             let source = |name: &str| Ok(session.source(&(place.0.clone(), CollectionName::parse(name)?)));
-            let mut rows = None;
+            let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
                 let gathered = task.gather(&Sources(source), &rev_of, &place, now_ms, until, limit)?;
-                rows = Some(gathered.rows);
+                (rows, document) = (Some(gathered.rows), gathered.document);
                 Ok((gathered.matched, session.write(&gathered.writes)?))
             })?;
-            Ok(UpdateResult { rows, ..UpdateResult::new(matched, &written, index) })
+            Ok(UpdateResult { rows, document, ..UpdateResult::new(matched, &written, index) })
         });
         return done.await;
     }
-    if spec.condition.has_subqueries() {
+    if spec.modification.condition.has_subqueries() {
         // The command below validates only the collection that it writes.
         return Err(Error::bad_request(
             "a subquery in UPDATE or DELETE requires a transaction, which validates its reads: begin one first",
@@ -157,7 +252,10 @@ async fn attempt(
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.config.max_body_bytes);
     let gathered = blocking(move || {
         let _turn = turn;
-        let pin = state.pin();
+        let (pin, _model) = (state.pin(), task.model.enter());
+        if let Some(actual) = state.value_model_at(&place.0, &pin).filter(|actual| *actual != task.model) {
+            return Err(actual.mismatch(place.0.as_str()));
+        }
         let source = Rc::new(Pinned::new(state.collection_at(&place.0, place.1.as_str(), &pin)));
         let seen = Rc::clone(source.view());
         let rev_of = |id: &str| {
@@ -179,7 +277,7 @@ async fn attempt(
         Ok((gathered, search))
     });
     let key = context.key()?;
-    let (Gathered { matched, writes, rows, .. }, search) = match gathered.await {
+    let (Gathered { matched, writes, rows, document, next, .. }, search) = match gathered.await {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.
         Err(error) => return earlier_result(service, key).await?.ok_or(error),
@@ -187,24 +285,15 @@ async fn attempt(
     // With a key it is the log that says whether this was done before, and found something then.
     if writes.is_empty() && key.is_none() {
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
-        return Ok(UpdateResult { rows: Some(rows), ..UpdateResult::new(matched, &[], index) });
+        return Ok(UpdateResult { rows: Some(rows), document, next, ..UpdateResult::new(matched, &[], index) });
     }
     rules::prepare_new(service, &context.call, &writes).await?;
-    let op = Op::Amend { matched, writes, search };
+    let is_stored = key.is_some() && service.cluster.state()?.feature_level() >= feature::MODIFY;
+    let op = Op::Amend { matched, writes, search, returned: document.clone().filter(|_| is_stored) };
     let done = service.cluster.write(&context.call, &Command { request: key, op }).await?;
-    let (rev, rows) = (done.outcome.rev, (!done.outcome.replayed).then_some(rows));
-    match done.outcome.into_result()? {
-        state::Answer::Amended { matched, written } => {
-            Ok(UpdateResult { rows, ..UpdateResult::new(matched, &without_checks(written, rev), done.index) })
-        }
-        _ => Err(unexpected_result()),
-    }
-}
-
-/// The results of the writes of a command applied at `rev`. The result of a check has the document's earlier revision.
-fn without_checks(mut results: Vec<state::WriteResult>, rev: u64) -> Vec<state::WriteResult> {
-    results.retain(|result| result.rev == rev);
-    results
+    let is_retry = done.outcome.replayed;
+    let result = UpdateResult::of_outcome(done.outcome, done.index)?;
+    Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, next, ..result } })
 }
 
 #[derive(Default)]
@@ -217,6 +306,10 @@ struct Gathered {
     unchanged: Vec<(Write, u64)>,
     /// The rows of `RETURNING`.
     rows: Vec<Bytes>,
+    /// The version of a single document that is returned.
+    document: Option<Bytes>,
+    /// The last document, if the update was split after it.
+    next: Option<Cursor>,
 }
 
 impl Gathered {
@@ -246,6 +339,7 @@ impl UpdateSpec {
         until: Instant,
         max_bytes: usize,
     ) -> Result<Gathered> {
+        let _model = self.model.enter();
         let late = || {
             Error::timeout(
                 "the search for matching documents timed out; nothing was written: create an index for the condition, or allow more time with timeout=",
@@ -253,12 +347,21 @@ impl UpdateSpec {
         };
         let budget = Budget::new(|| if Instant::now() > until { Err(late()) } else { Ok(()) });
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
-        let editor = self.change.as_ref().map(Change::editor).transpose()?;
-        let resolved =
-            self.condition.has_subqueries().then(|| self.condition.resolved(sources, &budget)).transpose()?;
-        let (condition, source) = (resolved.as_ref().unwrap_or(&self.condition), (sources.0)(col.as_str())?);
+        let editor = self.modification.change.as_ref().map(Change::editor).transpose()?;
+        let resolved = self
+            .modification
+            .condition
+            .has_subqueries()
+            .then(|| self.modification.condition.resolved(sources, &budget))
+            .transpose()?;
+        let (condition, source) =
+            (resolved.as_ref().unwrap_or(&self.modification.condition), (sources.0)(col.as_str())?);
         condition.check_names(col, &|filter, sample| exists(Rc::clone(&source), filter, sample, &budget))?;
-        for found in find(Rc::clone(&source), &Find::of(condition.filter(), &Sort::default()), &budget)? {
+        let sort = &self.modification.sort;
+        // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
+        let limit = (!sort.0.is_empty() && !self.modification.is_many && condition.is_plain()).then_some(1);
+        let query = Find { limit, after: self.after.as_ref(), ..Find::of(condition.filter(), sort) };
+        for found in find(Rc::clone(&source), &query, &budget)? {
             let found = found?;
             if !condition.holds(&found.body)? {
                 continue;
@@ -272,16 +375,22 @@ impl UpdateSpec {
             if let Some(returning) = &self.returning {
                 gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), &budget)?);
             }
+            gathered.document = match self.image {
+                Some(Image::After) => changed.clone(),
+                image => image.map(|_| found.body.clone()),
+            };
+            let is_rewrite = !self.model.is_json() && !matches!(self.modification.change, Some(Change::Replacement(_)));
             let action = match changed {
                 None => Action::Delete { id },
                 Some(body) if body == found.body => Action::Check { id },
+                Some(body) if is_rewrite => Action::Rewrite(Document::parse(&body, max_bytes)?.with_id(id)?),
                 Some(body) => Action::Save(Document::parse(&body, max_bytes)?.with_id(id)?),
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
             if matches!(write.action, Action::Check { .. }) {
                 gathered.unchanged.push((write, found.body.len() as u64));
             } else {
-                bytes += if let Action::Save(document) = &write.action { document.json.len() } else { 64 };
+                bytes += write.action.document().map_or(64, Bytes::len);
                 if bytes > max_bytes {
                     let message = format!(
                         "the changed documents exceed {max_bytes} bytes, the limit of one atomic write: split the statement, for example by ranges of _id"
@@ -291,22 +400,26 @@ impl UpdateSpec {
                 gathered.stored_bytes += found.body.len() as u64;
                 gathered.writes.push(write);
             }
-            if !self.is_many {
+            if !self.modification.is_many {
+                break;
+            }
+            let is_full = gathered.matched as usize == limits::BULK_DOCUMENTS
+                || bytes.max(gathered.stored_bytes as usize) > max_bytes / 2;
+            if self.may_split && is_full {
+                gathered.next = Some(Cursor::of(&found, sort));
                 break;
             }
         }
         if gathered.matched == 0
-            && self.is_upsert
+            && self.modification.is_upsert
             && let Some(editor) = &editor
         {
             let body = editor.upserted(condition.filter(), now_ms)?;
             let document = Document::parse(&body.into(), max_bytes)?.with_own_id(fresh_id)?;
-            let id = document.id.as_str();
-            if source.document(id)?.is_some() {
-                let message =
-                    format!("document {} exists but does not match the filter: nothing was written", shown(id));
-                return Err(Error::conflict(message).with("id", id));
+            if source.document(document.id.as_str())?.is_some() {
+                return Err(state::upsert_conflict(&document));
             }
+            gathered.document = (self.image == Some(Image::After)).then(|| document.json.clone());
             let condition = Some(state::Condition::Absent);
             gathered.writes.push(Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition });
         }
@@ -322,11 +435,16 @@ impl UpdateSpec {
         gathered: &Gathered,
         rev: u64,
     ) -> Result<Option<Search>> {
-        let is_for_all = self.is_many || gathered.matched == 0;
-        if !is_for_all || gathered.writes.is_empty() || state.feature_level() < feature::SEARCHES {
+        let is_split = self.after.is_some() || gathered.next.is_some();
+        let is_for_all = (self.modification.is_many && !is_split) || gathered.matched == 0;
+        // With a sort, a document that was written meanwhile may come before the one that was found.
+        if (!is_for_all && self.modification.sort.0.is_empty())
+            || gathered.writes.is_empty()
+            || state.feature_level() < feature::SEARCHES
+        {
             return Ok(None);
         }
-        let filter = self.condition.filter().replicable(state.feature_level());
+        let filter = self.modification.condition.filter().replicable(state.feature_level());
         let known: HashSet<&str> = gathered.writes.iter().map(|write| write.action.id().as_str()).collect();
         let (mut position, upto) = (Position::after(rev), state.applied().rev);
         while position < Position::after(upto) {
@@ -354,12 +472,9 @@ async fn earlier_result(service: &Service, key: Option<RequestKey>) -> Result<Op
     let Some(key) = key else { return Ok(None) };
     let now_ms = service.cluster.time_ms();
     let outcome = service.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
-    match outcome.map(|outcome| (outcome.rev, outcome.into_result())) {
-        Some((rev, Ok(state::Answer::Amended { matched, written }))) => {
-            let index = service.cluster.state()?.index_of(rev);
-            Ok(Some(UpdateResult::new(matched, &without_checks(written, rev), index)))
-        }
-        Some((_, Err(error))) => Err(error),
-        _ => Ok(None),
-    }
+    let state = service.cluster.state()?;
+    outcome
+        .map(|outcome| (state.index_of(outcome.rev), outcome))
+        .map(|(index, outcome)| UpdateResult::of_outcome(outcome, index))
+        .transpose()
 }

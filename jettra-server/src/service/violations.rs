@@ -9,6 +9,7 @@ use super::context::Context;
 use super::query::rows::QueryResult;
 use super::query::view::{self, Scope, View};
 use super::shared::Service;
+use crate::document::model::is_bson;
 use crate::document::path::Path;
 use crate::document::rule::{Rule, Rules, Work};
 use crate::document::value::{self, Kind};
@@ -47,6 +48,7 @@ pub async fn check(
     view::compute(service, context, scope, move |view, budget| {
         let mut found = Vec::new();
         let rules = match given {
+            Some(_) if is_bson() => return Err(super::rules::unsupported()),
             Some(rules) => vec![rules],
             None => rules_of(view, budget, &mut found)?,
         };

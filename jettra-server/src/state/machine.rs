@@ -10,9 +10,11 @@ use parking_lot::{Mutex, RwLock};
 use super::apply;
 use super::model::{Applied, DigestCheck, Halt, Horizon, LogEntry, META_FORMAT, Outcome, STATE_FORMAT, Scrub, Swept};
 use super::pins::{Pin, Pins};
+use super::stage::Gaps;
 use super::stage::Stage;
 use super::view::View;
 use crate::document::steps::StepBudget;
+use crate::document::{DatabaseName, ValueModel};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
 
@@ -40,6 +42,8 @@ struct Inner {
     fronts: Mutex<BTreeMap<CollectionId, String>>,
     /// See [`Stage::dues`].
     dues: Mutex<BTreeMap<CollectionId, Vec<u8>>>,
+    /// See [`Stage::gaps`]; taken after `writer`.
+    gaps: Mutex<Gaps>,
     /// See [`Stage::is_behind`].
     is_behind: AtomicBool,
     /// What was written since what is superseded was last deleted.
@@ -65,6 +69,7 @@ impl State {
             scrub: Mutex::default(),
             fronts: Mutex::default(),
             dues: Mutex::default(),
+            gaps: Mutex::default(),
             is_behind,
             owed: Mutex::default(),
             tops: Mutex::default(),
@@ -93,6 +98,16 @@ impl State {
     /// Cluster time, in milliseconds since 1970: the latest that a command has brought.
     pub fn time_ms(&self) -> u64 {
         self.view().meta.time_ms
+    }
+
+    /// The value model of a database, if it exists.
+    pub(crate) fn value_model(&self, db: &DatabaseName) -> Option<ValueModel> {
+        self.0.view.read().core.catalog.model(db.as_str())
+    }
+
+    /// The same as it was when `at` was pinned.
+    pub(crate) fn value_model_at(&self, db: &DatabaseName, at: &Pin) -> Option<ValueModel> {
+        at.view().core.catalog.model(db.as_str())
     }
 
     /// Applies all the entries.
@@ -150,7 +165,10 @@ impl State {
         stage.dues = std::mem::take(&mut dues);
         let mut tops = self.0.tops.lock();
         stage.tops = std::mem::take(&mut tops);
+        let mut gaps = self.0.gaps.lock();
+        stage.gaps = std::mem::take(&mut gaps);
         let outcome = write(&mut stage)?;
+        *gaps = std::mem::take(&mut stage.gaps);
         *fronts = std::mem::take(&mut stage.fronts);
         *dues = std::mem::take(&mut stage.dues);
         *tops = std::mem::take(&mut stage.tops);

@@ -57,17 +57,17 @@ mod tests;
 mod upkeep;
 mod view;
 
-pub use apply::{TOUCHED, UNMETERED_STEPS};
+pub use apply::{TOUCHED, UNMETERED_STEPS, upsert_conflict};
 pub use command::{
-    Action, By, Command, Condition, IndexBy, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version,
-    Write, stamp,
+    Access, Action, By, Command, Condition, DECLINED, Image, IndexBy, Modify, NewUser, NodeChange, Op, Range, Reads,
+    RequestKey, Search, Seen, Version, Write, stamp,
 };
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{
     Answer, Audit, BACKUP_TO, CHANGED, Change, Changed, CheckedCollection, DigestCheck, Halt, Index, IndexState,
-    LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING, RULES, Settings, Staging, StagingContents,
-    Stats, User, UserRole, WriteResult, made_at, staging_name,
+    LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING, RULES, SCRAM_VERIFIERS, ScramVerifier,
+    Settings, Staging, StagingContents, Stats, User, UserRole, WriteResult, made_at, staging_name,
 };
 pub use pins::Pin;
 pub use read::{Changes, ChangesLimit, CollectionView, Doc, Importer, Past, Saved, Tally, Wanted, When};

@@ -25,3 +25,9 @@ pub fn to_hex(bytes: &[u8]) -> String {
         text
     })
 }
+
+/// The bytes of hexadecimal text; `None` if it is not that.
+pub fn from_hex(text: &str) -> Option<Vec<u8>> {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    text.as_bytes().chunks(2).map(|pair| Some((digit(&pair[0])? << 4 | digit(pair.get(1)?)?) as u8)).collect()
+}

@@ -9,7 +9,10 @@ use tokio::sync::OwnedMutexGuard;
 use super::Entered;
 use super::work::{Read, Work};
 use super::writes::Place;
+use crate::document::extended::id::for_client;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{Action, Halt, Pin, RequestKey, State, Write, WriteResult};
 
@@ -94,14 +97,21 @@ impl Session {
         written
     }
 
+    /// A database that was created after the transaction began counts too, since the commit will write to it.
+    fn model(&self, db: &DatabaseName) -> ValueModel {
+        self.state.value_model_at(db, &self.pin).or_else(|| self.state.value_model(db)).unwrap_or_default()
+    }
+
     fn write_one(&self, write: &Write) -> Result<WriteResult> {
         let (place, id) = ((write.db.clone(), write.col.clone()), write.action.id());
+        let _model = self.model(&write.db).enter();
+        let shown_id = for_client(id.as_str(), write.action.document().map(|json| &json[..])).into_owned();
         let must_be_read = write.condition.is_some() || matches!(write.action, Action::Update { .. });
         let old = if must_be_read { self.document(&place, id.as_str())? } else { None };
-        write.condition.map_or(Ok(()), |condition| condition.check(old.as_ref().map(|(rev, _)| *rev), id))?;
+        write.check(old.as_ref().map(|(rev, _)| *rev))?;
         let existed = old.is_some();
         let body = match &write.action {
-            Action::Save(document) => Some(document.json.clone()),
+            Action::Save(document) | Action::Rewrite(document) => Some(document.json.clone()),
             Action::Delete { .. } => None,
             Action::Update { patch, .. } => {
                 let absent = || Error::not_found(format!("there is no document {}; save it first", shown(id.as_str())));
@@ -109,14 +119,15 @@ impl Session {
                 Some(patch.merged_into(&old).map_err(|e| Error::internal(e.to_string()))?.into())
             }
             Action::Check { .. } => {
-                return Ok(WriteResult { id: id.to_string(), rev: old.map_or(0, |(rev, _)| rev), existed });
+                return Ok(WriteResult { id: shown_id, rev: old.map_or(0, |(rev, _)| rev), existed });
             }
             Action::RestoreVersion { .. } => {
                 return Err(Error::bad_request("a version cannot be restored in a transaction: save it as a document"));
             }
         };
-        self.work.borrow_mut().write(&place, id.as_str(), body)?;
-        Ok(WriteResult { id: id.to_string(), rev: 0, existed })
+        let is_update = is_bson() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
+        self.work.borrow_mut().write(&place, id.as_str(), body, is_update)?;
+        Ok(WriteResult { id: shown_id, rev: 0, existed })
     }
 }
 

@@ -151,8 +151,8 @@ impl Work {
         entries
     }
 
-    /// Writes a document, or deletes it.
-    pub fn write(&mut self, place: &Place, id: &str, body: Option<Bytes>) -> Result<()> {
+    /// Writes a document, or deletes it. `is_update` marks the result of update operators in a `bson` database.
+    pub fn write(&mut self, place: &Place, id: &str, body: Option<Bytes>, is_update: bool) -> Result<()> {
         self.check_open()?;
         let bytes = self.writes.bytes() + id.len() + body.as_ref().map_or(0, Bytes::len);
         if self.writes.count() >= WRITES || bytes > WRITE_BYTES {
@@ -165,7 +165,7 @@ impl Work {
         }
         // Not a part of a request's body: that would keep all of it.
         let body = body.map(|body| Bytes::copy_from_slice(&body));
-        self.writes.push(place, id, body);
+        self.writes.push(place, id, body, is_update);
         self.measure();
         Ok(())
     }
@@ -216,10 +216,11 @@ impl Work {
     fn op(&mut self, since: u64) -> Op {
         // A document that was written more than once is written once, as it is in the end.
         let mut writes = Vec::new();
-        for ((db, col), id, body) in self.writes.last_writes() {
+        for ((db, col), id, body, is_update) in self.writes.last_writes() {
             // It was an id when it was written.
             let Ok(id) = DocumentId::parse(id) else { continue };
             let action = match body {
+                Some(json) if is_update => Action::Rewrite(IdentifiedDocument { id, json: json.clone() }),
                 Some(json) => Action::Save(IdentifiedDocument { id, json: json.clone() }),
                 None => Action::Delete { id },
             };

@@ -45,6 +45,8 @@ struct Logged {
     body: Option<Bytes>,
     /// The transaction's previous write of this document, if any.
     previous: Option<Option<Bytes>>,
+    /// Whether it is the result of update operators.
+    is_update: bool,
 }
 
 #[derive(Debug, Default)]
@@ -87,10 +89,10 @@ impl Writes {
     }
 
     /// Saves a document, or deletes it if `body` is `None`.
-    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>) {
+    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>, is_update: bool) {
         let documents = Arc::make_mut(self.documents.entry(place.clone()).or_default());
         let previous = documents.insert(id.to_owned(), body.clone());
-        let write = Logged { place: place.clone(), id: id.to_owned(), body, previous };
+        let write = Logged { place: place.clone(), id: id.to_owned(), body, previous, is_update };
         self.bytes += write.bytes();
         self.log.push(write);
     }
@@ -153,11 +155,17 @@ impl Writes {
         *change
     }
 
-    /// The last write of each document, in the order of those writes.
-    pub fn last_writes(&self) -> Vec<(&Place, &str, Option<&Bytes>)> {
+    /// The last write of each document, in the order of those writes, with whether all of its writes were updates.
+    pub fn last_writes(&self) -> Vec<(&Place, &str, Option<&Bytes>, bool)> {
+        let replaced: HashSet<_> =
+            self.log.iter().filter(|write| !write.is_update).map(|write| (&write.place, &write.id)).collect();
         let mut later = HashSet::new();
         let last = self.log.iter().rev().filter(|write| later.insert((&write.place, &write.id)));
-        let mut last: Vec<_> = last.map(|write| (&write.place, write.id.as_str(), write.body.as_ref())).collect();
+        let mut last: Vec<_> = last
+            .map(|write| {
+                (&write.place, write.id.as_str(), write.body.as_ref(), !replaced.contains(&(&write.place, &write.id)))
+            })
+            .collect();
         last.reverse();
         last
     }

@@ -108,12 +108,16 @@ impl WriteFences {
         let writes = match op {
             Op::Write(write) => std::slice::from_ref(write),
             Op::Batch(writes) => writes,
+            Op::Modify(_) => &[],
             _ => return false,
         };
         self.change(|held| {
             let now = Instant::now();
             held.retain(|hold| hold.until > now);
-            held.iter().any(|hold| writes.iter().any(|write| is_at(&hold.place, &write.db, &write.col)))
+            held.iter().any(|hold| match op {
+                Op::Modify(modify) => is_at(&hold.place, &modify.db, &modify.col),
+                _ => writes.iter().any(|write| is_at(&hold.place, &write.db, &write.col)),
+            })
         })
     }
 

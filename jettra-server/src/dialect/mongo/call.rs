@@ -4,19 +4,19 @@ use std::collections::VecDeque;
 
 use jettra_client::nearest;
 
-use crate::dialect::change::Change;
 use crate::dialect::parameters::Dollars;
 use crate::dialect::relaxed::{self, Dates, Position};
-use crate::dialect::statement::{Condition, Index, IndexChoice, Statement};
+use crate::dialect::statement::{Condition, Index, IndexChoice};
 use crate::dialect::text::{Place, Reader};
 use crate::document::filter::Filter;
-use crate::document::names::{CollectionName, shown};
+use crate::document::names::shown;
 use crate::document::sort::Sort;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
 
 /// Unsupported methods, each with its replacement.
-const REPLACED: [(&str, &str); 4] = [
+const REPLACED: [(&str, &str); 5] = [
+    ("findAndModify", "findOneAndUpdate, findOneAndReplace or findOneAndDelete"),
     ("update", "updateOne, updateMany or replaceOne"),
     ("save", "replaceOne with {upsert: true}"),
     ("ensureIndex", "createIndex"),
@@ -39,13 +39,17 @@ impl Call {
         while !reader.take(')') {
             let place = reader.place();
             let position = match (method, arguments.len()) {
-                ("insert" | "insertOne" | "insertMany", _) | ("replaceOne", 1) => Position::Document,
-                ("updateOne" | "updateMany", 1) if reader.peek() != Some('[') => Position::Update,
+                ("insert" | "insertOne" | "insertMany", _) | ("replaceOne" | "findOneAndReplace", 1) => {
+                    Position::Document
+                }
+                ("updateOne" | "updateMany" | "findOneAndUpdate", 1) => Position::Update,
+                ("bulkWrite", 0) => Position::Bulk,
                 _ => Position::Query,
             };
-            reader.dollars = match (method, position, arguments.len()) {
-                ("insert" | "insertOne" | "insertMany", ..) => Dollars::Plain,
-                ("aggregate", ..) | ("updateOne" | "updateMany", Position::Query, 1) => Dollars::Paths,
+            reader.dollars = match method {
+                "insert" | "insertOne" | "insertMany" => Dollars::Plain,
+                "findOneAndReplace" if position == Position::Document => Dollars::Plain,
+                "aggregate" => Dollars::Paths,
                 _ => Dollars::Operators,
             };
             arguments.push_back((place, relaxed::value(reader, Dates { position, now_ms })?));
@@ -54,6 +58,11 @@ impl Call {
             }
         }
         Ok(Call { method: method.to_owned(), place, arguments })
+    }
+
+    /// A call whose arguments were given by name, as in `bulkWrite`.
+    pub fn of(method: &str, place: Place, arguments: impl IntoIterator<Item = Vec<u8>>) -> Call {
+        Call { method: method.to_owned(), place, arguments: arguments.into_iter().map(|json| (place, json)).collect() }
     }
 
     /// Fails where an argument is left: nothing is ignored.
@@ -119,7 +128,7 @@ impl Call {
     }
 
     /// The members of the next argument, if there is one, that are among `known`.
-    fn options(&mut self, known: &[&'static str]) -> Result<Options> {
+    pub fn options(&mut self, known: &[&'static str]) -> Result<Options> {
         let Some((place, json)) = self.arguments.front().cloned() else {
             return Ok(Options { place: self.place, json: b"{}".to_vec() });
         };
@@ -152,32 +161,6 @@ impl Call {
             return Err(place.error(format!("{} takes a non-empty list of documents", self.method)));
         }
         Ok(documents)
-    }
-
-    pub fn update(&mut self, collection: CollectionName) -> Result<Statement> {
-        let condition = self.condition()?;
-        let is_replacement = self.method == "replaceOne";
-        let wanted = if is_replacement { "a document" } else { "operators such as {$set: {a: 1}}" };
-        let kinds: &[Kind] = if is_replacement { &[Kind::Object] } else { &[Kind::Object, Kind::Array] };
-        let (place, json) = self.value(kinds, wanted)?;
-        let is_pipeline = value::kind(&json) == Kind::Array;
-        let has_operators = value::members(&json).any(|(name, _)| name.starts_with('$'));
-        if is_replacement && has_operators {
-            return Err(place.error("replaceOne takes a whole document; operators are for updateOne and updateMany"));
-        }
-        if !is_replacement && !has_operators && !is_pipeline {
-            return Err(place.error(format!("{} takes {wanted}; for a whole document use replaceOne", self.method)));
-        }
-        let options = self.options(if has_operators { &["upsert", "arrayFilters"] } else { &["upsert"] })?;
-        let change = match value::member(&options.json, "arrayFilters") {
-            Some(filters) => Change::Filtered { operators: json, array_filters: filters.to_vec() },
-            None if is_pipeline => Change::Pipeline(json),
-            None if is_replacement => Change::Replacement(json),
-            None => Change::Operators(json),
-        };
-        change.editor().map_err(|error| place.named_in(error))?;
-        let (is_many, is_upsert) = (self.method == "updateMany", options.truth("upsert")?);
-        Ok(Statement::Update { collection, condition, change, is_many, is_upsert })
     }
 
     /// The next argument as the name or the keys of an index.
@@ -238,9 +221,9 @@ impl Call {
 }
 
 /// An argument with options.
-struct Options {
-    place: Place,
-    json: Vec<u8>,
+pub(super) struct Options {
+    pub place: Place,
+    pub json: Vec<u8>,
 }
 
 impl Options {

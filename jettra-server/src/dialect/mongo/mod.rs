@@ -1,6 +1,7 @@
 //! mongosh text: `db.<collection>.<method>(…)`, followed by cursor methods.
 
 mod call;
+mod writes;
 
 use call::Call;
 
@@ -37,9 +38,25 @@ static METHODS: &[Entry<Method>] = &[
     entry("insertOne", "`(document)`", insert),
     entry("insertMany", "`([document, …])`: inserts all of them or none", insert),
     entry("insert", "Either of the two", insert),
-    entry("updateOne", "`(filter, operators or pipeline, {upsert?, arrayFilters?})`", Call::update),
-    entry("updateMany", "The same for all matching documents, atomically", Call::update),
-    entry("replaceOne", "`(filter, document, {upsert?})`", Call::update),
+    entry("updateOne", "`(filter, operators or pipeline, {upsert?, arrayFilters?})`", writes::update),
+    entry("updateMany", "The same for all matching documents, atomically", writes::update),
+    entry("replaceOne", "`(filter, document, {upsert?})`", writes::update),
+    entry(
+        "findOneAndUpdate",
+        "`(filter, operators or pipeline, {sort?, projection?, upsert?, returnDocument?, arrayFilters?})`: updates the first matching document and returns it as it was `\"before\"` or is `\"after\"`, or null",
+        writes::find_and_modify,
+    ),
+    entry(
+        "findOneAndReplace",
+        "`(filter, document, {sort?, projection?, upsert?, returnDocument?})`",
+        writes::find_and_modify,
+    ),
+    entry("findOneAndDelete", "`(filter, {sort?, projection?})`", writes::find_and_modify),
+    entry(
+        "bulkWrite",
+        "`([{insertOne, updateOne, updateMany, replaceOne, deleteOne or deleteMany}, …], {ordered?})`: each operation is atomic by itself. If one fails, the earlier ones remain; with `ordered: false` the later ones run too",
+        writes::bulk,
+    ),
     entry("deleteOne", "`(filter)`", delete),
     entry("deleteMany", "`(filter)`: deletes all matching documents, atomically", delete),
     entry("remove", "`(filter, justOne?)`", delete),

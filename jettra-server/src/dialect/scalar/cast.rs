@@ -35,7 +35,7 @@ impl Type {
             Kind::String => number(value::text(value).trim()),
             Kind::False => Some(b"0".to_vec()),
             Kind::True => Some(b"1".to_vec()),
-            Kind::Null | Kind::Object | Kind::Array => None,
+            _ => None,
         };
         match self {
             Type::Text(most) => {

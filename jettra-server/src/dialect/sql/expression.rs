@@ -6,6 +6,7 @@ use super::binder::{Binder, Clause};
 use crate::dialect::ambiguity::Usage;
 use crate::dialect::scalar::{Constants, Function, Like, Operator, Relation, Scalar, Test, number};
 use crate::dialect::text::Place;
+use crate::document::model::is_bson;
 use crate::document::numeric_id;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
@@ -170,7 +171,7 @@ impl Binder<'_> {
     /// Rejects an ordering comparison of `_id` with a number, which would never be true.
     fn check_id_order(&self, field: &Scalar, bound: &Scalar) -> Result<()> {
         match bound {
-            Scalar::Literal(Some(json)) if field.is_id() && value::kind(json) == Kind::Number => {
+            Scalar::Literal(Some(json)) if field.is_id() && value::kind(json) == Kind::Number && !is_bson() => {
                 Err(self.error(numeric_id::range_message(json)))
             }
             _ => Ok(()),

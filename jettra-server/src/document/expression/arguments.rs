@@ -5,9 +5,9 @@ use std::cell::Cell;
 
 use super::{Call, Coercion, Node, Prepared, Value, is_true};
 use crate::document::compose::{self, ArrayWriter};
-use crate::document::decimal::Decimal;
 use crate::document::json::push_string;
 use crate::document::number::Number;
+use crate::document::numeric::Numeric;
 use crate::document::pattern::Pattern;
 use crate::document::place::quoted;
 use crate::document::value::{self, Kind};
@@ -182,8 +182,8 @@ impl<'a, 'w> Arguments<'a, 'w> {
         }
     }
 
-    pub fn number(&self, n: usize) -> Result<Option<Decimal>> {
-        self.typed(n, Kind::Number, "numbers")?.map(|value| Decimal::of(&value)).transpose()
+    pub fn number(&self, n: usize) -> Result<Option<Numeric>> {
+        self.typed(n, Kind::Number, "numbers")?.map(|value| Numeric::of(&value)).transpose()
     }
 
     /// A whole number; of more than 19 digits the nearest there is.
@@ -282,7 +282,7 @@ pub(super) fn truth<'a>(value: bool) -> Result<Value<'a>> {
     Ok(Some(Cow::Borrowed(if value { b"true" } else { b"false" })))
 }
 
-pub(super) fn number<'a>(value: impl Into<Decimal>) -> Result<Value<'a>> {
+pub(super) fn number<'a>(value: impl Into<Numeric>) -> Result<Value<'a>> {
     Ok(Some(Cow::Owned(value.into().to_json())))
 }
 

@@ -5,7 +5,8 @@ use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number, ow
 use super::dates::in_range;
 use crate::document::date::Moment;
 use crate::document::date_literal;
-use crate::document::decimal::{Decimal, Rounding};
+use crate::document::decimal::Rounding;
+use crate::document::numeric::Numeric;
 use crate::document::value::{self, Kind};
 use crate::error::Result;
 
@@ -23,10 +24,10 @@ pub(super) static OPERATORS: &[Operator] = &[
         subtract,
     )
     .yielding(Yields::NumberOrDate),
-    list("$multiply", 0, MANY, "The product", |args| joined(args, 1, Decimal::multiply)),
+    list("$multiply", 0, MANY, "The product", |args| joined(args, 1, Numeric::multiply)),
     list("$divide", 2, 2, "The quotient", |args| both(args, |a, b| Ok(a.divide(b)))),
-    list("$mod", 2, 2, "The remainder, with the sign of the dividend", |args| both(args, Decimal::remainder)),
-    list("$abs", 1, 1, "The absolute value", |args| one(args, Decimal::absolute)),
+    list("$mod", 2, 2, "The remainder, with the sign of the dividend", |args| both(args, Numeric::remainder)),
+    list("$abs", 1, 1, "The absolute value", |args| one(args, Numeric::absolute)),
     list("$ceil", 1, 1, "Rounds up", |args| one(args, |value| value.rounded(0, Rounding::Up))),
     list("$floor", 1, 1, "Rounds down", |args| one(args, |value| value.rounded(0, Rounding::Down))),
     list("$round", 1, 2, "`[number, places]`: rounds half to even", |args| rounded(args, Rounding::HalfEven)),
@@ -34,23 +35,23 @@ pub(super) static OPERATORS: &[Operator] = &[
 ];
 
 /// A number, or a date string as milliseconds since 1970, and whether it is a date.
-fn term(args: Arguments<'_, '_>, n: usize) -> Result<Option<(Decimal, bool)>> {
+fn term(args: Arguments<'_, '_>, n: usize) -> Result<Option<(Numeric, bool)>> {
     let Some(value) = args.given(n)? else { return Ok(None) };
     if value::kind(&value) == Kind::Number {
-        return Ok(Some((Decimal::of(&value)?, false)));
+        return Ok(Some((Numeric::of(&value)?, false)));
     }
     let date = date_literal::instant(&value).ok_or_else(|| args.wrong("numbers or dates", Some(&value)))?;
-    Ok(Some((date.ms().into(), true)))
+    Ok(Some((Numeric::long(date.ms()), true)))
 }
 
 /// The date that is `ms` after `date`, both in milliseconds.
-fn later<'a>(args: Arguments<'a, '_>, date: Decimal, ms: Decimal) -> Result<Value<'a>> {
+fn later<'a>(args: Arguments<'a, '_>, date: Numeric, ms: Numeric) -> Result<Value<'a>> {
     let date = date.add(ms.rounded(0, Rounding::HalfUp))?.to_i64().and_then(Moment::of_ms);
     owned(in_range(args, date)?.to_json())
 }
 
 fn add<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let (mut total, mut date) = (Decimal::ZERO, None);
+    let (mut total, mut date) = (Numeric::from(0), None);
     for n in 0..args.count() {
         match term(args, n)? {
             None => return null(),
@@ -71,8 +72,8 @@ fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     }
 }
 
-fn joined<'a>(args: Arguments<'a, '_>, start: i64, step: fn(Decimal, Decimal) -> Result<Decimal>) -> Result<Value<'a>> {
-    let mut total = Decimal::from(start);
+fn joined<'a>(args: Arguments<'a, '_>, start: i64, step: fn(Numeric, Numeric) -> Result<Numeric>) -> Result<Value<'a>> {
+    let mut total = Numeric::from(start);
     for n in 0..args.count() {
         let Some(value) = args.number(n)? else { return null() };
         total = step(total, value)?;
@@ -83,13 +84,13 @@ fn joined<'a>(args: Arguments<'a, '_>, start: i64, step: fn(Decimal, Decimal) ->
 /// `work_out` has no result where the second is 0.
 fn both<'a>(
     args: Arguments<'a, '_>,
-    work_out: impl Fn(Decimal, Decimal) -> Result<Option<Decimal>>,
+    work_out: impl Fn(Numeric, Numeric) -> Result<Option<Numeric>>,
 ) -> Result<Value<'a>> {
     let (Some(a), Some(b)) = (args.number(0)?, args.number(1)?) else { return null() };
     number(work_out(a, b)?.ok_or_else(|| args.error("cannot divide by 0"))?)
 }
 
-fn one<'a>(args: Arguments<'a, '_>, work_out: impl Fn(Decimal) -> Decimal) -> Result<Value<'a>> {
+fn one<'a>(args: Arguments<'a, '_>, work_out: impl Fn(Numeric) -> Numeric) -> Result<Value<'a>> {
     args.number(0)?.map_or_else(null, |value| number(work_out(value)))
 }
 

@@ -4,6 +4,7 @@ use super::Value;
 use super::arguments::{Arguments, Operator, Yields, named, null, number, owned};
 use super::dates::{date, in_range, instant, zone};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
+use crate::document::numeric::Numeric;
 use crate::document::value::{self, Kind};
 use crate::error::Result;
 
@@ -103,7 +104,7 @@ fn difference<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
         return null();
     };
     let (from, to) = (in_range(args, zone.local(start))?, in_range(args, zone.local(end))?);
-    number(match unit {
+    number(Numeric::long(match unit {
         Unit::Months(months) => months_since_epoch(to).div_euclid(months) - months_since_epoch(from).div_euclid(months),
         Unit::Days(days) => {
             let origin = first_day(args, days)?;
@@ -113,7 +114,7 @@ fn difference<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
         Unit::Milliseconds(ms) => {
             to.ms().div_euclid(ms) - from.ms().div_euclid(ms) + (zone.offset(start) - zone.offset(end)) / ms
         }
-    })
+    }))
 }
 
 fn truncated<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {

@@ -5,7 +5,8 @@ use super::arguments::{Arguments, Operator, Run, Takes, Yields, named, null, num
 use crate::document::compose::ObjectWriter;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::date_literal;
-use crate::document::decimal::{Decimal, Rounding};
+use crate::document::decimal::Rounding;
+use crate::document::numeric::Numeric;
 use crate::document::value::{self, Kind};
 use crate::document::zone::Zone;
 use crate::error::Result;
@@ -56,7 +57,8 @@ pub(super) static OPERATORS: &[Operator] = &[
 /// The instant that a value denotes.
 pub(super) fn instant(args: Arguments<'_, '_>, value: &[u8]) -> Result<Moment> {
     let found = match value::kind(value) {
-        Kind::Number => Decimal::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms),
+        Kind::Number => Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms),
+        Kind::ObjectId | Kind::Timestamp => super::bson_casts::date_ms(value).and_then(Moment::of_ms),
         _ => date_literal::instant(value),
     };
     found.ok_or_else(|| args.wrong("milliseconds since 1970 or an RFC 3339 date", Some(value)))

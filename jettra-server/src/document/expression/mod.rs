@@ -11,6 +11,7 @@
 mod arguments;
 mod arithmetic;
 mod arrays;
+mod bson_casts;
 mod calendar;
 mod conditions;
 mod date_text;
@@ -149,9 +150,9 @@ impl Expression {
 
 fn is_true(value: Option<&[u8]>) -> bool {
     value.is_some_and(|value| match value::kind(value) {
-        Kind::Null | Kind::False => false,
+        Kind::Null | Kind::Undefined | Kind::False => false,
         Kind::Number => !Number::of(value).is_zero(),
-        Kind::String | Kind::Object | Kind::Array | Kind::True => true,
+        _ => true,
     })
 }
 

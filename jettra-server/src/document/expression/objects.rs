@@ -61,6 +61,7 @@ fn member<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 fn with_member<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let Some(input) = args.object(1)? else { return null() };
     let (name, mut new) = (args.required_text(0)?, args.value(2)?);
+    crate::document::extended::check_name(&name)?;
     let mut out = Vec::with_capacity(input.len());
     let mut object = ObjectWriter::new(&mut out);
     for (key, old) in value::members(&input) {

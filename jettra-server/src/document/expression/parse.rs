@@ -316,7 +316,9 @@ impl Parser {
 fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Coercion {
     let is_id = |node: &Node| matches!(node, Node::Path(path) if path.is_id());
     let may_be_date = |node: &Node| matches!(node, Node::Call(call) if call.operator.yields == Yields::NumberOrDate);
-    if arguments.iter().flatten().any(Node::has_date) {
+    if crate::document::model::is_bson() {
+        Coercion::None
+    } else if arguments.iter().flatten().any(Node::has_date) {
         Coercion::Dates
     } else if at.has_text_ids && matches!(operator.name, "$eq" | "$ne" | "$in") && arguments.iter().flatten().any(is_id)
     {

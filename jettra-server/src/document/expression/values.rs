@@ -5,28 +5,35 @@ use std::borrow::Cow;
 use super::arguments::{Arguments, Operator, Yields, list, named, null, number, owned, text, truth};
 use super::{Value, dates, is_true};
 use crate::document::decimal::{Decimal, Rounding};
+use crate::document::extended::BsonType;
+use crate::document::model::{caused_by, is_bson};
 use crate::document::number::{self as numbers, Number};
+use crate::document::place::quoted;
 use crate::document::value::{self, Kind};
 use crate::document::{date_literal, json};
 use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[
-    list("$type", 1, 1, "`missing`, `null`, `number`, `string`, `object`, `array` or `bool`", |args| {
-        text(args.value(0)?.as_deref().map_or("missing", type_name))
-    }),
+    list(
+        "$type",
+        1,
+        1,
+        "`missing`, `null`, `number`, `string`, `object`, `array` or `bool`; in a `bson` database, the name of the BSON type",
+        |args| text(args.value(0)?.as_deref().map_or("missing", type_name)),
+    ),
     list("$isNumber", 1, 1, "Whether the value is a number", |args| is_of_kind(args, Kind::Number)),
     list("$isArray", 1, 1, "Whether the value is an array", |args| is_of_kind(args, Kind::Array)),
-    list("$toString", 1, 1, "Converts a number or boolean to a string", |args| cast(args, to_string)),
-    list("$toBool", 1, 1, "False for `false` and 0, otherwise true", |args| cast(args, to_bool)),
-    list("$toInt", 1, 1, "Converts to an integer, toward zero", |args| cast(args, to_int)),
-    list("$toLong", 1, 1, "Like `$toInt`; a date becomes milliseconds since 1970", |args| cast(args, to_long)),
-    list("$toDouble", 1, 1, "Converts a string, boolean or date to a number", |args| cast(args, to_double)),
-    list("$toDecimal", 1, 1, "The same as `$toDouble`", |args| cast(args, to_double)),
-    list("$toDate", 1, 1, "Converts ISO 8601 text or milliseconds to a date", |args| cast(args, to_date))
-        .yielding(Yields::Date),
-    list("$toObjectId", 1, 1, "Checks for 24 hex digits and returns them in lowercase", |args| {
-        cast(args, to_object_id)
+    list("$toString", 1, 1, "Converts a number or boolean to a string", |args| cast(args, "string")),
+    list("$toBool", 1, 1, "False for `false` and 0, otherwise true", |args| cast(args, "bool")),
+    list("$toInt", 1, 1, "Converts to an integer, toward zero", |args| cast(args, "int")),
+    list("$toLong", 1, 1, "Like `$toInt`; a date becomes milliseconds since 1970", |args| cast(args, "long")),
+    list("$toDouble", 1, 1, "Converts a string, boolean or date to a number", |args| cast(args, "double")),
+    list("$toDecimal", 1, 1, "Converts to a decimal128; in a `json` database, the same as `$toDouble`", |args| {
+        cast(args, "decimal")
     }),
+    list("$toDate", 1, 1, "Converts ISO 8601 text or milliseconds to a date", |args| cast(args, "date"))
+        .yielding(Yields::Date),
+    list("$toObjectId", 1, 1, "Checks for 24 hex digits and returns them in lowercase", |args| cast(args, "objectId")),
     named(
         "$convert",
         &["input", "to", "onError", "onNull"],
@@ -55,18 +62,30 @@ fn is_of_kind<'a>(args: Arguments<'a, '_>, kind: Kind) -> Result<Value<'a>> {
     truth(args.value(0)?.is_some_and(|value| value::kind(&value) == kind))
 }
 
-fn cast<'a>(args: Arguments<'a, '_>, conversion: Conversion) -> Result<Value<'a>> {
-    args.given(0)?.map_or_else(null, |value| conversion(args, value))
+fn cast<'a>(args: Arguments<'a, '_>, target: &str) -> Result<Value<'a>> {
+    args.given(0)?.map_or_else(null, |value| converted(args, value, target))
+}
+
+/// Converts a value to one of the [`TARGETS`].
+fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) -> Result<Value<'a>> {
+    if !is_bson()
+        && let Some((.., conversion)) = TARGETS.iter().find(|(name, ..)| *name == target)
+    {
+        return conversion(args, value);
+    }
+    let failed =
+        || caused_by(args.error(format_args!("cannot convert {} to {target}", quoted(&value))), "conversion_failure");
+    owned(super::bson_casts::cast(&value, target).ok_or_else(failed)?)
 }
 
 fn convert<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let Some(input) = args.given(0)? else { return if args.is_written(3) { args.value(3) } else { null() } };
     let Some(to) = args.given(1)? else { return null() };
     let target = TARGETS.iter().find(|(name, code, _)| value::text(&to) == *name || value::integer(&to) == Some(*code));
-    let Some((_, _, conversion)) = target else {
+    let Some((target, ..)) = target else {
         return Err(args.wrong(&format!("one of {} as to", TARGETS.map(|(name, ..)| name).join(", ")), Some(&to)));
     };
-    conversion(args, input).or_else(|error| if args.is_written(2) { args.value(2) } else { Err(error) })
+    converted(args, input, target).or_else(|error| if args.is_written(2) { args.value(2) } else { Err(error) })
 }
 
 fn to_bool<'a>(_: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
@@ -95,12 +114,13 @@ fn to_object_id<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Val
 
 fn type_name(value: &[u8]) -> &'static str {
     match value::kind(value) {
+        _ if is_bson() => BsonType::name_of(value),
         Kind::Null => "null",
         Kind::Number => "number",
         Kind::String => "string",
         Kind::Object => "object",
         Kind::Array => "array",
-        Kind::False | Kind::True => "bool",
+        _ => "bool",
     }
 }
 
@@ -123,7 +143,7 @@ fn to_int<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>
     if is_text && !Number::of(&found).is_whole() {
         return Err(args.wrong("whole numbers in strings", Some(&found)));
     }
-    number(Decimal::of(&found)?.rounded(0, Rounding::ToZero).shortest())
+    owned(Decimal::of(&found)?.rounded(0, Rounding::ToZero).shortest().to_json())
 }
 
 /// A number as it is written, also in a string; 0 and 1 for false and true.

@@ -83,13 +83,15 @@ impl Condition {
         match self {
             Condition::Equal(value) => !value.is_null(),
             Condition::In(values) => !values.iter().any(Operand::is_null),
-            Condition::Compare(comparison, value) => !(value.is_null() && comparison.takes_equal()),
+            Condition::Compare(comparison, value) => !comparison.holds(b"null", value),
             Condition::Date(date) => !date.accepts_null(),
             Condition::Exists(wanted) => *wanted,
             Condition::All(conditions) => conditions.iter().any(Condition::excludes_missing),
             Condition::Any(conditions) => conditions.iter().all(Condition::excludes_missing),
             Condition::Not(condition) => match &**condition {
                 Condition::Exists(wanted) => !wanted,
+                // A path through an empty array has no value and is not null either.
+                _ if crate::document::model::is_bson() => false,
                 Condition::Equal(value) => value.is_null(),
                 Condition::In(values) => values.iter().any(Operand::is_null),
                 _ => false,
@@ -114,7 +116,8 @@ fn contains(values: &[Operand], value: &Operand) -> bool {
 
 /// Whether what passes `own value` passes `wanted bound`; both look the same way.
 fn is_inside(own: Comparison, value: &Operand, wanted: Comparison, bound: &Operand) -> bool {
-    if !value.kind().is_comparable(bound.kind()) {
+    let is_nan = |operand: &Operand| operand.kind() == value::Kind::Number && super::is_nan(&operand.0);
+    if !value.kind().is_comparable(bound.kind()) || is_nan(value) != is_nan(bound) {
         return false;
     }
     match value::compare(&value.0, &bound.0) {

@@ -22,8 +22,13 @@ pub(crate) use super::place::{Place, quoted};
 
 use std::cmp::Ordering;
 
+use super::decimal::Rounding;
 use super::expression::Expression;
+use super::extended::BsonType;
+use super::model::is_bson;
+use super::names::DocumentId;
 use super::number::Number;
+use super::numeric::Numeric;
 use super::path::Path;
 use super::value::{self, Kind};
 use crate::error::Result;
@@ -103,6 +108,8 @@ pub(crate) struct Operand(pub Box<[u8]>);
 /// A type by its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TypeName {
+    /// One BSON type, in a `bson` database.
+    Bson(BsonType),
     Null,
     Bool,
     Number,
@@ -134,6 +141,16 @@ impl Filter {
     /// What must all hold, one by one.
     pub(crate) fn conjuncts(&self) -> Vec<&Test> {
         self.0.conjuncts()
+    }
+
+    /// The id of the only document that can pass, if the filter is nothing but an equality on `_id`.
+    pub(crate) fn only_id(&self) -> Option<DocumentId> {
+        let Test::At(path, Condition::Equal(operand)) = &self.0 else { return None };
+        match path.is_id() {
+            true if is_bson() => DocumentId::of_value(&operand.0).ok(),
+            true => DocumentId::parse(&value::text(&operand.0)).ok(),
+            false => None,
+        }
     }
 
     /// Whether it looks for a regular expression.
@@ -245,20 +262,22 @@ impl Condition {
 
     /// Whether the values at `path` are so.
     fn holds_at(&self, path: &Path, document: &[u8]) -> Result<bool> {
-        self.holds(&mut |visit| path.any(document, visit), true)
+        let is_missing = |has_no_value| if is_bson() { path.has_gap(document) } else { has_no_value };
+        self.holds(&mut |visit| path.any(document, visit), true, &is_missing)
     }
 
     /// Whether one value, such as an array's element, is so; or, where `elements` count, an element of it.
     fn holds_for(&self, value: &[u8], elements: bool) -> Result<bool> {
-        self.holds(&mut |visit| visit(value), elements)
+        self.holds(&mut |visit| visit(value), elements, &|_| false)
     }
 
     /// Whether the values that `any` shows are so, or, where `elements` count, an element of them.
-    fn holds<'a>(&self, any: &mut AnyOf<'_, 'a>, elements: bool) -> Result<bool> {
+    /// `is_missing` says whether the field counts as missing, given that `any` showed no value.
+    fn holds<'a>(&self, any: &mut AnyOf<'_, 'a>, elements: bool, is_missing: &dyn Fn(bool) -> bool) -> Result<bool> {
         Ok(match self {
             Condition::All(conditions) => {
                 for condition in conditions {
-                    if !condition.holds(any, elements)? {
+                    if !condition.holds(any, elements, is_missing)? {
                         return Ok(false);
                     }
                 }
@@ -266,22 +285,26 @@ impl Condition {
             }
             Condition::Any(conditions) => {
                 for condition in conditions {
-                    if condition.holds(any, elements)? {
+                    if condition.holds(any, elements, is_missing)? {
                         return Ok(true);
                     }
                 }
                 false
             }
-            Condition::Not(condition) => !condition.holds(any, elements)?,
+            Condition::Not(condition) => !condition.holds(any, elements, is_missing)?,
             Condition::Exists(wanted) => any(&mut |_| true) == *wanted,
-            Condition::Equal(operand) if operand.is_null() => none_or(any, elements, |value| operand.equals(value)),
-            Condition::In(operands) if operands.first().is_some_and(Operand::is_null) => {
-                none_or(any, elements, |value| is_in(operands, value))
+            Condition::Equal(operand) if operand.is_null() => {
+                none_or(any, elements, is_missing, |value| operand.equals(value))
             }
-            Condition::Compare(comparison, operand) if operand.is_null() && comparison.takes_equal() => {
-                none_or(any, elements, |value| operand.equals(value))
+            Condition::In(operands) if has_null(operands) => {
+                none_or(any, elements, is_missing, |value| is_in(operands, value))
             }
-            Condition::Date(date) if date.accepts_null() => none_or(any, elements, |value| date.is_met_by(value)),
+            Condition::Compare(comparison, operand) if comparison.holds(b"null", operand) => {
+                none_or(any, elements, is_missing, |value| comparison.holds(value, operand))
+            }
+            Condition::Date(date) if date.accepts_null() => {
+                none_or(any, elements, is_missing, |value| date.is_met_by(value))
+            }
             Condition::Regex(pattern) => one(any, |value| pattern.holds(value, elements))?,
             Condition::Element(test) => one(any, |value| {
                 for element in value::elements(value) {
@@ -307,8 +330,11 @@ impl Condition {
                 return value::kind(value) == Kind::Array && value::elements(value).count() as u64 == *size;
             }
             Condition::Remainder { divisor, remainder } => {
-                let whole =
-                    (value::kind(value) == Kind::Number).then(|| Number::of(value).remainder(*divisor)).flatten();
+                let whole = match value::kind(value) {
+                    Kind::Number if is_bson() => truncated(value).map(|whole| whole.wrapping_rem(*divisor)),
+                    Kind::Number => Number::of(value).remainder(*divisor),
+                    _ => None,
+                };
                 whole == Some(*remainder)
             }
             Condition::Exists(_)
@@ -326,6 +352,15 @@ impl Condition {
 }
 
 impl ElementTest {
+    /// Whether `apply` can evaluate it: it has no regular expression and no `$expr`.
+    pub fn is_replicable(&self) -> bool {
+        let is_regex = |condition: &Condition| matches!(condition, Condition::Regex(_));
+        match self {
+            ElementTest::Value(condition) => !condition.has(is_regex) && !condition.has_expression(),
+            ElementTest::Object(test) => !test.has(is_regex) && !test.has_expression(),
+        }
+    }
+
     /// Whether an element is so; or, where `elements` count, one of its own.
     pub fn holds(&self, element: &[u8], elements: bool) -> Result<bool> {
         match self {
@@ -349,16 +384,36 @@ fn one<'a>(any: &mut AnyOf<'_, 'a>, mut test: impl FnMut(&'a [u8]) -> Result<boo
 }
 
 /// Whether no value is shown, or one that `test` finds right, or, where `elements` count, an element of it.
-fn none_or<'a>(any: &mut AnyOf<'_, 'a>, elements: bool, test: impl Fn(&[u8]) -> bool) -> bool {
-    let mut is_missing = true;
+fn none_or<'a>(
+    any: &mut AnyOf<'_, 'a>,
+    elements: bool,
+    is_missing: &dyn Fn(bool) -> bool,
+    test: impl Fn(&[u8]) -> bool,
+) -> bool {
+    let mut has_no_value = true;
     any(&mut |value| {
-        is_missing = false;
+        has_no_value = false;
         test(value) || (elements && value::elements(value).any(&test))
-    }) || is_missing
+    }) || is_missing(has_no_value)
+}
+
+/// Whether sorted operands include null, which at most two others precede.
+pub(crate) fn has_null(operands: &[Operand]) -> bool {
+    operands.iter().take(3).any(Operand::is_null)
+}
+
+/// The integer part of a number, as MongoDB's `$mod` uses it.
+fn truncated(number: &[u8]) -> Option<i64> {
+    Numeric::of(number).ok()?.rounded(0, Rounding::ToZero).to_i64()
 }
 
 fn is_in(operands: &[Operand], value: &[u8]) -> bool {
     operands.binary_search_by(|operand| value::compare(&operand.0, value)).is_ok()
+}
+
+/// Whether a number is NaN, which is neither less nor greater than another.
+pub(crate) fn is_nan(number: &[u8]) -> bool {
+    number.first() == Some(&b'{') && Number::of(number).is_nan()
 }
 
 impl Operand {
@@ -387,7 +442,12 @@ impl Comparison {
     }
 
     fn holds(self, value: &[u8], operand: &Operand) -> bool {
-        value::kind(value).is_comparable(operand.kind()) && self.accepts(value::compare(value, &operand.0))
+        let is_comparable = match (value::kind(value), operand.kind()) {
+            (Kind::Number, Kind::Number) => is_nan(value) == is_nan(&operand.0),
+            (_, Kind::MinKey | Kind::MaxKey) => true,
+            (kind, other) => kind.is_comparable(other),
+        };
+        is_comparable && self.accepts(value::compare(value, &operand.0))
     }
 
     /// Whether a value with this order relative to the operand passes.
@@ -414,6 +474,7 @@ impl TypeName {
     fn is_of(self, value: &[u8]) -> bool {
         let kind = value::kind(value);
         match self {
+            TypeName::Bson(wanted) => kind.is_comparable(wanted.kind) && BsonType::name_of(value) == wanted.name,
             TypeName::Null => kind == Kind::Null,
             TypeName::Bool => matches!(kind, Kind::False | Kind::True),
             TypeName::Number => kind == Kind::Number,

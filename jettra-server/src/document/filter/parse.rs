@@ -2,6 +2,8 @@
 
 use super::{Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Test, TypeName, sorted};
 use crate::document::expression::Expression;
+use crate::document::extended::BsonType;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::number::Number;
 use crate::document::path::Path;
@@ -19,6 +21,10 @@ const LONGEST: usize = 64 << 10;
 const DEEPEST: usize = 32;
 /// Conditions of a filter, and values of a list.
 const MOST: usize = 1_000;
+
+/// The bytes of a filter and the values of a list in a `bson` database, where object mappers fetch by long lists of ids.
+const BSON_BYTES: usize = 4 << 20;
+const BSON_VALUES: usize = 100_000;
 
 /// An operator that takes the place of a path.
 type LogicalOperator = Entry<fn(&mut Parser, &[u8], &Place) -> Result<Test>>;
@@ -60,9 +66,11 @@ static FIELD: &[FieldOperator] = &[
     entry("$in", "`[value or /regex/, …]`: matches one of them", |_, op| any_of(op)),
     entry("$nin", "`[value or /regex/, …]`: matches none of them", |_, op| any_of(op).map(not)),
     entry("$exists", "`true` or `1`: the field exists; `false` or `0`: it is missing", |_, op| exists(op)),
-    entry("$type", "`null`, `bool`, `number`, `int`, `string`, `object` or `array`, or a list of these", |_, op| {
-        type_names(op.operand, op.here).map(Condition::Type)
-    }),
+    entry(
+        "$type",
+        "`null`, `bool`, `number`, `int`, `string`, `object` or `array`, or a list of these. In a `bson` database, the names and numbers of BSON's types",
+        |_, op| type_names(op.operand, op.here).map(Condition::Type),
+    ),
     entry("$regex", "A string matches the pattern, given as a string or as `/regex/`", |_, op| {
         pattern(op.operand, value::member(op.object, "$options"), op.here)
     }),
@@ -78,6 +86,7 @@ static FIELD: &[FieldOperator] = &[
     entry("$mod", "`[divisor, remainder]`: a whole number has this remainder", |_, op| remainder(op)),
     entry("$not", "The operators or the `/regex/` do not match", |parser, op| match is_operators(op.operand) {
         true => parser.operators(op.operand, op.here).map(not),
+        false if value::kind(op.operand) == Kind::Regex => pattern(op.operand, None, op.here).map(not),
         false => Err(op.invalid("$not", "an object of operators")),
     }),
 ];
@@ -100,7 +109,7 @@ impl Filter {
     /// # Errors
     /// `bad_request`, with the place as `at`.
     pub fn parse(text: &[u8]) -> Result<Filter> {
-        Filter::parse_beside(text, &Place { has_text_ids: true, ..Place::default() })
+        Filter::parse_beside(text, &Place { has_text_ids: !is_bson(), ..Place::default() })
     }
 
     /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.
@@ -116,8 +125,9 @@ impl Filter {
 
     /// The same for one that stands beside others, such as a stage's; its own places begin anew.
     pub(crate) fn parse_beside(text: &[u8], others: &Place) -> Result<Filter> {
-        if text.len() > LONGEST && !others.is_bound {
-            return Err(Error::bad_request(format!("the filter has {} bytes; the limit is {LONGEST}", text.len())));
+        let longest = if is_bson() { BSON_BYTES } else { LONGEST };
+        if text.len() > longest && !others.is_bound {
+            return Err(Error::bad_request(format!("the filter has {} bytes; the limit is {longest}", text.len())));
         }
         let json =
             json::compact(text).map_err(|error| Error::bad_request(format!("the filter is not JSON: {error}")))?;
@@ -154,6 +164,9 @@ impl Parser {
         let mut tests = Vec::new();
         for (name, operand) in value::members(json) {
             let here = at.below(&name);
+            if name == "$comment" && !at.is_replicated {
+                continue;
+            }
             if let Some(operator) = table::find(LOGICAL, &name) {
                 tests.push((operator.value)(self, operand, &here)?);
                 continue;
@@ -188,7 +201,7 @@ impl Parser {
             return self.operators(json, at);
         }
         self.count(at)?;
-        equal(json, at)
+        if value::kind(json) == Kind::Regex { pattern(json, None, at) } else { equal(json, at) }
     }
 
     fn operators(&mut self, json: &[u8], at: &Place) -> Result<Condition> {
@@ -227,7 +240,7 @@ impl Parser {
 
     fn element(&mut self, json: &[u8], at: &Place) -> Result<ElementTest> {
         let of_filters = value::members(json).next().is_some_and(|(name, _)| table::find(LOGICAL, &name).is_some());
-        Ok(if is_operators(json) && !of_filters {
+        Ok(if (is_operators(json) && !of_filters) || value::kind(json) == Kind::Regex {
             ElementTest::Value(self.condition(json, at)?)
         } else {
             ElementTest::Object(self.filter(json, &Place { has_text_ids: false, ..at.clone() })?)
@@ -244,13 +257,13 @@ impl ElementTest {
 
 /// Whether an object's first member is an operator.
 fn is_operators(json: &[u8]) -> bool {
-    value::members(json).next().is_some_and(|(name, _)| name.starts_with('$'))
+    value::members(json).next().is_some_and(|(name, _)| name.starts_with('$') && !(name == "$ref" && is_bson()))
 }
 
 /// A value that is to be compared with. Names that start with `$` are data below `$eq` only: elsewhere they are meant as
 /// operators, and would be ignored.
 fn literal(json: &[u8], at: &Place) -> Result<Operand> {
-    if let Some(name) = dollar(json) {
+    if let Some(name) = dollar(json).filter(|_| !is_bson() || is_operators(json)) {
         return Err(at.error(format!(
             "{} is inside a value{}, where it would be data: use a dotted path before it, or write {{\"$eq\":…}}",
             cut(&name),
@@ -342,8 +355,9 @@ fn list<'a>(json: &'a [u8], at: &Place, of: &str) -> Result<Vec<&'a [u8]>> {
         return Err(at.error(format!("{} takes a list of {of}, not {}", at.text, quoted(json))));
     }
     let values: Vec<&[u8]> = value::elements(json).collect();
-    if values.len() > MOST {
-        return Err(at.error(format!("{} has {} {of}; the limit is {MOST}", at.text, values.len())));
+    let limit = if is_bson() { BSON_VALUES } else { MOST };
+    if values.len() > limit {
+        return Err(at.error(format!("{} has {} {of}; the limit is {limit}", at.text, values.len())));
     }
     Ok(values)
 }
@@ -351,6 +365,11 @@ fn list<'a>(json: &'a [u8], at: &Place, of: &str) -> Result<Vec<&'a [u8]>> {
 fn type_names(json: &[u8], at: &Place) -> Result<Vec<TypeName>> {
     let named = |json: &[u8]| {
         let name = value::text(json);
+        if is_bson() && name != "number" {
+            let unknown =
+                || at.error(format!("{} takes the name or number of a BSON type, not {}", at.text, quoted(json)));
+            return BsonType::named(json).map(TypeName::Bson).ok_or_else(unknown);
+        }
         let found = TypeName::ALL.iter().find(|(known, _)| value::kind(json) == Kind::String && *known == name);
         found.map(|(_, name)| *name).ok_or_else(|| {
             let all: Vec<&str> = TypeName::ALL.iter().map(|(name, _)| *name).collect();
@@ -422,7 +441,8 @@ fn size(op: Use<'_>) -> Result<Condition> {
 }
 
 fn remainder(op: Use<'_>) -> Result<Condition> {
-    match value::elements(op.operand).map(value::integer).collect::<Vec<_>>()[..] {
+    let integer = if is_bson() { super::truncated } else { value::integer };
+    match value::elements(op.operand).map(integer).collect::<Vec<_>>()[..] {
         [Some(divisor), Some(remainder)] if divisor != 0 => Ok(Condition::Remainder { divisor, remainder }),
         _ => Err(op.invalid("$mod", "[divisor, remainder], two integers with a non-zero divisor")),
     }

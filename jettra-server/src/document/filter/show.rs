@@ -143,6 +143,9 @@ fn comparison_name(comparison: Comparison) -> &'static str {
 }
 
 fn type_name(name: TypeName) -> &'static str {
+    if let TypeName::Bson(bson) = name {
+        return bson.name;
+    }
     TypeName::ALL.iter().find(|(_, known)| *known == name).map_or("", |(text, _)| text)
 }
 

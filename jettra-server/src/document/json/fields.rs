@@ -148,7 +148,7 @@ pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
 
 /// Whether a checked value is an object.
 pub(crate) fn is_object(value: &[u8]) -> bool {
-    value.first() == Some(&b'{')
+    value.first() == Some(&b'{') && crate::document::extended::wrapped_kind(value).is_none()
 }
 
 /// A value that is a whole number without sign, fraction or exponent.
@@ -160,7 +160,7 @@ pub(crate) fn parse_u64(value: &[u8]) -> Option<u64> {
 }
 
 /// Where the string that starts at `at` ends.
-fn skip_string(json: &[u8], at: usize) -> Option<usize> {
+pub(crate) fn skip_string(json: &[u8], at: usize) -> Option<usize> {
     if json.get(at) != Some(&b'"') {
         return None;
     }
@@ -194,7 +194,7 @@ fn first_of(eight: [u8; 8], a: u8, b: u8) -> Option<usize> {
 }
 
 /// Where the value that starts at `at` ends.
-fn skip_value(json: &[u8], mut at: usize) -> Option<usize> {
+pub(crate) fn skip_value(json: &[u8], mut at: usize) -> Option<usize> {
     match json.get(at)? {
         b'"' => return skip_string(json, at),
         b'{' | b'[' => {}

@@ -8,8 +8,8 @@ mod fields;
 mod scan;
 mod text;
 
-pub(crate) use fields::{Fields, check_for_tree, is_object, parse_u64};
-pub(crate) use scan::{MAX_DEPTH, compact};
+pub(crate) use fields::{Fields, check_for_tree, is_object, parse_u64, skip_string, skip_value};
+pub(crate) use scan::{MAX_DEPTH, compact, compact_plain};
 pub(crate) use text::{push_string, unquote};
 
 /// Why bytes are not JSON that is taken, and where.
@@ -23,7 +23,7 @@ pub struct JsonError {
 }
 
 impl JsonError {
-    fn new(what: impl Into<String>, offset: usize) -> Self {
+    pub(crate) fn new(what: impl Into<String>, offset: usize) -> Self {
         JsonError { what: what.into(), offset }
     }
 }

@@ -5,6 +5,8 @@ use std::collections::HashSet;
 
 use super::JsonError;
 use super::text::unescape;
+use crate::document::extended::normalize;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 
 /// How deep objects and arrays may nest.
@@ -18,7 +20,21 @@ const HASHED_FROM: usize = 16;
 ///
 /// Refused beyond what the grammar refuses: bytes that are not UTF-8, a key twice in one object (compared as they
 /// read, not as they are written), escapes of lone surrogates, and nesting deeper than [`MAX_DEPTH`].
+///
+/// In a `bson` database, numbers and wrapped values are also rewritten in their stored form.
 pub(crate) fn compact(input: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
+    let json = compact_plain(input)?;
+    if is_bson()
+        && let Cow::Owned(stored) = normalize(&json)?
+    {
+        // A wrapper may have gained a level.
+        return compact_plain(&stored).map(|json| Cow::Owned(json.into_owned()));
+    }
+    Ok(json)
+}
+
+/// Like [`compact`], whatever the value model.
+pub(crate) fn compact_plain(input: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
     let text =
         std::str::from_utf8(input).map_err(|error| JsonError::new("the text is not UTF-8", error.valid_up_to()))?;
     Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys: Vec::new(), open: Vec::new() }.run()

@@ -4,12 +4,15 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+use super::BitOperation;
 use super::{Action, Change, Changes, Outcome, Update, arrays};
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
-use crate::document::decimal::Decimal;
+use crate::document::extended::Typed;
 use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
+use crate::document::model::{CAUSE, caused_by, is_bson};
+use crate::document::numeric::Numeric;
 use crate::document::path::place;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
@@ -75,7 +78,12 @@ impl Changes {
                 Outcome::Removed => {}
             }
         }
-        for ((name, change), _) in self.list.iter().zip(are_there).filter(|(_, is_there)| !is_there) {
+        let mut absent: Vec<_> = self.list.iter().zip(are_there).filter(|(_, is_there)| !is_there).collect();
+        if is_bson() {
+            // MongoDB appends new fields in the order of their names.
+            absent.sort_by_key(|((name, _), _)| name);
+        }
+        for ((name, change), _) in absent {
             if let Outcome::Set(value) = change.outcome(None, context)? {
                 object.key(name).extend_from_slice(&value);
                 is_changed = true;
@@ -179,7 +187,10 @@ impl Change {
     fn outcome<'a>(&'a self, old: Option<&'a [u8]>, context: Context<'a>) -> Result<Outcome<'a>> {
         let changes = match self {
             Change::Here { action, .. } => {
-                return action.outcome(old, context).map_err(|error| self.error(error.message()));
+                return action.outcome(old, context).map_err(|error| match error.detail(CAUSE) {
+                    Some(cause) => self.error(error.message()).with(CAUSE, cause.clone()),
+                    None => self.error(error.message()),
+                });
             }
             Change::Inside(changes) => changes,
         };
@@ -206,7 +217,7 @@ impl Change {
     /// An error where the change would make a value at a place that cannot have one.
     fn refuse_new(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
         match self.outcome(None, context)? {
-            Outcome::Set(_) => Err(self.error(why())),
+            Outcome::Set(_) => Err(caused_by(self.error(why()), "path_not_viable")),
             Outcome::Kept | Outcome::Removed => Ok(()),
         }
     }
@@ -234,10 +245,12 @@ impl Action {
             (Action::Set(value), _) => set(value),
             (Action::SetOnInsert(value), _) => set_if(context.is_insert, value),
             (Action::Unset | Action::MovedAway, Some(_)) => Ok(Outcome::Removed),
-            (Action::Increase { by, .. }, Some(old)) => worked_out(old, |old| old.add(*by)),
+            (Action::Increase { by, .. }, Some(old)) => worked_out(old, *by, Numeric::add),
             (Action::Increase { written, .. }, None) => set(written),
-            (Action::Multiply { by }, Some(old)) => worked_out(old, |old| old.multiply(*by)),
+            (Action::Multiply { by }, Some(old)) => worked_out(old, *by, Numeric::multiply),
+            (Action::Multiply { by }, None) if is_bson() => Ok(Outcome::Set(by.multiply(0.into())?.to_json().into())),
             (Action::Multiply { .. }, None) => set(b"0"),
+            (Action::Bits(operations), old) => with_bits(old.unwrap_or(b"0"), operations),
             (Action::Least(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_lt()), &limit.value),
             (Action::Greatest(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_gt()), &limit.value),
             (Action::MovedFrom(path), _) => path.value(context.document).map_or(Ok(Outcome::Kept), set),
@@ -245,7 +258,9 @@ impl Action {
             (Action::Push(push), old) => push.outcome(array(old)?),
             (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old)?)),
             (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old))?),
-            (Action::Pop { first }, Some(old)) => Ok(arrays::popped(array(Some(old))?, *first)),
+            (Action::Pop { first }, Some(old)) => {
+                Ok(arrays::popped(array(Some(old)).map_err(|error| caused_by(error, "type_mismatch"))?, *first))
+            }
             (Action::Unset | Action::MovedAway | Action::Pull(_) | Action::Pop { .. }, None) => Ok(Outcome::Kept),
         }
     }
@@ -261,16 +276,39 @@ fn array(old: Option<&[u8]>) -> Result<&[u8]> {
     }
 }
 
-/// A number that is the same afterwards stays as it was written.
-fn worked_out<'a>(old: &[u8], work_out: impl Fn(Decimal) -> Result<Decimal>) -> Result<Outcome<'a>> {
+/// In a `json` database, a number that is the same afterwards stays as it was written.
+fn worked_out<'a>(old: &[u8], by: Numeric, operation: fn(Numeric, Numeric) -> Result<Numeric>) -> Result<Outcome<'a>> {
     if value::kind(old) != Kind::Number {
-        return Err(Error::bad_request(format!("{} is not a number", quoted(old))));
+        return Err(caused_by(Error::bad_request(format!("{} is not a number", quoted(old))), "type_mismatch"));
     }
-    let new = work_out(Decimal::of(old)?)?.to_json();
-    Ok(if value::equal(old, &new) { Outcome::Kept } else { Outcome::Set(Cow::Owned(new)) })
+    let before = Numeric::of(old)?;
+    let after = operation(before, by)?;
+    if before.is_integer_type() && by.is_integer_type() && !after.is_integer_type() {
+        return Err(Error::bad_request(format!("the result for {} overflows an int64", quoted(old))));
+    }
+    let new = after.to_json();
+    Ok(if !is_bson() && value::equal(old, &new) { Outcome::Kept } else { Outcome::Set(Cow::Owned(new)) })
+}
+
+/// An operand of `$bit`: an integer, which in a `bson` database must also have an integer type.
+pub(super) fn bit_operand(json: &[u8]) -> Option<Numeric> {
+    value::integer(json)?;
+    Numeric::of(json).ok().filter(|number| !is_bson() || number.is_integer_type())
+}
+
+fn with_bits<'a>(old: &[u8], operations: &[(BitOperation, Numeric)]) -> Result<Outcome<'a>> {
+    let start = bit_operand(old).ok_or_else(|| Error::bad_request(format!("{} is not an integer", quoted(old))))?;
+    let new = operations.iter().fold(start, |value, (operation, mask)| {
+        let bits = operation(value.to_i64().unwrap_or(0), mask.to_i64().unwrap_or(0));
+        if let (Numeric::Int(_), Numeric::Int(_)) = (value, mask) { bits.into() } else { Numeric::long(bits) }
+    });
+    Ok(Outcome::Set(Cow::Owned(new.to_json())))
 }
 
 fn now(ms: u64, in_ms: bool) -> Result<Vec<u8>> {
+    if in_ms && is_bson() {
+        return Ok(Typed::Timestamp { seconds: (ms / 1_000) as u32, increment: (ms % 1_000) as u32 + 1 }.to_json());
+    }
     if in_ms {
         return Ok(ms.to_string().into_bytes());
     }

@@ -178,7 +178,7 @@ pub(super) enum Removal {
 impl Removal {
     pub fn parse(json: &[u8], at: &Place) -> Result<Removal> {
         Ok(match value::kind(json) {
-            Kind::Object => Removal::Passing(Box::new(ElementTest::parse(json, at)?)),
+            Kind::Object | Kind::Regex => Removal::Passing(Box::new(ElementTest::parse(json, at)?)),
             _ if date_literal::occurs_in(json) => {
                 Removal::Passing(Box::new(ElementTest::parse(&[br#"{"$in":["#.as_slice(), json, b"]}"].concat(), at)?))
             }

@@ -1,6 +1,7 @@
 //! The tree of paths that an update changes. No place may be changed twice.
 
 use super::{Action, Change, Changes};
+use crate::document::model::caused_by;
 use crate::error::{Error, Result};
 
 impl Changes {
@@ -18,7 +19,8 @@ impl Changes {
             return Ok(());
         }
         let message = format!("{path} is changed twice, or overlaps another path of the update: change each path once");
-        Err(Error::bad_request(message).with("at", at))
+        let cause = if at == "filter" { "not_single_value" } else { "conflicting_operators" };
+        Err(caused_by(Error::bad_request(message).with("at", at), cause))
     }
 
     /// Adds a change to a member. Returns false if it conflicts with an existing one.

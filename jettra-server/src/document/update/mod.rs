@@ -28,10 +28,12 @@ use apply::Context;
 use arrays::{Addition, Push, Removal};
 use positional::ArrayFilters;
 
-use super::decimal::Decimal;
+use super::body::with_id_first;
 use super::filter::{Condition, DateCondition, Filter, Test, quoted};
-use super::json::is_object;
+use super::model::{caused_by, is_bson};
+use super::numeric::Numeric;
 use super::path::Path;
+use super::steps::Shape;
 use super::value;
 use super::{compose, date_literal};
 use crate::error::{Error, Result};
@@ -46,6 +48,8 @@ pub struct Update {
     array_filters: ArrayFilters,
     /// The length of the update and its array filters, as a measure of the work for one array element.
     bytes: usize,
+    /// Whether all of its operators are among those that `apply` evaluates.
+    has_replicated_operators: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -80,12 +84,14 @@ enum Action {
     Set(Box<[u8]>),
     SetOnInsert(Box<[u8]>),
     Unset,
+    /// `$bit`: each operation in turn.
+    Bits(Vec<(BitOperation, Numeric)>),
     Increase {
-        by: Decimal,
+        by: Numeric,
         written: Box<[u8]>,
     },
     Multiply {
-        by: Decimal,
+        by: Numeric,
     },
     /// The value, unless what is there is less.
     Least(Limit),
@@ -106,6 +112,8 @@ enum Action {
         first: bool,
     },
 }
+
+type BitOperation = fn(i64, i64) -> i64;
 
 /// What becomes of a value.
 enum Outcome<'a> {
@@ -151,13 +159,29 @@ impl Update {
         self.applied(document, filter, now_ms, false)
     }
 
+    /// Whether it is a whole new document.
+    pub fn is_replacement(&self) -> bool {
+        matches!(self.form, Form::Replacement(_))
+    }
+
+    /// Whether `apply` may evaluate it. Regular expressions and `$expr` depend on libraries that change between versions.
+    pub fn is_replicable(&self) -> bool {
+        self.has_replicated_operators && self.array_filters.is_replicable()
+    }
+
+    /// An upper estimate of the steps that applying it to a document of this shape takes.
+    pub fn steps(&self, document: Shape) -> u64 {
+        let per_pass = document.scan() * (1 + document.depth) + 64 * document.values;
+        per_pass.saturating_mul(1 + self.bytes as u64 / 64).saturating_add(16 * self.bytes as u64)
+    }
+
     /// The update that replaces a document by this checked, compact object and keeps its `_id`.
     pub fn replacement(json: &[u8]) -> Update {
         Update::of(Form::Replacement(json.into()))
     }
 
     fn of(form: Form) -> Update {
-        Update { form, array_filters: ArrayFilters::default(), bytes: 0 }
+        Update { form, array_filters: ArrayFilters::default(), bytes: 0, has_replicated_operators: true }
     }
 
     /// The document from which an upsert starts: the equalities of its filter.
@@ -193,7 +217,7 @@ impl Update {
         let id = value::member(document, "_id");
         let after = match &self.form {
             Form::Replacement(json) => match id {
-                Some(id) if value::member(json, "_id").is_none() => with_id(id, json),
+                Some(id) if value::member(json, "_id").is_none() => with_id_first(id, json),
                 _ => json.to_vec(),
             },
             Form::Changes(changes) => {
@@ -209,10 +233,13 @@ impl Update {
                 "the update changes _id from {} to {new}: save the document under the other id instead",
                 quoted(id.unwrap_or_default())
             );
-            return Err(Error::bad_request(message).with("at", "_id"));
+            return Err(caused_by(Error::bad_request(message).with("at", "_id"), "immutable_field"));
         }
         compose::check_depth(&after)?;
-        Ok(after)
+        match id.filter(|_| is_bson() && matches!(self.form, Form::Replacement(_))) {
+            Some(id) => Ok(with_id_first(id, &after)),
+            None => Ok(after),
+        }
     }
 }
 
@@ -244,10 +271,4 @@ fn only_value(condition: &Condition) -> Option<Box<[u8]>> {
         }
         _ => None,
     }
-}
-
-fn with_id(id: &[u8], object: &[u8]) -> Vec<u8> {
-    let rest = if is_object(object) { &object[1..] } else { b"}" };
-    let comma: &[u8] = if rest.len() > 1 { b"," } else { b"" };
-    [b"{\"_id\":", id, comma, rest].concat()
 }

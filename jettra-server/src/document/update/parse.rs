@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use super::BitOperation;
 use super::arrays::{Addition, Push, Removal};
 use super::positional::ArrayFilters;
 use super::{Action, Changes, Form, Limit, MAX_OPERANDS, Update};
-use crate::document::decimal::Decimal;
+use crate::document::model::caused_by;
 use crate::document::names::shown;
+use crate::document::numeric::Numeric;
 use crate::document::path::Path;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::table::{self, Entry, entry};
@@ -43,7 +45,28 @@ static OPERATORS: &[Entry<Parse>] = &[
     entry("$pullAll", "Removes the elements that equal a value of the list", |json, at| {
         Removal::of_list(json, at).map(Action::Pull)
     }),
+    entry("$bit", "`{and, or, xor}`: bitwise operations on an integer", bits),
     entry("$pop", "Removes the last (`1`) or first (`-1`) element", pop),
+];
+
+/// The operators that `apply` evaluates from feature level 8 on. Their results and error messages are replicated logic:
+/// adding one or changing what it does needs a new level.
+const REPLICATED: [&str; 15] = [
+    "$set",
+    "$setOnInsert",
+    "$unset",
+    "$inc",
+    "$mul",
+    "$min",
+    "$max",
+    "$rename",
+    "$currentDate",
+    "$push",
+    "$addToSet",
+    "$pull",
+    "$pullAll",
+    "$bit",
+    "$pop",
 ];
 
 /// The rows of the reference page.
@@ -77,7 +100,7 @@ impl Update {
         if !value::members(&json).any(|(name, _)| name.starts_with('$')) {
             return Ok(Update::replacement(&json));
         }
-        let mut changes = Changes::default();
+        let (mut changes, mut has_replicated_operators) = (Changes::default(), true);
         for (name, operand) in value::members(&json) {
             let here = top.below(&name);
             if !name.starts_with('$') {
@@ -85,11 +108,12 @@ impl Update {
                     "{} cannot be combined with operators: write {{\"$set\":{{…}}}}, or a whole document without operators",
                     shown(&name)
                 );
-                return Err(here.error(message));
+                return Err(caused_by(here.error(message), "failed_to_parse"));
             }
             let Some(operator) = table::find(OPERATORS, &name) else {
-                return Err(unknown(&name, &top, &here, &table::names(OPERATORS)));
+                return Err(caused_by(unknown(&name, &top, &here, &table::names(OPERATORS)), "failed_to_parse"));
             };
+            has_replicated_operators &= REPLICATED.contains(&operator.name);
             if value::kind(operand) != Kind::Object {
                 return Err(
                     here.error(format!("{name} takes an object such as {{\"path\":…}}, not {}", quoted(operand)))
@@ -104,6 +128,9 @@ impl Update {
                 let here = here.below(&path);
                 array_filters.check_path(&path, &mut used).map_err(|error| here.error(error.message()))?;
                 let action = (operator.value)(operand, &here)?;
+                if let Action::Pull(Removal::Passing(test)) = &action {
+                    has_replicated_operators &= test.is_replicable();
+                }
                 if let Action::MovedAway = action {
                     let (from, to) = renamed(&path, operand).map_err(|error| here.error(error.message()))?;
                     changes.insert(to.text(), &here.text, Action::MovedFrom(from))?;
@@ -112,7 +139,7 @@ impl Update {
             }
         }
         array_filters.check_used(&used, &top.below("arrayFilters"))?;
-        Ok(Update { form: Form::Changes(changes), array_filters, bytes })
+        Ok(Update { form: Form::Changes(changes), array_filters, bytes, has_replicated_operators })
     }
 }
 
@@ -135,18 +162,32 @@ fn limit(operand: &[u8], at: &Place) -> Result<Limit> {
     Ok(Limit { value: date_literal::stored(operand).map_err(|message| at.error(message))?.into(), has_date: true })
 }
 
-fn number(name: &str, operand: &[u8], at: &Place) -> Result<Decimal> {
+fn number(name: &str, operand: &[u8], at: &Place) -> Result<Numeric> {
     if value::kind(operand) != Kind::Number {
-        return Err(at.error(format!("{name} takes a number, not {}", quoted(operand))));
+        return Err(caused_by(at.error(format!("{name} takes a number, not {}", quoted(operand))), "type_mismatch"));
     }
-    Decimal::of(operand).map_err(|error| at.error(error.message()))
+    Numeric::of(operand).map_err(|error| at.error(error.message()))
 }
 
 fn pop(operand: &[u8], at: &Place) -> Result<Action> {
-    match operand {
-        b"1" | b"-1" => Ok(Action::Pop { first: operand == b"-1" }),
+    match value::integer(operand) {
+        Some(end @ (1 | -1)) => Ok(Action::Pop { first: end < 0 }),
         _ => Err(at.error(format!("$pop takes 1 (the last) or -1 (the first), not {}", quoted(operand)))),
     }
+}
+
+fn bits(operand: &[u8], at: &Place) -> Result<Action> {
+    let invalid = || at.error(format!("$bit takes {{\"and\"|\"or\"|\"xor\": integer}}, not {}", quoted(operand)));
+    let operations = value::members(operand).map(|(name, mask)| {
+        let operation: BitOperation = match &*name {
+            "and" => |a, b| a & b,
+            "or" => |a, b| a | b,
+            "xor" => |a, b| a ^ b,
+            _ => return None,
+        };
+        Some((operation, super::apply::bit_operand(mask)?))
+    });
+    operations.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty()).map(Action::Bits).ok_or_else(invalid)
 }
 
 fn current_date(operand: &[u8], at: &Place) -> Result<Action> {

@@ -67,6 +67,11 @@ impl ArrayFilters {
         Path::parse(&plain.join(".")).map(drop)
     }
 
+    /// Whether `apply` may evaluate all of them.
+    pub fn is_replicable(&self) -> bool {
+        !self.0.values().any(Filter::has_regex)
+    }
+
     /// Fails if a filter is not among those that paths use.
     pub fn check_used(&self, used: &BTreeSet<String>, at: &Place) -> Result<()> {
         match self.0.keys().find(|name| !used.contains(*name)) {

@@ -3,7 +3,9 @@
 use jettra_client::spreadsheet;
 
 use super::cell::{self, Decimal, Shape};
+use crate::document::date::Moment;
 use crate::document::json::{compact, push_string};
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 
 /// The type of a column.
@@ -14,9 +16,11 @@ pub(in crate::formats) enum Type {
     Boolean,
     /// Each cell is a JSON value.
     Json,
-    /// A date with the day first, stored as ISO 8601 text.
+    /// An ISO 8601 date or time. Only a `bson` database has this type.
+    Date,
+    /// A date with the day first.
     DayFirst,
-    /// A date with the month first, stored as ISO 8601 text.
+    /// A date with the month first.
     MonthFirst,
     /// A cell that is a JSON number, `true`, `false` or `null` is that value; any other cell is a string.
     Any,
@@ -29,6 +33,7 @@ impl Type {
             "number" => Type::Number,
             "boolean" | "bool" => Type::Boolean,
             "json" => Type::Json,
+            "date" if is_bson() => Type::Date,
             "dmy" => Type::DayFirst,
             "mdy" => Type::MonthFirst,
             "any" => Type::Any,
@@ -42,6 +47,7 @@ impl Type {
             Type::Number => "number",
             Type::Boolean => "boolean",
             Type::Json => "json",
+            Type::Date => "date",
             Type::DayFirst => "dmy",
             Type::MonthFirst => "mdy",
             Type::Any => "any",
@@ -107,8 +113,10 @@ impl Column {
             Type::Number => return self.push_number(cell.trim_ascii(), out),
             Type::Boolean => out.extend_from_slice(if cell::boolean(cell.trim_ascii())? { b"true" } else { b"false" }),
             Type::Json => out.extend_from_slice(&compact(cell.as_bytes()).ok()?),
+            Type::Date => out.extend(Moment::parse_stored(cell.trim_ascii())?.to_json()),
             Type::DayFirst | Type::MonthFirst => {
-                push_string(out, &cell::date(cell.trim_ascii(), kind == Type::DayFirst)?)
+                let iso = cell::date(cell.trim_ascii(), kind == Type::DayFirst)?;
+                if is_bson() { out.extend(Moment::parse_iso(&iso)?.to_json()) } else { push_string(out, &iso) }
             }
         }
         Some(())
@@ -140,6 +148,7 @@ impl Column {
             }
             Type::Number => "a number",
             Type::Boolean => "a boolean",
+            Type::Date => "a date such as 2024-01-31",
             Type::DayFirst => "a date such as 31.01.2024",
             Type::MonthFirst => "a date such as 1/31/2024",
             Type::Json | Type::String | Type::Any => "JSON",

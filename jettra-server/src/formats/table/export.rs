@@ -12,6 +12,10 @@ use super::cell::Shape;
 use super::columns::Type;
 use super::header::is_path;
 use super::{MAX_COLUMNS, MAX_HEADER_BYTES, ORDER_COLUMN};
+use crate::document::date::Moment;
+use crate::document::date_literal;
+use crate::document::extended::{Typed, number_text, wrapped_kind};
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
@@ -48,26 +52,37 @@ impl Column {
         self.has_value = true;
         let kind = match value::kind(json) {
             Kind::Null if !is_typed => return,
+            Kind::Date if !is_typed && date_literal::instant(json).is_some() => Type::Date,
+            _ if wrapped_kind(json).is_some() => Type::Json,
             Kind::Number => Type::Number,
             Kind::True | Kind::False => Type::Boolean,
             Kind::String if json != b"\"\"" => Type::String,
             _ => Type::Json,
         };
+        // An import reads an `_id` as text unless it is an integer.
+        self.is_lossy |=
+            self.name == "_id" && kind != Type::String && !json.iter().all(|byte| matches!(byte, b'-' | b'0'..=b'9'));
         self.kind = Some(if self.kind.is_none_or(|known| known == kind) { kind } else { Type::Json });
-        if kind == Type::String && !is_typed && self.name != "_id" {
+        if kind == Type::String && !is_typed && !self.is_always_text() {
             self.is_lossy |= json == b"\"null\"";
             self.has_text = self.has_text || {
-                let shape = Shape::of(&value::text(json));
-                !shape.is_number() && shape != Shape::Boolean && shape != Shape::Placeholder
+                let text = value::text(json);
+                let (shape, is_date) =
+                    (Shape::of(&text), is_bson() && Moment::parse_stored(text.trim_ascii()).is_some());
+                !is_date && !shape.is_number() && shape != Shape::Boolean && shape != Shape::Placeholder
             };
         }
+    }
+
+    fn is_always_text(&self) -> bool {
+        self.name == "_id" && !is_bson()
     }
 
     fn survives_import(&self) -> bool {
         match self.kind {
             _ if self.is_lossy => false,
             Some(Type::Json) => false,
-            Some(Type::String) => self.has_text || self.name == "_id",
+            Some(Type::String) => self.has_text || self.is_always_text(),
             _ => true,
         }
     }
@@ -188,7 +203,8 @@ impl TableWriter {
             let is_json = self.options.typed && self.columns[*index].kind == Some(Type::Json);
             row[*index] = match value::kind(json) {
                 Kind::String if !is_json => self.escaped(value::text(json)),
-                _ => String::from_utf8_lossy(json),
+                _ if self.options.typed => String::from_utf8_lossy(json),
+                _ => plain_cell(json),
             };
         }
         if self.needs_order {
@@ -318,6 +334,16 @@ impl TableWriter {
 struct Route {
     has_crossed_array: bool,
     is_element: bool,
+}
+
+/// The text of a value other than a string in a plain file. ObjectIds, dates and numbers lose their Extended JSON wrapper.
+fn plain_cell(json: &[u8]) -> Cow<'_, str> {
+    let unwrapped = wrapped_kind(json).and_then(|kind| match Typed::parse(json)? {
+        Typed::ObjectId(id) => Some(id.to_string().into()),
+        Typed::Date(ms) => Some(Moment::of_ms(ms)?.to_string().into()),
+        _ => (kind == Kind::Number).then(|| String::from_utf8_lossy(number_text(json))),
+    });
+    unwrapped.unwrap_or_else(|| String::from_utf8_lossy(json))
 }
 
 fn is_in_column_order(cells: &[(usize, Cow<'_, [u8]>)]) -> bool {

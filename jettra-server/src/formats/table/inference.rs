@@ -4,6 +4,8 @@ use super::cell::{Decimal, Shape};
 use super::columns::{Column, Notation, Type};
 use super::header::Names;
 use super::records::Record;
+use crate::document::date::Moment;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::formats::options::ImportOptions;
@@ -153,6 +155,10 @@ impl Context {
     }
 }
 
+fn is_date_or_missing(cell: &str) -> bool {
+    Moment::parse_stored(cell.trim_ascii()).is_some() || Shape::of(cell) == Shape::Placeholder
+}
+
 /// The result of [`infer`].
 pub(super) struct Inferred {
     pub columns: Vec<Column>,
@@ -175,7 +181,16 @@ pub(super) fn infer<'s>(
         if matches!(header.types[index], None | Some(Type::Number)) {
             sample.iter().for_each(|row| evidence.add(row.line, cell(row, index)));
         }
-        let (kind, remark) = header.types[index].map_or_else(|| evidence.kind(), |declared| (Some(declared), None));
+        let (kind, remark) = match header.types[index] {
+            Some(declared) => (Some(declared), None),
+            None if is_bson()
+                && evidence.has(&[Text])
+                && sample.iter().all(|row| is_date_or_missing(cell(row, index))) =>
+            {
+                (Some(Type::Date), None)
+            }
+            None => evidence.kind(),
+        };
         (evidence, kind, remark)
     };
     let examined: Vec<_> = (0..header.names.len()).map(examine).collect();

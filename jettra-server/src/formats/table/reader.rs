@@ -11,6 +11,7 @@ use super::inference::{Inferred, infer};
 use super::layout::{self, Layout, is_year};
 use super::records::{Record, Records};
 use crate::document::json::push_string;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::formats::encoding::{NOT_TEXT, Text};
@@ -150,7 +151,10 @@ impl<'r> TableReader<'r> {
         let fields = header::fields(&names, options.nest)?;
         let is_usable = |row: &&Record| row.is_text && (min_width..=names.names.len()).contains(&row.width());
         let usable: Vec<&Record> = sample.iter().flatten().filter(is_usable).collect();
-        if let Some(index) = names.position("_id") {
+        // Ids such as 1.1 and 1.10 must stay distinct, so only integers become numbers.
+        let stays_numeric =
+            |index: &usize| is_bson() && usable.iter().all(|row| is_plain_integer(cell_of(row, *index, trims)));
+        if let Some(index) = names.position("_id").filter(|index| !stays_numeric(index)) {
             names.types[index].get_or_insert(Type::String);
         }
         let cell = |row, index| cell_of(row, index, trims);
@@ -158,7 +162,7 @@ impl<'r> TableReader<'r> {
         let id_source = id_source(&names, &columns, options.key.as_ref())?;
         if let (Some(header), false) = (&header, names.is_typed) {
             warnings.extend(data_header_warning(header, &columns).filter(|_| options.header.is_none()));
-            warnings.extend(numeric_id_warning(id_source, &columns, &usable));
+            warnings.extend(numeric_id_warning(id_source, &columns, &usable).filter(|_| !is_bson()));
         }
         Ok(TableReader {
             rows,
@@ -239,7 +243,7 @@ impl<'r> TableReader<'r> {
         };
         builder.out.push(b'{');
         if let IdSource::Requested(index) = self.id_source {
-            builder.write_id(cell_of(row, index, self.trims))?;
+            builder.write_id(index)?;
         }
         builder.write_members(reordered.as_deref().unwrap_or(&self.fields[0].children))?;
         builder.out.push(b'}');
@@ -288,6 +292,10 @@ impl<'r> TableReader<'r> {
     }
 }
 
+fn is_plain_integer(cell: &str) -> bool {
+    cell.parse::<i64>().is_ok_and(|integer| integer.to_string() == cell)
+}
+
 /// Whether the header has a space after every delimiter, as in `a, b, c`.
 fn is_padded(header: &Record) -> bool {
     header.width() > 1 && header.cells().skip(1).all(|name| name.starts_with(' '))
@@ -319,6 +327,7 @@ fn id_source(names: &Names, columns: &[Column], requested: Option<&Key>) -> Resu
             names.position(name).map(IdSource::Requested).ok_or_else(missing)
         }
         (Some(Key::Generated), None) => Ok(IdSource::Generated),
+        (None, None) if is_bson() => Ok(IdSource::Generated),
         (None, None) => Ok(names.position("id").filter(is_text).map_or(IdSource::Generated, IdSource::Implicit)),
     }
 }
@@ -373,10 +382,20 @@ struct DocumentBuilder<'a> {
 }
 
 impl DocumentBuilder<'_> {
-    fn write_id(&mut self, id: &str) -> Result<(), RowError> {
+    /// In a `bson` database the id has the type of its column.
+    fn write_id(&mut self, column: usize) -> Result<(), RowError> {
+        let id = cell_of(self.row, column, self.trims);
         if !id.is_empty() {
             self.make_room(id)?;
             self.out.extend_from_slice(b"\"_id\":");
+            if is_bson() {
+                // The cell is converted again for its own field, which counts a mismatch.
+                let column = &mut self.columns[column];
+                let mismatches = column.mismatches.take();
+                let pushed = column.push(id, self.row.line, &mut self.out);
+                column.mismatches = mismatches;
+                return pushed.map_err(RowError::Invalid);
+            }
             push_string(&mut self.out, jettra_client::spreadsheet::unescape(id));
         }
         Ok(())

@@ -9,7 +9,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 use crate::auth::Principal;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch};
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -52,8 +52,12 @@ async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
         );
         return Err(Error::too_large(message).with("limit", limit as u64));
     }
+    // One lookup of an unknown database brings this node up to date for all of them.
+    if let Some(db) = unknown_database(app, &batch.operations) {
+        app.service.model(&request.context, &db).await;
+    }
     let writes = batch.operations.into_iter().enumerate().map(|(n, operation)| {
-        let write = operation.write(&request.context.principal, app.service.config.max_body_bytes);
+        let write = operation.write(app, &request.context.principal);
         write.map_err(|e| Error::new(e.code(), format!("operation {n}: {}", e.message())).with("operation", n as u64))
     });
     let writes = writes.collect::<Result<Vec<_>>>()?;
@@ -75,20 +79,30 @@ async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(response.written(&written))
 }
 
+fn known_model(app: &App, db: &DatabaseName) -> Option<ValueModel> {
+    app.service.cluster.state().ok()?.value_model(db)
+}
+
+fn unknown_database(app: &App, operations: &[Operation]) -> Option<DatabaseName> {
+    let runs = operations.chunk_by(|a, b| a.db == b.db);
+    runs.filter_map(|run| DatabaseName::parse(&run[0].db).ok()).find(|db| known_model(app, db).is_none())
+}
+
 impl Operation {
-    fn write(self, principal: &Principal, max_bytes: usize) -> Result<Write> {
+    fn write(self, app: &App, principal: &Principal) -> Result<Write> {
         let (db, col) = (DatabaseName::parse(&self.db)?, CollectionName::parse(&self.col)?);
         access::check_write(principal, &db, &col)?;
+        let _model = known_model(app, &db).unwrap_or_default().enter();
+        let max_bytes = app.service.config.max_body_bytes;
         let condition = match (self.if_rev, self.if_absent) {
             (Some(_), Some(true)) => return Err(Error::bad_request("give if_rev or if_absent, not both")),
             (Some(rev), _) => Some(Condition::Rev(rev)),
             (None, Some(true)) => Some(Condition::Absent),
             (None, _) => None,
         };
-        let id = self.id.as_deref().map(DocumentId::parse).transpose()?;
-        let named = |id: Option<DocumentId>| {
-            id.ok_or_else(|| Error::bad_request(format!("{} needs the id of a document", self.op)))
-        };
+        let text =
+            || self.id.as_deref().ok_or_else(|| Error::bad_request(format!("{} needs the id of a document", self.op)));
+        let id = || DocumentId::of_text(text()?);
         let json = || {
             let raw = self.doc.as_ref().ok_or_else(|| Error::bad_request(format!("{} needs a doc", self.op)))?;
             Ok::<_, Error>(Bytes::copy_from_slice(raw.get().as_bytes()))
@@ -96,21 +110,21 @@ impl Operation {
         let action = match self.op.as_str() {
             "save" => {
                 let document = Document::parse(&json()?, max_bytes)?;
-                Action::Save(match id {
-                    Some(id) => document.with_id(id)?,
+                Action::Save(match &self.id {
+                    Some(id) => document.with_client_id(id)?,
                     None => document.with_own_id(fresh_id)?,
                 })
             }
-            "replace" => Action::Save(Document::parse(&json()?, max_bytes)?.with_id(named(id)?)?),
+            "replace" => Action::Save(Document::parse(&json()?, max_bytes)?.with_client_id(text()?)?),
             "patch" => {
-                let id = named(id)?;
+                let id = id()?;
                 Action::Update { patch: MergePatch::parse(&json()?, &id)?, id }
             }
-            "delete" => Action::Delete { id: named(id)? },
+            "delete" => Action::Delete { id: id()? },
             "check" if condition.is_none() => {
                 return Err(Error::bad_request("check needs if_rev or if_absent"));
             }
-            "check" => Action::Check { id: named(id)? },
+            "check" => Action::Check { id: id()? },
             other => return Err(not_one_of("op", other, "save, replace, patch, delete, check")),
         };
         if matches!(action, Action::Delete { .. } | Action::Check { .. }) && self.doc.is_some() {

@@ -14,6 +14,7 @@ use crate::http::request::required;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::READ;
+use crate::service::bulk_write::BulkSummary;
 use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::query::JsonArray;
 use crate::service::statements::{self, StatementResult, WriteSummary};
@@ -95,6 +96,15 @@ fn render(summary: WriteSummary) -> (Value, Option<u64>) {
         WriteSummary::Deleted(result) => {
             let message = format!("{} deleted", documents(result.matched));
             with_rev(json!({ "message": message, "count": result.matched }), &result)
+        }
+        WriteSummary::Bulk(summary) => {
+            let BulkSummary { inserted, matched, modified, deleted, upserted, .. } = &summary;
+            let (inserted, upserted) = (inserted.len(), upserted.len());
+            let message = format!(
+                "{inserted} inserted, {matched} matched, {modified} modified, {deleted} deleted, {upserted} upserted"
+            );
+            let count = (inserted + upserted) as u64 + matched + deleted;
+            (json!({ "message": message, "count": count, "result": summary.to_json() }), Some(summary.index))
         }
         WriteSummary::IndexCreated { target, creation: IndexCreation { status, index, ttl } } => {
             let message = match status {

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
+use jettra_client::wire::DatabaseInfo;
+use serde::{Deserialize, Serialize};
 
+use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 use crate::http::app::App;
@@ -25,9 +27,22 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection),
 ];
 
+#[derive(Serialize)]
+struct ListedDatabase {
+    #[serde(flatten)]
+    info: DatabaseInfo,
+    #[serde(skip_serializing_if = "ValueModel::is_json")]
+    model: ValueModel,
+}
+
 async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
     let (databases, index) = catalog::databases(&app.service, &request.context).await?;
-    Ok(Response::json(&databases)?.index(index))
+    let state = app.service.cluster.state()?;
+    let listed = databases.into_iter().map(|info| {
+        let model = DatabaseName::parse(&info.name).ok().and_then(|db| state.value_model(&db));
+        ListedDatabase { info, model: model.unwrap_or_default() }
+    });
+    Ok(Response::json(&listed.collect::<Vec<_>>())?.index(index))
 }
 
 async fn collections(app: &Arc<App>, request: Request) -> Result<Response> {
@@ -40,12 +55,13 @@ async fn collections(app: &Arc<App>, request: Request) -> Result<Response> {
 struct NewDatabase {
     name: Option<String>,
     engine: Option<String>,
+    model: Option<ValueModel>,
 }
 
 async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
     let body: NewDatabase = request.json()?;
     let name = DatabaseName::parse(&required(body.name, "name")?)?;
-    let index = catalog::create_database(&app.service, &request.context, name, body.engine).await?;
+    let index = catalog::create_database(&app.service, &request.context, name, body.engine, body.model).await?;
     Ok(Response::status_only("created")?.index(index))
 }
 

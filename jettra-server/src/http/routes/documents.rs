@@ -7,7 +7,7 @@ use jettra_client::wire::{BulkSaved, Saved};
 use serde::Deserialize;
 
 use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, IdentifiedDocument, MergePatch};
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -32,6 +32,17 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], restore),
 ];
 
+/// The value model of the database `db`. An invalid name is reported when the request is executed.
+async fn model(app: &App, request: &Request) -> ValueModel {
+    let Ok(db) = request.query.database() else { return ValueModel::Json };
+    app.service.model(&request.context, &db).await.unwrap_or_default()
+}
+
+/// The parameter `id`.
+fn id(request: &Request, model: ValueModel) -> Result<DocumentId> {
+    model.scope(|| DocumentId::of_text(request.query.required("id")?))
+}
+
 fn document(app: &App, request: &Request) -> Result<Document> {
     if request.body.is_empty() {
         return Err(Error::bad_request("the body is missing: send a JSON object"));
@@ -46,23 +57,29 @@ async fn write(app: &App, request: &Request, action: Action) -> Result<Written> 
 }
 
 async fn save(app: &Arc<App>, request: Request) -> Result<Response> {
-    let document = document(app, &request)?.with_own_id(fresh_id)?;
+    let document = model(app, &request).await.scope(|| document(app, &request)?.with_own_id(fresh_id))?;
     let written = write(app, &request, Action::Save(document)).await?;
     let saved = written.single()?;
     Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
 }
 
 async fn put(app: &Arc<App>, request: Request) -> Result<Response> {
-    let (document, id) = (document(app, &request)?, request.query.id()?);
-    // A numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
-    let numeric = |error| document.clone().with_imported_id(fresh_id).ok().filter(|own| own.id == id).ok_or(error);
-    let document = document.clone().with_id(id.clone()).or_else(numeric)?;
+    let document = model(app, &request).await.scope(|| {
+        let (document, id) = (document(app, &request)?, request.query.required("id")?);
+        // In a `json` database, a numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
+        let numeric = |error| {
+            let own = document.has_numeric_id().then(|| document.clone().with_imported_id(fresh_id).ok());
+            own.flatten().filter(|own| own.id.as_str() == id).ok_or(error)
+        };
+        document.clone().with_client_id(id).or_else(numeric)
+    })?;
     ok(&write(app, &request, Action::Save(document)).await?)
 }
 
 async fn patch(app: &Arc<App>, request: Request) -> Result<Response> {
-    let id = request.query.id()?;
-    let patch = MergePatch::parse(&request.body, &id)?;
+    let model = model(app, &request).await;
+    let id = id(&request, model)?;
+    let patch = model.scope(|| MergePatch::parse(&request.body, &id))?;
     ok(&write(app, &request, Action::Update { id, patch }).await?)
 }
 
@@ -72,14 +89,16 @@ fn ok(written: &Written) -> Result<Response> {
 }
 
 async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
-    let written = write(app, &request, Action::Delete { id: request.query.id()? }).await?;
+    let id = id(&request, model(app, &request).await)?;
+    let written = write(app, &request, Action::Delete { id }).await?;
     Ok(Response::status_only("deleted")?.written(&written))
 }
 
 async fn bulk(app: &Arc<App>, request: Request) -> Result<Response> {
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let documents = bulk_documents(&request.body, app.service.config.max_body_bytes)?;
+    let documents =
+        model(app, &request).await.scope(|| bulk_documents(&request.body, app.service.config.max_body_bytes))?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
     let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
     Ok(written.iter().fold(response, Response::written))
@@ -114,9 +133,11 @@ fn bulk_documents(body: &Bytes, max_bytes: usize) -> Result<Vec<IdentifiedDocume
 }
 
 async fn get(app: &Arc<App>, request: Request) -> Result<Response> {
-    let ((db, col), id) = (request.query.namespace()?, request.query.id()?);
-    let lookup = documents::get(&app.service, &request.context, (db.clone(), col.clone()), id.clone()).await?;
-    found(lookup, || format!("there is no document {} in {db}/{col}", shown(id.as_str())))
+    let ((db, col), id) = (request.query.namespace()?, id(&request, model(app, &request).await)?);
+    let lookup = documents::get(&app.service, &request.context, (db.clone(), col.clone()), id).await?;
+    found(lookup, || {
+        format!("there is no document {} in {db}/{col}", shown(request.query.get("id").unwrap_or_default()))
+    })
 }
 
 fn found(Lookup { index, document }: Lookup, missing: impl FnOnce() -> String) -> Result<Response> {
@@ -127,13 +148,13 @@ fn found(Lookup { index, document }: Lookup, missing: impl FnOnce() -> String) -
 }
 
 async fn versions(app: &Arc<App>, request: Request) -> Result<Response> {
-    let (namespace, id) = (request.query.namespace()?, request.query.id()?);
+    let (namespace, id) = (request.query.namespace()?, id(&request, model(app, &request).await)?);
     let (versions, index) = documents::versions(&app.service, &request.context, namespace, id).await?;
     Ok(Response::json(&versions.iter().map(Version::to_string).collect::<Vec<_>>())?.index(index))
 }
 
 async fn version(app: &Arc<App>, request: Request) -> Result<Response> {
-    let (namespace, id) = (request.query.namespace()?, request.query.id()?);
+    let (namespace, id) = (request.query.namespace()?, id(&request, model(app, &request).await)?);
     let version: Version = request.query.required("version")?.parse()?;
     let lookup = documents::version(&app.service, &request.context, namespace, id, version).await?;
     found(lookup, || format!("there is no version {version}: see GET /api/versions"))
@@ -152,8 +173,9 @@ async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
     let db = DatabaseName::parse(&required(body.db, "db")?)?;
     let col = CollectionName::parse(&required(body.col, "col")?)?;
     access::check_write(&request.context.principal, &db, &col)?;
+    let model = app.service.model(&request.context, &db).await.unwrap_or_default();
     let action = Action::RestoreVersion {
-        id: DocumentId::parse(&required(body.id, "id")?)?,
+        id: model.scope(|| DocumentId::of_text(&required(body.id, "id")?))?,
         version: required(body.version, "version")?.parse()?,
     };
     let write = Write { db, col, action, condition: request.precondition()? };

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
-use crate::document::{CollectionName, DatabaseName, IndexDefinition};
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, value};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -59,7 +59,11 @@ fn describe(index: &Index, entries: u64, documents: u64) -> Value {
         set("sparse", true.into());
     }
     if let Some(filter) = &definition.filter {
-        set("filter", serde_json::from_slice(&filter.to_json()).unwrap_or_else(|_| Value::Object(Map::new())));
+        set(
+            "filter",
+            serde_json::from_slice(&definition.model.scope(|| filter.to_json()))
+                .unwrap_or_else(|_| Value::Object(Map::new())),
+        );
     }
     if let Some(seconds) = definition.expire_after {
         set("expireAfterSeconds", seconds.into());
@@ -79,9 +83,8 @@ async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
     let (raw, target): (Box<RawValue>, Target) = (request.json()?, request.json()?);
     let db = DatabaseName::parse(&required(target.database, "database")?)?;
     let col = CollectionName::parse(&required(target.collection, "collection")?)?;
-    let compact = crate::document::json::compact(raw.get().as_bytes());
-    let compact = compact.map_err(|error| Error::bad_request(format!("the body is not JSON: {error}")))?;
-    let (definition, is_dry_run) = (IndexDefinition::asked(&compact)?, request.query.flag("dry_run")?);
+    let model = app.service.model(&request.context, &db).await.unwrap_or_default();
+    let (definition, is_dry_run) = (model.scope(|| definition(&raw))?, request.query.flag("dry_run")?);
     let IndexCreation { status, index, ttl } =
         indexes::create(&app.service, &request.context, (db, col), definition, is_dry_run).await?;
     let mut body = json!({ "status": status });
@@ -90,6 +93,15 @@ async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
         body["ttl"] = json!(ttl);
     }
     Ok(Response::json(&body)?.index(index))
+}
+
+fn definition(body: &RawValue) -> Result<Option<IndexDefinition>> {
+    let body = crate::document::json::compact(body.get().as_bytes());
+    let body = body.map_err(|error| Error::bad_request(format!("the body is not JSON: {error}")))?;
+    if value::member(&body, "model").is_some() {
+        return Err(Error::bad_request("model: an index has the value model of its database: omit the field"));
+    }
+    IndexDefinition::asked(&body)
 }
 
 async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use jettra_client::wire::Position;
 
+use crate::document::CollectionName;
 use crate::document::names::shown;
-use crate::document::{CollectionName, Filter};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -22,7 +22,7 @@ async fn watch(app: &Arc<App>, request: Request) -> Result<Response> {
         db: request.query.database()?,
         col: request.query.get("col").map(CollectionName::parse).transpose()?,
         resume_after: resume_after(&request)?,
-        filter: request.query.non_empty("filter").map(|json| Filter::parse(json.as_bytes())).transpose()?,
+        filter: request.query.non_empty("filter"),
     };
     let (events, index) = app.watches.open(&app.service, &request.context, spec).await?;
     Ok(Response::events(events).index(index))

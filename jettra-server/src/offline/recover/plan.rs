@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::cluster::identity::{Identity, Membership, path};
+use crate::document::extended::id::for_report;
 use crate::offline::data_dir::DataDir;
 use crate::raft::{Position, StateStore, Survey, offline};
 use crate::state::{Command, Op, State, Write};
@@ -116,7 +117,9 @@ impl Candidate {
                 }
             };
             for write in writes {
-                documents.insert(format!("{}/{}/{}", write.db, write.col, write.action.id()), *index);
+                let document = write.action.document().map(|json| &json[..]);
+                let id = for_report(write.action.id().as_str(), document);
+                documents.insert(format!("{}/{}/{id}", write.db, write.col), *index);
             }
         }
         (documents, others)

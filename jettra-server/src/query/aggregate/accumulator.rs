@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use super::ranking::{Keep, Rank, Ranking};
 use crate::document::compose::{ArrayWriter, MergedObject};
-use crate::document::decimal::Decimal;
 use crate::document::expression::Expression;
+use crate::document::numeric::Numeric;
 use crate::document::order_key;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::sort::Sort;
@@ -228,7 +228,7 @@ impl Accumulator {
     }
 
     fn written(&self, state: &State, out: &mut Vec<u8>) -> Result<()> {
-        let or_null = |number: Option<Decimal>| number.map_or_else(|| b"null".to_vec(), Decimal::to_json);
+        let or_null = |number: Option<Numeric>| number.map_or_else(|| b"null".to_vec(), Numeric::to_json);
         match state {
             State::Sum(sum) => out.extend(sum.total()?.to_json()),
             State::Average(sum) => out.extend(or_null(sum.average()?)),

@@ -7,6 +7,7 @@ use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::expression::{Expression, is_variable};
 use crate::document::json::push_string;
 use crate::document::names::shown;
+use crate::document::place::Place;
 use crate::document::value::{self, Kind};
 use crate::error::{Error, Result};
 
@@ -145,4 +146,18 @@ fn reference(json: &[u8], variables: &[Variable<'_>], out: &mut Vec<u8>) -> Resu
     literal.key("$literal").extend_from_slice(&value);
     literal.end();
     Ok(())
+}
+
+/// A pipeline with the values of a command's `let`, an object of constant expressions, in place of its variables.
+///
+/// # Errors
+/// `bad_request` for an invalid name or expression.
+pub fn with_variables(stages: &[u8], definitions: &[u8]) -> Result<Vec<u8>> {
+    let values = value::members(definitions).map(|(name, json)| {
+        check_name(&name)?;
+        let value = Expression::parse(json, &Place::of("let"))?.evaluate(b"{}")?.map(|value| value.into_owned());
+        Ok((name, value))
+    });
+    let values = values.collect::<Result<Vec<_>>>()?;
+    pipeline(stages, &values.iter().map(|(name, value)| (&**name, value.as_deref())).collect::<Vec<_>>())
 }

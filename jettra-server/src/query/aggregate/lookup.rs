@@ -11,6 +11,7 @@ use super::{Context, Pipeline, bind, both};
 use crate::document::compose::ArrayWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted, sorted};
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
@@ -97,7 +98,7 @@ impl Lookup {
         let variables: Box<[(Box<str>, Expression)]> = variables.collect::<Result<_>>()?;
         let pipeline = match value::member(json, "pipeline") {
             Some(pipeline) => {
-                let at = Place { has_text_ids: true, ..at.below("pipeline") };
+                let at = Place { has_text_ids: !is_bson(), ..at.below("pipeline") };
                 let nulls: Vec<_> = variables.iter().map(|(name, _)| (&**name, Some(b"null".as_slice()))).collect();
                 let parsed = Pipeline::parse_at(&bind::pipeline(pipeline, &nulls)?, &at)?;
                 Some(Inner { at, json: pipeline.into(), pipeline: parsed })

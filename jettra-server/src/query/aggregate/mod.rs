@@ -35,6 +35,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
+pub use bind::with_variables;
 #[cfg(test)]
 pub(crate) use {accumulator::reference as accumulators, parse::reference as stages};
 
@@ -124,6 +125,18 @@ impl Pipeline {
             }
             next
         })))
+    }
+
+    /// Runs the pipeline on documents that are not stored, such as events. Other collections appear empty.
+    ///
+    /// # Errors
+    /// Those of its stages.
+    pub fn run_on_rows(&self, rows: &[Bytes], budget: &Budget<'_>) -> Result<Vec<Bytes>> {
+        let collections = super::Sources(|_: &str| {
+            Ok(std::rc::Rc::new(super::Held::new([])) as std::rc::Rc<dyn super::source::Source>)
+        });
+        let start = || Ok(Box::new(rows.iter().cloned().map(Ok)) as Documents<'_>);
+        after(&self.stages, &start, Context { collections: &collections, budget })?.collect()
     }
 
     /// Applies a pipeline from [`Pipeline::parse_update`] to one document.

@@ -14,6 +14,7 @@ use super::{Pipeline, Stage, Work, both};
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::json;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
@@ -77,7 +78,7 @@ impl Pipeline {
         }
         let json =
             json::compact(text).map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        Pipeline::parse_at(&json, &Place { has_text_ids: true, ..Place::default() })
+        Pipeline::parse_at(&json, &Place { has_text_ids: !is_bson(), ..Place::default() })
     }
 
     /// Parses the pipeline of an update, whose stages turn one document into another.

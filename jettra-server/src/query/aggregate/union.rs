@@ -2,6 +2,7 @@
 
 use super::{Context, Pipeline};
 use crate::document::filter::Filter;
+use crate::document::model::is_bson;
 use crate::document::place::{Place, quoted};
 use crate::document::value::{self, Kind};
 use crate::error::Result;
@@ -24,7 +25,7 @@ impl Union {
             return Err(at.error(format!("$unionWith takes {forms}, not {}", quoted(json))));
         }
         let stages = value::member(json, "pipeline").unwrap_or(b"[]");
-        let pipeline = Pipeline::parse_at(stages, &Place { has_text_ids: true, ..at.below("pipeline") })?;
+        let pipeline = Pipeline::parse_at(stages, &Place { has_text_ids: !is_bson(), ..at.below("pipeline") })?;
         Ok(Union { collection: value::text(name).into(), pipeline })
     }
 

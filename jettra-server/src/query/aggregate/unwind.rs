@@ -8,6 +8,7 @@ use super::shape::Shape;
 use super::{Context, memory::Held};
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
+use crate::document::numeric::Numeric;
 use crate::document::path::Path;
 use crate::document::value::{self, Kind};
 use crate::error::Result;
@@ -88,7 +89,7 @@ impl Unwind {
             held.give_back(size_of::<Range<usize>>());
             // The ranges were made from the document itself.
             let unwound = [&document[..array.start], &document[element], &document[array.end..]].concat();
-            self.placed(unwound.into(), n.to_string().as_bytes(), at)
+            self.placed(unwound.into(), &Numeric::long(n as i64).to_json(), at)
         })))
     }
 

@@ -17,6 +17,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 pub(super) use self::reservation::Reservation;
 use crate::cluster::{Call, Consistency};
+use crate::document::extended::id::for_client;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch};
 use crate::error::{Error, Result};
@@ -234,7 +236,13 @@ impl Loader {
             }
         })?;
         self.report.numeric_ids += u64::from(document.has_numeric_id());
-        if needs_fresh_id { document.with_id(fresh_id()?) } else { document.with_imported_id(fresh_id) }
+        let document =
+            if needs_fresh_id { document.with_id(fresh_id()?) } else { document.with_imported_id(fresh_id) }?;
+        if self.mode == Mode::Merge && is_bson() {
+            // A null in the `_id` would remove a part of it.
+            MergePatch::parse(&document.json, &document.id)?;
+        }
+        Ok(document)
     }
 
     /// In a dry run, records what would happen to a document. Otherwise returns the document.
@@ -515,7 +523,8 @@ impl Loader {
         let place = error.detail("operation").and_then(Value::as_u64).map(|place| place as usize);
         // Of two with the same unique key the first is written first, whichever of them is named.
         let other = error.detail("id").and_then(Value::as_str).filter(|_| error.detail("index").is_some());
-        let other = other.and_then(|other| batch.iter().rposition(|(_, document)| document.id.as_str() == other));
+        let other = other
+            .and_then(|other| batch.iter().rposition(|(_, document)| for_client(document.id.as_str(), None) == other));
         let later = other.filter(|other| place.is_some_and(|place| *other > place));
         let place =
             later.or(place).or((batch.len() == 1).then_some(0)).filter(|place| is_of_one && *place < batch.len());

@@ -9,6 +9,7 @@ use serde_json::value::RawValue;
 use super::rows::{QueryResult, ReadPosition, RowFormat, convert_rows};
 use super::spec::{CountSpec, FindSpec, ParsedFind, parse_filter};
 use super::view::{self, BUFFERED_BYTES, Head, QueryError, Scope, View};
+use crate::document::ValueModel;
 use crate::error::Result;
 use crate::query::aggregate::Pipeline;
 use crate::query::source::Found;
@@ -35,7 +36,7 @@ pub async fn find(
         let rows: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;
         return rows.try_map(|rows| convert_rows(&rows, format));
     }
-    let (scope, query) = parse((db, col.clone()), spec)?;
+    let (scope, query) = parse(service.model(context, &db).await, (db, col.clone()), spec)?;
     view::stream(service, context, scope, move |sink, view| write_page(sink, view, col.as_str(), &query, format)).await
 }
 
@@ -51,7 +52,7 @@ pub async fn explain(
         let plan: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;
         return Ok(plan.map(relay::bytes_of));
     }
-    let (scope, query) = parse((db, col.clone()), spec)?;
+    let (scope, query) = parse(service.model(context, &db).await, (db, col.clone()), spec)?;
     view::compute(service, context, scope, move |view, budget| {
         let (query, started) = (query.as_find(), Instant::now());
         let results = engine::find(view.database.source(col.as_str()), &query, budget)?;
@@ -77,8 +78,9 @@ pub async fn count(
         let position = Some(ReadPosition { index: service.wait_until_readable(context).await?, rev: None });
         return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
     }
-    let filter = parse_filter(filter.as_deref())?;
-    view::compute(service, context, Scope { at, ..Scope::new((db, col.clone())) }, move |view, budget| {
+    let model = service.model(context, &db).await.unwrap_or_default();
+    let filter = model.scope(|| parse_filter(filter.as_deref()))?;
+    view::compute(service, context, Scope { at, ..Scope::parsed_in(model, (db, col.clone())) }, move |view, budget| {
         engine::count(view.database.source(col.as_str()), &filter, hint.as_deref(), budget)
     })
     .await
@@ -92,25 +94,26 @@ pub async fn aggregate(
     json: &[u8],
     format: impl RowFormat,
 ) -> Result<QueryResult<Output>> {
-    let pipeline = Pipeline::parse(json)?;
+    let model = service.model(context, &db).await.unwrap_or_default();
+    let pipeline = model.scope(|| Pipeline::parse(json))?;
     if let Some(owner) = relay::owner(service, context) {
         let pipeline = String::from_utf8_lossy(json).into_owned();
         let operation = Operation::Aggregate { db: db.to_string(), col: col.to_string(), pipeline };
         let rows: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;
         return rows.try_map(|rows| convert_rows(&rows, format));
     }
-    view::stream(service, context, Scope::new((db, col.clone())), move |sink, view| {
+    view::stream(service, context, Scope::parsed_in(model, (db, col.clone())), move |sink, view| {
         let budget = view.budget(sink);
         view.write_rows(sink, format, pipeline.run(col.as_str(), &view.database, &budget)?)
     })
     .await
 }
 
-fn parse(namespace: Namespace, spec: FindSpec) -> Result<(Scope, ParsedFind)> {
-    let at = spec.at;
-    let query = ParsedFind::parse_with_arrays(spec)?;
+fn parse(model: Option<ValueModel>, namespace: Namespace, spec: FindSpec) -> Result<(Scope, ParsedFind)> {
+    let (at, model) = (spec.at, model.unwrap_or_default());
+    let query = model.scope(|| ParsedFind::parse_with_arrays(spec))?;
     let is_full_scan = query.limit.is_none() || query.offset > LARGE_OFFSET;
-    Ok((Scope { namespace, at, is_full_scan }, query))
+    Ok((Scope { at, is_full_scan, ..Scope::parsed_in(model, namespace) }, query))
 }
 
 fn write_page(

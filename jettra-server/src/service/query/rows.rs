@@ -4,7 +4,9 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use crate::document::Filter;
 use crate::document::Projection;
+use crate::document::projection::QueryProjection;
 use crate::error::Result;
 use crate::service::shared::internal;
 use crate::service::stream::Output;
@@ -89,4 +91,16 @@ pub fn project(fields: &Projection, document: Bytes) -> Bytes {
     let mut out = BytesMut::new();
     fields.write(&document, &mut out);
     out.freeze()
+}
+
+/// Applies a query's projection to a document that `filter` selected.
+///
+/// # Errors
+/// `bad_request` if the filter selects no element for `$`.
+pub fn project_match(
+    QueryProjection { fields, arrays }: &QueryProjection,
+    filter: &Filter,
+    document: Bytes,
+) -> Result<Bytes> {
+    Ok(project(fields, arrays.narrow(document, filter)?))
 }

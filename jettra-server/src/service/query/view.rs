@@ -8,6 +8,7 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use tokio::sync::oneshot;
 
 use super::rows::{QueryResult, ReadPosition, RowFormat};
+use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -36,11 +37,20 @@ pub struct Scope {
     pub at: Option<u64>,
     /// Whether the query reads a whole collection, and so gets a longer default timeout.
     pub is_full_scan: bool,
+    /// The value model in which the query was parsed, if that matters.
+    pub model: Option<ValueModel>,
+    /// A revision that the caller holds, to read instead of the newest.
+    pub pin: Option<Pin>,
 }
 
 impl Scope {
     pub fn new(namespace: Namespace) -> Self {
-        Scope { namespace, at: None, is_full_scan: false }
+        Scope { namespace, at: None, is_full_scan: false, model: None, pin: None }
+    }
+
+    /// The scope of a query that was parsed in `model`.
+    pub fn parsed_in(model: ValueModel, namespace: Namespace) -> Self {
+        Scope { model: Some(model), ..Scope::new(namespace) }
     }
 }
 
@@ -111,12 +121,12 @@ impl From<StreamError> for QueryError {
 pub async fn stream(
     service: &Service,
     context: &Context,
-    Scope { namespace, at, is_full_scan }: Scope,
+    Scope { namespace, at, is_full_scan, model, pin }: Scope,
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {
     access::check_read(&context.principal, &namespace.0)?;
     let entered = transactions::enter(service, context).await?;
-    if entered.is_none() {
+    if entered.is_none() && pin.is_none() {
         service.wait_until_readable(context).await?;
     }
     // In a transaction, its own revision and the newest one both mean the transaction's view.
@@ -133,7 +143,14 @@ pub async fn stream(
     let quota = service.quotas.queries.acquire(&context.principal, 1, limits::SCAN_TURN).await?;
     let job = move |sink: &mut Sink<Head>| {
         let _quota = quota;
-        let view = open(&state, namespace, &overlay, at, entered).and_then(|(database, pin)| {
+        let (db, mut _model) = (namespace.0.clone(), None);
+        let view = open(&state, namespace, &overlay, (at, pin), entered).and_then(|(database, pin)| {
+            let actual =
+                state.value_model_at(&db, &pin).or(model).or_else(|| state.value_model(&db)).unwrap_or_default();
+            if model.is_some_and(|expected| expected != actual) {
+                return Err(actual.mismatch(db.as_str()));
+            }
+            _model = Some(actual.enter());
             // Another database may have been renamed to this name since the access check.
             grant.check(&state)?;
             Ok(View { database, pin, deadline: Instant::now() + timeout, state, grant })
@@ -179,13 +196,13 @@ fn open(
     state: &State,
     (db, col): Namespace,
     overlay: &HashMap<String, Bytes>,
-    at: Option<(u64, Snapshots, String)>,
+    (at, held): (Option<(u64, Snapshots, String)>, Option<Pin>),
     entered: Option<Entered>,
 ) -> Result<(Database, Pin)> {
     let pin = match (&entered, &at) {
         (_, Some((rev, snapshots, user))) => snapshots.at(state, (&db, &col), *rev, user)?,
         (Some(entered), None) => entered.pin.clone(),
-        (None, None) => state.pin(),
+        (None, None) => held.unwrap_or_else(|| state.pin()),
     };
     let database = Database::new(state.clone(), db.clone(), pin.clone());
     if !overlay.is_empty() {

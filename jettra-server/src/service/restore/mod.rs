@@ -24,7 +24,7 @@ use self::target::Target;
 use crate::backup::file::Backup;
 use crate::cluster::Call;
 use crate::document::names::shown;
-use crate::document::{CollectionName, DocumentId, IdentifiedDocument, IndexDefinition};
+use crate::document::{CollectionName, DocumentId, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::legacy::walk::OldBackup;
 use crate::service::shared::Service;
@@ -154,8 +154,8 @@ fn out_of_text(text: String) -> Error {
 struct Found {
     /// An earlier revision that is to be shown.
     rev: Option<u64>,
-    /// The database's number, the revision that gave it its name, and its engine.
-    database: Option<(u64, u64, String)>,
+    /// The database's number, the revision that gave it its name, its engine and its value model.
+    database: Option<(u64, u64, String, ValueModel)>,
     others: Vec<String>,
     /// All collections, by number, with their database's and their names.
     all: BTreeMap<CollectionId, (u64, String)>,
@@ -172,8 +172,8 @@ struct Found {
 impl Found {
     fn take(&mut self, saved: Saved, from: &str) {
         match saved {
-            Saved::Database { id, named_at, name, engine } if name == from => {
-                self.database = Some((id, named_at, engine))
+            Saved::Database { id, named_at, name, engine, model } if name == from => {
+                self.database = Some((id, named_at, engine, model))
             }
             Saved::Database { name, .. } => self.others.push(name),
             Saved::Collection { id, named_at, database, name } => {
@@ -190,7 +190,7 @@ impl Found {
 
     /// The collections that are wished, with their names, as far as the catalog was read.
     fn wished(&self, options: &RestoreOptions) -> impl Iterator<Item = (CollectionId, &str)> {
-        let number = self.database.as_ref().map(|(number, _, _)| *number);
+        let number = self.database.as_ref().map(|(number, ..)| *number);
         let only = options.collection.as_ref().map(|(col, _)| col.as_str());
         let all = self.all.iter().map(|(id, (database, name))| (*id, *database, name.as_str()));
         let wished =
@@ -211,7 +211,7 @@ impl Found {
         from: &str,
         is_cancelled: Arc<AtomicBool>,
     ) -> Result<Target> {
-        let Some((number, named_at, engine)) = self.database.clone() else {
+        let Some((number, named_at, engine, model)) = self.database.clone() else {
             let others = self.others.join(", ");
             let message = format!("the backup contains no database {}; it contains {others}", shown(from));
             return Err(Error::not_found(message));
@@ -244,7 +244,7 @@ impl Found {
             let message = format!("{} of the backup has no collection {}; it has {others}", shown(from), shown(wanted));
             return Err(Error::not_found(message));
         }
-        let mut target = Target::begin(service.clone(), call.clone(), options, Some(engine), is_cancelled)?;
+        let mut target = Target::begin(service.clone(), call.clone(), options, Some(engine), model, is_cancelled)?;
         for (_, collection, definition) in self.unbuilt.drain(..).filter(|(id, _, _)| made_at(*id) <= rev) {
             target.unbuilt.extend(self.collections.get(&collection).map(|col| (col.clone(), definition)));
         }

@@ -14,7 +14,7 @@ use super::expected::Expected;
 use super::options::RestoreOptions;
 use crate::cluster::{Call, Consistency};
 use crate::document::rule::{Needed, Rules};
-use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition};
+use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::bulk_load::{Loader, Mode, Report};
@@ -71,15 +71,16 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Creates the staging area.
+    /// Creates the staging area for documents of the value model `model`.
     ///
     /// # Errors
-    /// Those of a cluster write.
+    /// `conflict` for a collection whose new database has the other model; those of a cluster write.
     pub fn begin(
         service: Arc<Service>,
         call: Call,
         options: &RestoreOptions,
         engine: Option<String>,
+        model: ValueModel,
         is_cancelled: Arc<AtomicBool>,
     ) -> Result<Target> {
         let name = cleanup::new_staging_name(service.cluster.consensus()?.id());
@@ -92,8 +93,11 @@ impl Target {
         };
         let db = staging.db().clone();
         let create = match staging.collection() {
-            Some(name) => Op::CreateCollection { db, name: name.clone() },
-            None => Op::CreateDatabase { name: db, engine },
+            Some(name) => {
+                prepare_database(&service, &call, &db, model)?;
+                Op::CreateCollection { db, name: name.clone() }
+            }
+            None => Op::CreateDatabase { name: db, engine, model },
         };
         let mut expected = Expected::new(run(&service, &call, create, None)?.rev, expires);
         match staging.collection() {
@@ -358,6 +362,24 @@ impl Target {
             Staging::Database { from, .. } => Op::DeleteDatabase { name: from },
         };
         Handle::current().block_on(cleanup::remove(&self.service, op));
+    }
+}
+
+/// Checks that a database can take a collection of the value model `model`.
+fn prepare_database(service: &Service, call: &Call, db: &DatabaseName, model: ValueModel) -> Result<()> {
+    // A database that is created along with its first collection would be `json`.
+    if !model.is_json() {
+        run(service, call, Op::CreateDatabase { name: db.clone(), engine: None, model }, None)?;
+    }
+    let call = Call { deadline: Instant::now() + TIMEOUT, ..call.clone() };
+    Handle::current().block_on(service.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
+    match service.cluster.state()?.value_model(db) {
+        Some(existing) if existing != model => Err(Error::conflict(format!(
+            "the collection is from a {0} database, but {db} is a {1} database: restore it into a {0} database, then export and import it",
+            model.as_str(),
+            existing.as_str()
+        ))),
+        _ => Ok(()),
     }
 }
 

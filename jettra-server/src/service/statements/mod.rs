@@ -13,7 +13,9 @@ use super::relay::{self, Operation};
 use super::shared::Service;
 use super::stream::Output;
 use crate::dialect;
+use crate::dialect::Statement;
 use crate::document::DatabaseName;
+use crate::document::ValueModel;
 use crate::error::Result;
 
 /// Parses `text`, binds `parameters` to its placeholders, and executes it on a database.
@@ -36,7 +38,22 @@ pub async fn execute(
             StatementResult::Write(summary) => StatementResult::Write(summary),
         });
     }
-    let statement = dialect::parse(&text, &parameters, service.cluster.time_ms())?;
+    let model = service.model(context, &db).await.unwrap_or_default();
+    let statement = model.scope(|| dialect::parse(&text, &parameters, service.cluster.time_ms()))?;
+    run(service, context, (db, model), statement, format).await
+}
+
+/// Executes a statement that was parsed in the value model of its database. A transaction must belong to this node.
+///
+/// # Errors
+/// Those of the statement.
+pub async fn run(
+    service: &Service,
+    context: &Context,
+    db: (DatabaseName, ValueModel),
+    statement: Statement,
+    format: impl RowFormat,
+) -> Result<StatementResult<Output>> {
     if statement.writes() {
         write::execute(service, context, db, statement, format).await
     } else {

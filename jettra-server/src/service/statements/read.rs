@@ -8,6 +8,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::result::StatementResult;
 use crate::dialect::{IndexChoice, Statement};
+use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::index::PRIMARY;
 use crate::document::json::push_string;
@@ -32,12 +33,12 @@ const VALUE_OVERHEAD: usize = 100;
 pub(super) async fn execute(
     service: &Service,
     context: &Context,
-    db: DatabaseName,
+    (db, model): (DatabaseName, ValueModel),
     statement: Statement,
     format: impl RowFormat,
 ) -> Result<StatementResult<Output>> {
     // A statement may read any collection, and `_clusternodes` is the only one with an overlay.
-    let scope = Scope::new((db, CollectionName::parse(CLUSTERNODES)?));
+    let scope = Scope::parsed_in(model, (db, CollectionName::parse(CLUSTERNODES)?));
     if let Statement::Count { collection, filter, hint } = statement {
         let counted = view::compute(service, context, scope, move |view, budget| {
             let source = view.database.source(collection.as_str());

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::service::bulk_write::BulkSummary;
 use crate::service::indexes::IndexCreation;
 use crate::service::query::rows::QueryResult;
 use crate::service::update_many::UpdateResult;
@@ -29,6 +30,7 @@ pub enum WriteSummary {
     },
     Updated(UpdateResult),
     Deleted(UpdateResult),
+    Bulk(BulkSummary),
     IndexCreated {
         /// The collection and the indexed fields, as `collection.fields`.
         target: String,

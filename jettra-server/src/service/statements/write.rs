@@ -4,10 +4,14 @@ use bytes::{Bytes, BytesMut};
 use jettra_client::wire::ErrorCode;
 
 use super::result::{StatementResult, WriteSummary};
+use crate::dialect::Modification;
 use crate::dialect::{Index, IndexChoice, Returning, Statement};
+use crate::document::ValueModel;
+use crate::document::extended::id::for_client;
 use crate::document::{DatabaseName, Document, DocumentId, IdentifiedDocument, Sort};
 use crate::error::{Error, Result};
 use crate::query::Budget;
+use crate::service::bulk_write::Bulk;
 use crate::service::context::{Context, Namespace};
 use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::query::rows::{QueryResult, ReadPosition, RowFormat};
@@ -20,7 +24,7 @@ use crate::state::{Action, Condition, IndexBy, Op, Write};
 pub(super) async fn execute(
     service: &Service,
     context: &Context,
-    db: DatabaseName,
+    (db, model): (DatabaseName, ValueModel),
     statement: Statement,
     mut format: impl RowFormat,
 ) -> Result<StatementResult<Output>> {
@@ -31,20 +35,37 @@ pub(super) async fn execute(
     };
     let (summary, rows) = match statement {
         Statement::Insert { collection, documents } => {
-            save(service, context, (db, collection), documents, Some(Condition::Absent), returning).await?
+            save(service, context, ((db, collection), model), documents, Some(Condition::Absent), returning).await?
         }
         Statement::Replace { collection, documents } => {
-            save(service, context, (db, collection), documents, None, returning).await?
+            save(service, context, ((db, collection), model), documents, None, returning).await?
         }
         Statement::Update { collection, condition, change, is_many, is_upsert } => {
-            let spec = UpdateSpec { condition, change: Some(change), is_many, is_upsert, returning };
+            let modification =
+                Modification { condition, change: Some(change), is_many, is_upsert, sort: Sort::default() };
+            let spec = UpdateSpec { returning, ..UpdateSpec::new(model, modification) };
             update(service, context, (db, collection), spec).await?
         }
         Statement::Delete { collection, condition, is_many } => {
-            let spec = UpdateSpec { condition, change: None, is_many, is_upsert: false, returning };
+            let modification =
+                Modification { condition, change: None, is_many, is_upsert: false, sort: Sort::default() };
+            let spec = UpdateSpec { returning, ..UpdateSpec::new(model, modification) };
             update(service, context, (db, collection), spec).await?
         }
-        statement => (change_schema(service, context, db, statement).await?, None),
+        Statement::FindAndModify { collection, modification, image, fields } => {
+            let spec = UpdateSpec::new(model, *modification);
+            let result =
+                update_many::find_and_modify(service, context, (db, collection), spec, (image, &fields)).await?;
+            let value = Output::Complete(result.document.unwrap_or(Bytes::from_static(b"null")));
+            let position = Some(ReadPosition { index: result.index, rev: None });
+            return Ok(StatementResult::Value(QueryResult { value, position, next: None }));
+        }
+        Statement::Bulk { collection, operations, is_ordered } => {
+            let bulk = Bulk { namespace: (db, collection), model, is_ordered, may_split: false };
+            let result = Box::pin(bulk.run(service, context, operations.into_iter().map(Ok).collect())).await?;
+            (WriteSummary::Bulk(result.into_summary()?), None)
+        }
+        statement => (Box::pin(change_schema(service, context, (db, model), statement)).await?, None),
     };
     let Some(Returned { rows, index }) = rows else { return Ok(StatementResult::Write(summary)) };
     let mut out = BytesMut::new();
@@ -67,7 +88,7 @@ async fn update(
     namespace: Namespace,
     spec: UpdateSpec,
 ) -> Result<(WriteSummary, Option<Returned>)> {
-    let (is_delete, has_returning) = (spec.change.is_none(), spec.returning.is_some());
+    let (is_delete, has_returning) = (spec.modification.change.is_none(), spec.returning.is_some());
     let mut result = update_many::run(service, context, namespace, spec).await?;
     let rows = match result.rows.take() {
         _ if !has_returning => None,
@@ -83,7 +104,7 @@ async fn update(
 async fn change_schema(
     service: &Service,
     context: &Context,
-    db: DatabaseName,
+    (db, model): (DatabaseName, ValueModel),
     statement: Statement,
 ) -> Result<WriteSummary> {
     if context.transaction.is_some() {
@@ -94,12 +115,12 @@ async fn change_schema(
     context.principal.require(access::CHANGE_SCHEMA)?;
     match statement {
         Statement::CreateIndex { collection, index } => {
-            create_indexes(service, context, (db, collection), &[index]).await
+            create_indexes(service, context, ((db, collection), model), &[index]).await
         }
         Statement::CreateIndexes { collection, indexes } => {
             // An idempotency key covers one command. None is needed here, since creating an existing index succeeds.
             let context = Context { idempotency_key: Ok(None), ..context.clone() };
-            create_indexes(service, &context, (db, collection), &indexes).await
+            create_indexes(service, &context, ((db, collection), model), &indexes).await
         }
         Statement::DropIndex { collection, index } => drop_index(service, context, (db, collection), index).await,
         Statement::DropCollection { collection } => {
@@ -117,10 +138,10 @@ async fn change_schema(
 async fn create_indexes(
     service: &Service,
     context: &Context,
-    namespace: Namespace,
+    (namespace, model): (Namespace, ValueModel),
     wanted: &[Index],
 ) -> Result<WriteSummary> {
-    let definitions = wanted.iter().map(Index::definition).collect::<Result<Vec<_>>>()?;
+    let definitions = model.scope(|| wanted.iter().map(Index::definition).collect::<Result<Vec<_>>>())?;
     let (mut targets, mut last) = (Vec::new(), None::<IndexCreation>);
     for definition in definitions {
         let fields = definition.as_ref().map_or_else(|| "_id".to_owned(), |definition| definition.field());
@@ -139,7 +160,7 @@ async fn create_indexes(
 async fn save(
     service: &Service,
     context: &Context,
-    (db, col): Namespace,
+    ((db, col), model): (Namespace, ValueModel),
     texts: Vec<Vec<u8>>,
     condition: Option<Condition>,
     returning: Option<Returning>,
@@ -148,9 +169,10 @@ async fn save(
     update_many::check_count(texts.len())?;
     let texts: Vec<Bytes> = texts.into_iter().map(Bytes::from).collect();
     let parse = |json| Document::parse(json, service.config.max_body_bytes);
-    let saved = texts.iter().map(|json| parse(json)?.with_own_id(documents::fresh_id)).collect::<Result<Vec<_>>>()?;
+    let saved = model
+        .scope(|| texts.iter().map(|json| parse(json)?.with_own_id(documents::fresh_id)).collect::<Result<Vec<_>>>())?;
     let rows_of = |documents: &[IdentifiedDocument]| {
-        let budget = Budget::new(|| Ok(()));
+        let (budget, _model) = (Budget::new(|| Ok(())), model.enter());
         let rows = |list: &Returning| {
             documents.iter().map(|document| list.row(&document.json, &budget)).collect::<Result<Vec<_>>>()
         };
@@ -158,7 +180,8 @@ async fn save(
     };
     // A column that cannot be evaluated must fail the statement before anything is written.
     let mut rows: Option<Vec<Bytes>> = rows_of(&saved)?;
-    let proposed: Vec<String> = saved.iter().map(|document| document.id.to_string()).collect();
+    let id_of = |document: &IdentifiedDocument| for_client(document.id.as_str(), Some(&document.json)).into_owned();
+    let proposed: Vec<String> = model.scope(|| saved.iter().map(id_of).collect());
     let write = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition };
     let written = documents::write_batch(service, context, saved.into_iter().map(write).collect()).await?;
     // A retry has its own log entry, so the revision is taken from the documents.
@@ -166,8 +189,8 @@ async fn save(
     let ids: Vec<String> = written.results.into_iter().map(|result| result.id).collect();
     if rows.is_some() && ids != proposed {
         // A retry returns the ids that the first attempt generated.
-        let stored = texts.iter().zip(&ids).map(|(json, id)| parse(json)?.with_id(DocumentId::parse(id)?));
-        rows = rows_of(&stored.collect::<Result<Vec<_>>>()?)?;
+        let stored = texts.iter().zip(&ids).map(|(json, id)| parse(json)?.with_id(DocumentId::of_text(id)?));
+        rows = rows_of(&model.scope(|| stored.collect::<Result<Vec<_>>>())?)?;
     }
     let index = written.index;
     Ok((WriteSummary::Inserted { ids, rev, index }, rows.map(|rows| Returned { rows, index })))

@@ -18,6 +18,7 @@ use tokio::sync::Notify;
 
 use super::memory::{Memory, Step};
 use crate::cluster::{Cluster, Stop};
+use crate::document::ValueModel;
 use crate::error::Result;
 use crate::state::{Change, Changed, ChangesLimit};
 use crate::sys::supervise::DropGuard;
@@ -68,6 +69,15 @@ impl Interest {
 pub(super) struct Event {
     pub position: Position,
     pub text: Bytes,
+    /// The value model of the changed document.
+    pub model: ValueModel,
+}
+
+impl Event {
+    pub fn new(changed: &Changed, text: Bytes) -> Event {
+        let model = if changed.detail.is_some() { ValueModel::Bson } else { ValueModel::Json };
+        Event { position: changed.position, text, model }
+    }
 }
 
 /// What was in a seat's queue.
@@ -155,7 +165,7 @@ impl Feed {
     fn publish(&self, changes: &[(Changed, Bytes)], through: Position) {
         let mut inner = self.inner.lock();
         for (changed, text) in changes {
-            let event = Event { position: changed.position, text: text.clone() };
+            let event = Event::new(changed, text.clone());
             let then = (changed.db.as_str(), changed.col.as_str());
             let later = match &changed.change {
                 Change::Renamed { db, col } => Some((db.as_str(), col.as_str())),

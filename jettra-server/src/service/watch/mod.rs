@@ -6,10 +6,12 @@
 //!
 //! - `watcher`: the task that serves one stream
 //! - `feed`: the newest changes, read once for all watchers
+//! - `filter`: the documents that one client wants
 //! - `outbox`: the events that one client has not read yet
 //! - `memory`: the memory budget of all watchers
 
 mod feed;
+mod filter;
 mod format;
 mod memory;
 mod outbox;
@@ -22,6 +24,7 @@ use jettra_client::wire::{ErrorCode, Position};
 use tokio::sync::Semaphore;
 
 use self::feed::{Feed, Scope};
+use self::filter::WatchFilter;
 pub use self::format::EventFormat;
 use self::memory::Memory;
 use self::outbox::Outbox;
@@ -30,7 +33,7 @@ use super::access::{self, Grant};
 use super::context::{Context, ReadLevel};
 use super::shared::Service;
 use super::stream::ChunkStream;
-use crate::document::{CollectionName, DatabaseName, Filter};
+use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::State;
@@ -40,8 +43,8 @@ pub struct WatchSpec {
     pub db: DatabaseName,
     /// One collection, or all of the database.
     pub col: Option<CollectionName>,
-    /// Selects among saved documents. Deletes are always sent.
-    pub filter: Option<Filter>,
+    /// A filter as JSON, which selects among saved documents. Deletes are always sent.
+    pub filter: Option<String>,
     /// The position to resume after, with the name of the option that gave it. The default is the newest revision.
     pub resume_after: Option<(&'static str, Position)>,
 }
@@ -65,6 +68,10 @@ impl Watches {
     /// Opens a change stream. Returns its events and the log index at which it was opened.
     pub async fn open(&self, service: &Service, context: &Context, spec: WatchSpec) -> Result<(ChunkStream, u64)> {
         access::check_read(&context.principal, &spec.db)?;
+        let filter = match &spec.filter {
+            Some(text) => Some(WatchFilter::parse(text, service.model(context, &spec.db).await.unwrap_or_default())?),
+            None => None,
+        };
         let permit = self.permits.clone().try_acquire_owned().map_err(|_| {
             Error::busy("this node has reached its limit of watchers: use another node, or raise MaxConnections")
         })?;
@@ -78,7 +85,7 @@ impl Watches {
             feed: self.feed.clone(),
             memory: self.memory.clone(),
             scope: Scope { db: spec.db.to_string(), col: spec.col.map(|col| col.to_string()) },
-            filter: spec.filter.map(Arc::new),
+            filter: filter.map(Arc::new),
             grant: Grant::of(&context.principal),
             is_restricted: context.principal.databases.is_some(),
             position,

@@ -8,12 +8,12 @@ use jettra_client::wire::Position;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use super::feed::{Feed, Scope, Subscription, Taken};
+use super::feed::{Event, Feed, Scope, Subscription, Taken};
+use super::filter::WatchFilter;
 use super::format::EventFormat;
 use super::memory::{Memory, Step};
 use super::outbox::Outbox;
 use crate::cluster::{Cluster, Stop};
-use crate::document::Filter;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::planted::{self, Bug};
@@ -37,7 +37,7 @@ pub(super) struct Watcher {
     pub memory: Arc<Memory>,
     pub scope: Scope,
     /// Which saved documents are told; none: all.
-    pub filter: Option<Arc<Filter>>,
+    pub filter: Option<Arc<WatchFilter>>,
     pub grant: Grant,
     /// Whether the user may use some databases only.
     pub is_restricted: bool,
@@ -159,7 +159,7 @@ impl Watcher {
             };
             match read {
                 Ok(Step::Run { events, through }) => {
-                    self.tell_wanted(events.into_iter().map(|(changed, text)| (changed.position, text))).await?;
+                    self.tell_wanted(events.into_iter().map(|(changed, text)| Event::new(&changed, text))).await?;
                     self.position = through;
                 }
                 Ok(Step::Compacted { oldest }) => return Err(End::Compacted { oldest }),
@@ -181,7 +181,7 @@ impl Watcher {
                     let through = changes.back().map_or(self.position, |last| last.position.max(self.position));
                     let last_sent = self.position;
                     let new = changes.into_iter().filter(|changed| changed.position > last_sent);
-                    self.tell_wanted(new.map(|changed| (changed.position, changed.text))).await?;
+                    self.tell_wanted(new).await?;
                     self.position = through;
                     if self.last_sent.is_none_or(|at| at.elapsed() >= limits::WATCH_PROGRESS) {
                         self.tell_progress().await?;
@@ -201,8 +201,8 @@ impl Watcher {
         }
     }
 
-    /// Tells the events that are wanted, each with its position.
-    async fn tell_wanted(&mut self, events: impl Iterator<Item = (Position, Bytes)>) -> Result<(), End> {
+    /// Sends the events that match the filter.
+    async fn tell_wanted(&mut self, events: impl Iterator<Item = Event>) -> Result<(), End> {
         let mut events: Vec<_> = events.collect();
         if let Some(filter) = self.filter.clone().filter(|_| !events.is_empty()) {
             let (places, format) = (self.memory.filters.clone(), self.format);
@@ -210,12 +210,14 @@ impl Watcher {
             // A filter may take long, and the async threads are those of all.
             let filtered = tokio::task::spawn_blocking(move || {
                 let _place = place;
-                events.retain(|(_, text)| is_wanted(&filter, (format.document)(text)));
+                // A document that is deleted or no longer retained may have matched.
+                events
+                    .retain(|event| (format.document)(&event.text).is_none_or(|doc| filter.matches(doc, event.model)));
                 events
             });
             events = self.telling_progress(filtered).await?.map_err(|_| End::Broken)?;
         }
-        for (position, text) in events {
+        for Event { position, text, .. } in events {
             self.tell(text).await?;
             self.position = position;
         }
@@ -246,11 +248,6 @@ impl Watcher {
         self.last_sent = Some(Instant::now());
         Ok(())
     }
-}
-
-/// Whether an event is told: not where its document does not pass. What is deleted, or no longer kept, may have passed.
-fn is_wanted(filter: &Filter, doc: Option<&[u8]>) -> bool {
-    doc.is_none_or(|doc| filter.matches(doc).unwrap_or(false))
 }
 
 /// Returns when others wait for room while this client has not taken an event for long.

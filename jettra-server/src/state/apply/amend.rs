@@ -11,18 +11,24 @@ use crate::error::Error;
 use crate::state::command::{Search, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope};
 use crate::state::stage::Stage;
+use bytes::Bytes;
 
 pub(super) fn amend(
     stage: &mut Stage<'_>,
     matched: u64,
     to_write: &[Write],
     search: Option<&Search>,
+    returned: Option<&Bytes>,
 ) -> Result<Answer, AnswerOrHalt> {
     if let (Some(search), Some(first)) = (search, to_write.first()) {
         no_others(stage, search, first, to_write)?;
     }
     writes(stage, to_write).map(|answer| match answer {
-        Answer::Written(written) => Answer::Amended { matched, written },
+        Answer::Written(written) => Answer::Amended {
+            matched,
+            written,
+            document: returned.map(|json| String::from_utf8_lossy(json).into_owned()),
+        },
         answer => answer,
     })
 }
@@ -31,6 +37,7 @@ pub(super) fn amend(
 fn no_others(stage: &Stage<'_>, search: &Search, place: &Write, found: &[Write]) -> Result<(), AnswerOrHalt> {
     let (db, col) = (place.db.as_str(), place.col.as_str());
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(()) };
+    let _model = stage.core.catalog.model(db).unwrap_or_default().enter();
     // One that cannot be read lets everything pass: that is safe, and the same everywhere.
     let filter = Filter::parse_replicated(&search.filter, stage.core.feature_level).unwrap_or_else(|_| Filter::all());
     let mut known: BTreeSet<String> = found.iter().map(|write| write.action.id().to_string()).collect();

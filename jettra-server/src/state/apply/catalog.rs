@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::namespaces::{collection_doc, collection_for_writing, database_doc, new_database, save_doc};
 use super::{indexes, rules, users};
+use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
@@ -16,12 +17,17 @@ type Result<T> = std::result::Result<T, AnswerOrHalt>;
 const UNCHANGED: Answer = Answer::Done { changed: false };
 const CHANGED: Answer = Answer::Done { changed: true };
 
-pub(super) fn create_database(stage: &mut Stage<'_>, name: &DatabaseName, engine: Option<&str>) -> Result<Answer> {
+pub(super) fn create_database(
+    stage: &mut Stage<'_>,
+    name: &DatabaseName,
+    engine: Option<&str>,
+    model: ValueModel,
+) -> Result<Answer> {
     name.check_creatable()?;
     if stage.core.catalog.database(name.as_str()).is_some() {
         return Ok(UNCHANGED);
     }
-    new_database(stage, name, engine)?;
+    new_database(stage, name, engine, model)?;
     Ok(CHANGED)
 }
 
@@ -68,7 +74,7 @@ pub(super) fn rename_database(
     if catalog.database(to.as_str()).is_some() {
         return Err(Error::conflict(format!("a database {to} exists already; choose another name")).into());
     }
-    let (id, doc) = (database.id, database_doc(to, &database.engine));
+    let (id, doc) = (database.id, database_doc(to, &database.engine, database.model));
     let collections = database.collections.clone();
     Arc::make_mut(&mut stage.core.catalog).rename_database(from.as_str(), to.clone());
     save_doc(stage, id, &doc)?;

@@ -9,9 +9,13 @@ use super::indexes::{self, Claims};
 use super::namespaces::collection_for_writing;
 use super::rule_changes;
 use super::rules::{self, References};
+use crate::document::compose::ObjectWriter;
+use crate::document::extended::id::{self, for_client};
+use crate::document::json::push_string;
 use crate::document::names::shown;
 use crate::document::steps::Shape;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, too_large};
+use crate::document::{ValueModel, difference, value};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
@@ -24,6 +28,9 @@ use crate::storage::keys::{self, CollectionId};
 pub const TOUCHED: u64 = 128 << 20;
 /// Steps for one byte of an earlier version that becomes current again.
 const RESTORED_BYTE_STEPS: u64 = 4;
+
+/// Steps for one byte of the two versions that are compared for the change feed.
+const DIFFERENCE_BYTE_STEPS: u64 = 16;
 
 /// Carries the writes out in order; the first error is the answer to all of them.
 pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
@@ -78,7 +85,9 @@ pub(super) fn delete(
     stage.remove(collection, id)?;
     let id = id.to_owned();
     let change = if is_expired { Change::Expired { id } } else { Change::Deleted { id } };
-    stage.note_change(collection, db, col, &change);
+    let is_bson = stage.core.catalog.model(db) == Some(ValueModel::Bson);
+    let detail = old.body().filter(|_| is_bson).map(|old| detail("delete", old, stage.now_ms(), None));
+    stage.note_with_detail(collection, (db, col), &change, detail.as_deref());
     Ok(Some(old.body().map_or(0, Bytes::len)))
 }
 
@@ -93,8 +102,11 @@ fn one(
     if write.db.is_system() {
         return Err(Error::forbidden("the documents of _system are changed by cluster commands only").into());
     }
+    let model = stage.core.catalog.model(write.db.as_str()).unwrap_or_default();
+    let _model = model.enter();
+    check_model(stage, write, model)?;
     let collection = match &write.action {
-        Action::Save(_) => Some(collection_for_writing(stage, &write.db, &write.col)?),
+        Action::Save(_) | Action::Rewrite(_) => Some(collection_for_writing(stage, &write.db, &write.col)?),
         _ => stage.core.catalog.collection(write.db.as_str(), write.col.as_str()),
     };
     if let (Action::Save(_) | Action::RestoreVersion { .. }, Some(collection)) = (&write.action, collection)
@@ -110,7 +122,7 @@ fn one(
     let live = old.as_ref().and_then(|old| Some((old.rev, old.body()?)));
     // The old document is hashed and copied into the history.
     stage.budget.charge(2 * LOOKUP_STEPS + live.map_or(0, |(_, body)| body.len() as u64))?;
-    let is_by_itself = matches!(write.action, Action::Save(_) | Action::Delete { .. });
+    let is_by_itself = matches!(write.action, Action::Save(_) | Action::Rewrite(_) | Action::Delete { .. });
     // What was there is kept, whatever comes in its place.
     if !is_by_itself || stage.core.feature_level >= feature::DELETES {
         // One document alone is never too much, or nobody could take it away.
@@ -125,11 +137,13 @@ fn one(
             return Err(Error::too_large(message).into());
         }
     }
-    write.condition.map_or(Ok(()), |condition| condition.check(live.map(|(rev, _)| rev), id))?;
+    write.check(live.map(|(rev, _)| rev))?;
     let existed = live.is_some();
-    let written = WriteResult { id: id.as_str().to_owned(), rev: stage.rev, existed };
+    let shown_id =
+        for_client(id.as_str(), write.action.document().or(live.map(|(_, body)| body)).map(|body| &body[..]));
+    let written = WriteResult { id: shown_id.into_owned(), rev: stage.rev, existed };
     let (body, collection) = match (&write.action, collection) {
-        (Action::Save(document), Some(collection)) => (document.json.clone(), collection),
+        (Action::Save(document) | Action::Rewrite(document), Some(collection)) => (document.json.clone(), collection),
         (Action::Update { patch, .. }, Some(collection)) => {
             let (_, body) = live.ok_or_else(|| absent(id))?;
             // Each level of the patch scans its part of the document again.
@@ -167,7 +181,7 @@ fn one(
             return Ok(WriteResult { rev, ..written });
         }
         (Action::RestoreVersion { version, .. }, None) => return Err(no_version(id, *version).into()),
-        (Action::Save(_) | Action::Update { .. }, None) => return Err(absent(id).into()),
+        (Action::Save(_) | Action::Rewrite(_) | Action::Update { .. }, None) => return Err(absent(id).into()),
     };
     let limit = stage.core.settings.max_document_bytes;
     if body.len() as u64 > limit {
@@ -179,9 +193,51 @@ fn one(
         rule_changes::change(stage, &write.db, collection, id.as_str(), Some(&body))?;
     }
     indexes::keep(stage, collection, id.as_str(), (live.map(|(_, old)| &old[..]), Some(&body)), n, claims)?;
-    stage.replace(collection, id.as_str(), old.as_ref(), body)?;
-    stage.note_save(collection, write.db.as_str(), write.col.as_str(), id.as_str());
+    stage.replace(collection, id.as_str(), old.as_ref(), body.clone())?;
+    if model.is_json() {
+        stage.note_save(collection, write.db.as_str(), write.col.as_str(), id.as_str());
+        return Ok(written);
+    }
+    let (operation, update) = match (live, &write.action) {
+        (None, _) => ("insert", None),
+        (Some((_, old)), Action::Rewrite(_) | Action::Update { .. }) => {
+            stage.budget.charge(DIFFERENCE_BYTE_STEPS * (old.len() + body.len()) as u64)?;
+            ("update", Some(difference::describe(old, &body)))
+        }
+        (Some(_), _) => ("replace", None),
+    };
+    let detail = detail(operation, &body, stage.now_ms(), update);
+    stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail));
     Ok(written)
+}
+
+/// Rejects a document that was prepared for the other value model, because the database was created meanwhile.
+fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<(), Error> {
+    let (id, Some(document)) = (write.action.id().as_str(), write.action.document()) else { return Ok(()) };
+    if model.is_json() && (!id::is_key(id) || stage.core.feature_level < feature::BSON) {
+        return Ok(());
+    }
+    let own = value::member(document, "_id").unwrap_or_default();
+    let expected = if model.is_json() { value::text(own) } else { id::key(own).into() };
+    if expected != id {
+        return Err(model.mismatch(write.db.as_str()));
+    }
+    if !model.is_json() && write.col.as_str() == RULES {
+        return Err(Error::bad_request("a bson database does not support validation rules"));
+    }
+    Ok(())
+}
+
+/// See [`Changed::detail`](crate::state::Changed::detail).
+fn detail(operation: &str, document: &[u8], now_ms: u64, update: Option<Vec<u8>>) -> Vec<u8> {
+    let mut out = Vec::with_capacity(96);
+    let mut object = ObjectWriter::new(&mut out);
+    push_string(object.key("op"), operation);
+    object.key("_id").extend_from_slice(value::member(document, "_id").unwrap_or(b"null"));
+    object.key("time").extend(now_ms.to_string().bytes());
+    update.into_iter().for_each(|update| object.key("update").extend(update));
+    object.end();
+    out
 }
 
 /// A kept superseded state of the document whose newest state is `newest`; `None` where there is none such.

@@ -7,6 +7,9 @@ use bytes::Bytes;
 
 use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::rules;
+use crate::document::extended::id::for_client;
+use crate::document::index::duplicate_key;
+use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition};
@@ -49,6 +52,10 @@ pub(super) fn create(
         );
     }
     let collection = collection_for_writing(stage, db, col)?;
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+    if definition.model != model {
+        return Err(model.mismatch(db.as_str()).into());
+    }
     let indexes = stage.core.catalog.indexes(collection);
     if let Some(known) = indexes.iter().find(|known| known.definition.name == definition.name).cloned() {
         if *known.definition != *definition {
@@ -283,6 +290,7 @@ impl Claims {
                 continue;
             }
             let name = &index.definition.name;
+            let _model = index.definition.model.enter();
             let message = format!(
                 "document {} has the same {} as {}, and the index {} is unique: change one of them",
                 shown(&id),
@@ -290,7 +298,12 @@ impl Claims {
                 shown(&other),
                 shown(name)
             );
-            let error = Error::conflict(message).with("index", name.clone()).with("id", other);
+            let mut error = Error::conflict(message).with("index", name.clone()).with("id", for_client(&other, None));
+            if is_bson()
+                && let Some(body) = stage.live(index.collection, &id)?.and_then(Envelope::into_body)
+            {
+                error = duplicate_key(error, &index.definition.keys, &body);
+            }
             return Err(if is_batch { error.with("operation", write as u64) } else { error }.into());
         }
         Ok(())
@@ -306,6 +319,7 @@ fn is_there(stage: &Stage<'_>, index: &Index, key: &[u8], id: &str) -> Result<bo
 fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>) -> Result<()> {
     let named: Vec<String> = ids.iter().map(|id| shown(id)).collect();
     let why = format!("documents have the same {}: {}", index.definition.field(), named.join(", "));
+    let ids = ids.iter().map(|id| for_client(id, None).into_owned()).collect();
     forget_entries(stage, index);
     set(stage, Index { state: IndexState::Failed { why, ids }, ..index.clone() })
 }
@@ -313,6 +327,7 @@ fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>) -> Result<()> {
 /// `build_index`: takes the next documents into an index; fine where there is nothing more to do.
 pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
     let Some(index) = stage.core.catalog.index(collection, id).cloned() else { return Ok(UNCHANGED) };
+    let _model = index.definition.model.enter();
     let IndexState::Building { after, looked_at } = &index.state else { return Ok(UNCHANGED) };
     let (mut documents, mut last) = next_documents(stage, collection, after)?;
     if stage.core.feature_level >= feature::APPLY_BUDGET {

@@ -12,6 +12,7 @@ mod expiry;
 mod indexes;
 mod journal;
 mod membership;
+mod modify;
 mod namespaces;
 mod requests;
 mod rule_changes;
@@ -20,6 +21,7 @@ mod users;
 
 use bytes::Bytes;
 
+use super::command::DECLINED;
 use super::command::{By, Command, Op};
 use super::model::{Answer, AnswerOrHalt, Envelope, Halt, Issued, Outcome, Payload, system};
 use super::stage::Stage;
@@ -28,6 +30,7 @@ use crate::error::Error;
 pub use documents::TOUCHED;
 pub(super) use documents::version_of;
 pub(super) use membership::only_members;
+pub use modify::upsert_conflict;
 pub(super) use requests::outcome_of;
 pub(super) use users::{may, take_users};
 
@@ -71,7 +74,7 @@ fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, 
 /// count as [`UNMETERED_STEPS`].
 fn base_steps(op: &Op) -> u64 {
     match op {
-        Op::Write(_) | Op::Batch(_) | Op::Amend { .. } | Op::Commit { .. } | Op::Load { .. } => 0,
+        Op::Write(_) | Op::Batch(_) | Op::Amend { .. } | Op::Modify(_) | Op::Commit { .. } | Op::Load { .. } => 0,
         Op::TokenIssue { .. } | Op::TokenRenew { .. } | Op::Audit(_) => LOOKUP_STEPS,
         _ => UNMETERED_STEPS,
     }
@@ -92,8 +95,11 @@ fn run_for(stage: &mut Stage<'_>, by: Option<&By>, op: &Op) -> Result<(Outcome, 
     stage.makes_databases = users::makes_databases(stage, by);
     let outcome = run(stage, op)?;
     // What was read has changed: the request was not decided yet, and may come again.
-    let is_decided =
-        !(matches!(op, Op::Amend { .. }) && outcome.result.as_ref().is_err_and(|error| error.detail("rev").is_some()));
+    let is_decided = match (op, &outcome.result) {
+        (Op::Amend { .. }, Err(error)) => error.detail("rev").is_none(),
+        (Op::Modify(_), Err(error)) => error.detail(DECLINED).is_none(),
+        _ => true,
+    };
     Ok((outcome, is_decided))
 }
 
@@ -102,10 +108,13 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
     let result = match op {
         Op::Write(write) => documents::writes(stage, std::slice::from_ref(write)),
         Op::Batch(writes) => documents::writes(stage, writes),
-        Op::Amend { matched, writes, search } => amend::amend(stage, *matched, writes, search.as_ref()),
+        Op::Amend { matched, writes, search, returned } => {
+            amend::amend(stage, *matched, writes, search.as_ref(), returned.as_ref())
+        }
+        Op::Modify(modify) => modify::modify(stage, modify),
         Op::Commit { since, reads, writes } => commit::commit(stage, *since, reads, writes),
         Op::Load { db, col, documents } => documents::load(stage, db, col, documents),
-        Op::CreateDatabase { name, engine } => catalog::create_database(stage, name, engine.as_deref()),
+        Op::CreateDatabase { name, engine, model } => catalog::create_database(stage, name, engine.as_deref(), *model),
         Op::DeleteDatabase { name } => catalog::delete_database(stage, name),
         Op::RenameDatabase { from, to, replaces } => catalog::rename_database(stage, from, to, *replaces),
         Op::FinishRestore { staging, fingerprint } => catalog::finish_restore(stage, staging, fingerprint),
@@ -119,7 +128,8 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::ClusterInit { cluster_id, token_key, settings, feature_level } => {
             cluster::initialize(stage, cluster_id, token_key, settings, *feature_level)
         }
-        Op::SetSettings(changes) => cluster::change_settings(stage, changes),
+        Op::SetSettings(changes) => cluster::change_settings(stage, changes)
+            .and_then(|answer| Ok(users::drop_unwanted_verifiers(stage).map(|()| answer)?)),
         Op::RaiseFeatureLevel { level } => cluster::raise_feature_level(stage, *level),
         Op::ClusterRegister { id, url, incarnation, description, replica } => {
             membership::register(stage, id, url, incarnation, description.as_deref(), *replica)
@@ -134,6 +144,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
             Ok(Answer::Done { changed: false })
         }
         Op::SetUser { user, only_if_no_admin, expected } => users::set_user(stage, user, *only_if_no_admin, *expected),
+        Op::SetVerifier { name, password_hash, verifier } => users::set_verifier(stage, name, password_hash, verifier),
         Op::DeleteUser { name } => users::delete_user(stage, name),
         Op::TokenIssue { id, user, user_rev, issued_ms, expires_ms } => {
             users::issue_token(stage, id, user, Issued { at_ms: *issued_ms, user_rev: *user_rev }, *expires_ms)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::json;
+use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -30,7 +31,7 @@ pub(super) fn collection_for_writing(
             let message = format!("there is no database {db}, and administrators make them: POST /api/dbs");
             return Err(Error::not_found(message).into());
         }
-        None => new_database(stage, db, None)?,
+        None => new_database(stage, db, None, ValueModel::Json)?,
     };
     match stage.core.catalog.collection(db.as_str(), name.as_str()) {
         // One of those that every new database has.
@@ -39,7 +40,12 @@ pub(super) fn collection_for_writing(
     }
 }
 
-pub(super) fn new_database(stage: &mut Stage<'_>, name: &DatabaseName, engine: Option<&str>) -> Result<u64> {
+pub(super) fn new_database(
+    stage: &mut Stage<'_>,
+    name: &DatabaseName,
+    engine: Option<&str>,
+    model: ValueModel,
+) -> Result<u64> {
     let limit = stage.core.settings.max_databases;
     if stage.core.catalog.database_count() >= limit as usize {
         let message = format!("there are {limit} databases and that is the limit; delete one first");
@@ -47,8 +53,8 @@ pub(super) fn new_database(stage: &mut Stage<'_>, name: &DatabaseName, engine: O
     }
     let id = next_id(stage)?;
     let engine = engine.unwrap_or(DEFAULT_ENGINE).to_owned();
-    save_doc(stage, id, &database_doc(name, &engine))?;
-    let database = Database { id, engine, collections: BTreeMap::new() };
+    save_doc(stage, id, &database_doc(name, &engine, model))?;
+    let database = Database { id, engine, model, collections: BTreeMap::new() };
     Arc::make_mut(&mut stage.core.catalog).insert_database(name.clone(), database);
     for standard in STANDARD_COLLECTIONS {
         new_collection(stage, name, id, &CollectionName::parse(standard)?)?;
@@ -79,8 +85,8 @@ pub(super) fn next_id(stage: &mut Stage<'_>) -> Result<u64> {
     Ok(stage.next_id().ok_or_else(too_many)?)
 }
 
-pub(super) fn database_doc(name: &DatabaseName, engine: &str) -> CatalogDoc {
-    CatalogDoc::Database { name: name.to_string(), engine: engine.to_owned() }
+pub(super) fn database_doc(name: &DatabaseName, engine: &str, model: ValueModel) -> CatalogDoc {
+    CatalogDoc::Database { name: name.to_string(), engine: engine.to_owned(), model }
 }
 
 pub(super) fn collection_doc(database: u64, name: &CollectionName) -> CatalogDoc {

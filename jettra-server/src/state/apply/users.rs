@@ -9,6 +9,7 @@ use crate::document::names::shown;
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{By, NewUser};
+use crate::state::model::ScramVerifier;
 use crate::state::model::{
     Answer, AnswerOrHalt, CHANGED, Envelope, Halt, Issued, TokenDoc, User, UserDoc, UserRole, system,
 };
@@ -70,6 +71,9 @@ pub(super) fn set_user(
     if only_if_no_admin && stage.core.users.values().any(|user| user.role == UserRole::Admin) {
         return Err(Error::conflict("an administrator exists already; log in as that one").into());
     }
+    if stage.core.users.get(&user.name).is_some_and(|known| known.password_hash != user.password_hash) {
+        stage.remove(system::VERIFIERS, &user.name)?;
+    }
     let created = match stage.core.users.get(&user.name) {
         Some(known) => known.created,
         None => Some(stage.rev).filter(|_| stage.core.feature_level >= feature::REQUESTS),
@@ -86,6 +90,31 @@ pub(super) fn set_user(
     let user = User { role, password_hash, databases, rev: stage.rev, created };
     Arc::make_mut(&mut stage.core.users).insert(name, user);
     Ok(Answer::Done { changed: true })
+}
+
+/// A verifier is stored apart from its user, so that adding one does not revoke the user's tokens.
+pub(super) fn set_verifier(
+    stage: &mut Stage<'_>,
+    name: &str,
+    password_hash: &str,
+    verifier: &ScramVerifier,
+) -> Result<Answer, AnswerOrHalt> {
+    let is_current = stage.core.users.get(name).is_some_and(|user| user.password_hash == password_hash);
+    let changed = is_current && stage.core.settings.scram_verifiers != 0;
+    if changed {
+        stage.save(system::VERIFIERS, name, json(verifier)?)?;
+    }
+    Ok(Answer::Done { changed })
+}
+
+/// Deletes all verifiers if the settings no longer allow them.
+pub(super) fn drop_unwanted_verifiers(stage: &mut Stage<'_>) -> Result<(), Halt> {
+    if stage.core.settings.scram_verifiers == 0 && stage.stats(system::VERIFIERS).count > 0 {
+        for name in Arc::clone(&stage.core.users).keys() {
+            stage.remove(system::VERIFIERS, name)?;
+        }
+    }
+    Ok(())
 }
 
 /// Sets the users of a backup.
@@ -115,6 +144,7 @@ fn keep_one_admin(stage: &Stage<'_>, name: &str) -> Result<(), AnswerOrHalt> {
 pub(super) fn delete_user(stage: &mut Stage<'_>, name: &str) -> Result<Answer, AnswerOrHalt> {
     keep_one_admin(stage, name)?;
     let changed = stage.remove(system::USERS, name)?;
+    stage.remove(system::VERIFIERS, name)?;
     Arc::make_mut(&mut stage.core.users).remove(name);
     Ok(Answer::Done { changed })
 }

@@ -7,10 +7,12 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
+use super::Modify;
 use super::{
     Action, By, COMMAND_FORMAT, Command, Condition, Head, IndexBy, NewUser, NodeChange, Op, Reads, RequestKey, Search,
     Version, Write,
 };
+use crate::document::ValueModel;
 use crate::document::json::{Fields, JsonError, parse_u64, unquote};
 use crate::document::{
     CollectionName, DatabaseName, DocumentId, IdentifiedDocument, IndexDefinition, MergePatch, NodeName,
@@ -87,12 +89,19 @@ fn by(record: &Record<'_>) -> Result<By> {
 
 fn op(record: &Record<'_>) -> Result<Op> {
     Ok(match &*record.text("op")? {
-        "save" | "update" | "delete" | "restore_version" => Op::Write(write(record)?),
+        "save" | "rewrite" | "update" | "delete" | "restore_version" => Op::Write(write(record)?),
         "batch" => Op::Batch(record.array("ops", write)?),
         "amend" => Op::Amend {
             matched: record.number("matched")?,
             writes: record.array("ops", write)?,
             search: record.optional_number("since")?.map(|since| search(record, since)).transpose()?,
+            returned: record.slice("returned").ok(),
+        },
+        "modify" => Op::Modify(Box::new(modify(record)?)),
+        "set_verifier" => Op::SetVerifier {
+            name: record.text("name")?.into_owned(),
+            password_hash: record.text("password_hash")?.into_owned(),
+            verifier: record.value("verifier")?,
         },
         "commit" => Op::Commit {
             since: record.number("since")?,
@@ -102,7 +111,11 @@ fn op(record: &Record<'_>) -> Result<Op> {
         "load" => {
             Op::Load { db: record.database("db")?, col: record.collection("col")?, documents: documents(record)? }
         }
-        "create_db" => Op::CreateDatabase { name: record.database("name")?, engine: record.optional_text("engine")? },
+        "create_db" => Op::CreateDatabase {
+            name: record.database("name")?,
+            engine: record.optional_text("engine")?,
+            model: record.model()?,
+        },
         "delete_db" => Op::DeleteDatabase { name: record.database("name")? },
         "rename_db" => Op::RenameDatabase {
             from: record.database("from")?,
@@ -189,6 +202,21 @@ fn op(record: &Record<'_>) -> Result<Op> {
     })
 }
 
+fn modify(record: &Record<'_>) -> Result<Modify> {
+    let update =
+        record.find("update").map(|_| Ok::<_, CommandError>((record.slice("update")?, record.slice("array_filters")?)));
+    Ok(Modify {
+        db: record.database("db")?,
+        col: record.collection("col")?,
+        model: record.model()?,
+        filter: record.slice("filter")?,
+        access: record.value("access")?,
+        update: update.transpose()?,
+        upsert_id: record.optional_text("upsert_id")?.map(|id| DocumentId::parse(&id)).transpose()?,
+        returns: record.find("returns").map(|_| record.value("returns")).transpose()?,
+    })
+}
+
 fn request_key(record: &Record<'_>) -> Result<RequestKey> {
     let principal = record.text("principal")?.into_owned();
     Ok(match record.optional_text("session")? {
@@ -222,6 +250,7 @@ fn write(record: &Record<'_>) -> Result<Write> {
     let id = DocumentId::parse(&record.text("id")?)?;
     let action = match &*record.text("op")? {
         "save" => Action::Save(IdentifiedDocument { id, json: record.slice("doc")? }),
+        "rewrite" => Action::Rewrite(IdentifiedDocument { id, json: record.slice("doc")? }),
         "update" => Action::Update { id, patch: MergePatch::trusted(record.slice("patch")?) },
         "delete" => Action::Delete { id },
         "check" => Action::Check { id },
@@ -307,6 +336,10 @@ impl<'a> Record<'a> {
 
     fn array<T>(&self, name: &str, read: impl Fn(&Record<'_>) -> Result<T>) -> Result<Vec<T>> {
         Fields::of_array(self.get(name)?)?.map(|item| read(&Record::read(self.entry, item?.value)?)).collect()
+    }
+
+    fn model(&self) -> Result<ValueModel> {
+        self.find("model").map_or(Ok(ValueModel::Json), |_| self.value("model"))
     }
 
     fn database(&self, name: &str) -> Result<DatabaseName> {

@@ -5,7 +5,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde::Serialize;
 
+use super::Modify;
 use super::{Action, By, Command, Condition, NodeChange, Op, RequestKey, Write};
+use crate::document::ValueModel;
 use crate::document::json::push_string;
 use crate::error::{Error, Result};
 use crate::state::model::Staging;
@@ -57,7 +59,7 @@ pub(super) fn command(command: &Command, time_ms: Option<u64>, by: Option<&By>) 
 
 fn documents_bytes(op: &Op) -> usize {
     let bytes = |write: &Write| match &write.action {
-        Action::Save(document) => document.json.len() + 100,
+        Action::Save(document) | Action::Rewrite(document) => document.json.len() + 100,
         Action::Update { patch, .. } => patch.json().len() + 100,
         _ => 100,
     };
@@ -74,6 +76,8 @@ fn op_name(op: &Op) -> &'static str {
         Op::Write(write) => action_name(&write.action),
         Op::Batch(_) => "batch",
         Op::Amend { .. } => "amend",
+        Op::Modify(_) => "modify",
+        Op::SetVerifier { .. } => "set_verifier",
         Op::Commit { .. } => "commit",
         Op::Load { .. } => "load",
         Op::CreateDatabase { .. } => "create_db",
@@ -109,6 +113,7 @@ fn op_name(op: &Op) -> &'static str {
 fn action_name(action: &Action) -> &'static str {
     match action {
         Action::Save(_) => "save",
+        Action::Rewrite(_) => "rewrite",
         Action::Update { .. } => "update",
         Action::Delete { .. } => "delete",
         Action::Check { .. } => "check",
@@ -136,8 +141,15 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
     match op {
         Op::Write(write) => write_fields(write, object),
         Op::Batch(writes) => batch(writes, object),
-        Op::Amend { matched, writes, search } => {
+        Op::Modify(modify) => modify_fields(modify, object),
+        Op::SetVerifier { name, password_hash, verifier } => {
+            object.text("name", name);
+            object.text("password_hash", password_hash);
+            object.value("verifier", verifier);
+        }
+        Op::Amend { matched, writes, search, returned } => {
             object.number("matched", *matched);
+            returned.iter().for_each(|document| object.raw("returned", document));
             if let Some(search) = search {
                 object.number("since", search.since);
                 object.raw("filter", &search.filter);
@@ -159,7 +171,8 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             // By their ids, of which one may stand twice. Nothing follows them: `decode` counts on that.
             object.object("docs", |object| documents.iter().for_each(|one| object.raw(one.id.as_str(), &one.json)));
         }
-        Op::CreateDatabase { name, engine } => {
+        Op::CreateDatabase { name, engine, model } => {
+            object.model(*model);
             object.text("name", name.as_str());
             object.optional_text("engine", engine.as_deref());
         }
@@ -266,6 +279,20 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
     }
 }
 
+fn modify_fields(modify: &Modify, object: &mut Object<'_>) {
+    object.text("db", modify.db.as_str());
+    object.text("col", modify.col.as_str());
+    object.model(modify.model);
+    object.raw("filter", &modify.filter);
+    object.value("access", &modify.access);
+    if let Some((update, array_filters)) = &modify.update {
+        object.raw("update", update);
+        object.raw("array_filters", array_filters);
+    }
+    object.optional_text("upsert_id", modify.upsert_id.as_ref().map(|id| id.as_str()));
+    modify.returns.iter().for_each(|image| object.value("returns", image));
+}
+
 fn batch(writes: &[Write], object: &mut Object<'_>) {
     object.array("ops", writes, |write, object| {
         object.text("op", action_name(&write.action));
@@ -283,7 +310,7 @@ fn write_fields(write: &Write, object: &mut Object<'_>) {
         None => {}
     }
     match &write.action {
-        Action::Save(document) => object.raw("doc", &document.json),
+        Action::Save(document) | Action::Rewrite(document) => object.raw("doc", &document.json),
         Action::Update { patch, .. } => object.raw("patch", patch.json()),
         Action::Delete { .. } | Action::Check { .. } => {}
         Action::RestoreVersion { version, .. } => object.text("version", &version.to_string()),
@@ -328,6 +355,10 @@ impl Object<'_> {
         if let Some(text) = text {
             self.text(key, text);
         }
+    }
+
+    fn model(&mut self, model: ValueModel) {
+        self.optional_text("model", (!model.is_json()).then(|| model.as_str()));
     }
 
     fn number(&mut self, key: &str, number: u64) {

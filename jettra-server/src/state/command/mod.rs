@@ -15,6 +15,7 @@
 
 mod decode;
 mod encode;
+mod modify;
 mod op;
 mod properties;
 mod reads;
@@ -30,6 +31,7 @@ use crate::error::Error;
 
 pub use decode::CommandError;
 pub use encode::stamp;
+pub use modify::{Access, DECLINED, Image, Modify};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
 pub use reads::{Range, Ranges, Reads, Seen};
 pub use write::{Action, Condition, Version, Write};
@@ -105,7 +107,7 @@ impl Command {
     /// `bad_request`.
     pub fn check_readable(&self, encoded: &Bytes) -> Result<(), Error> {
         // Nothing but names and documents, which were checked where they came in.
-        if matches!(self.op, Op::Write(_) | Op::Batch(_) | Op::Load { .. }) {
+        if matches!(self.op, Op::Write(_) | Op::Batch(_) | Op::Load { .. } | Op::Modify(_)) {
             return Ok(());
         }
         Command::decode(encoded)

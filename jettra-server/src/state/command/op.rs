@@ -2,11 +2,15 @@
 
 use jettra_client::wire::{Role, Status};
 
+use super::Modify;
 use super::reads::Reads;
 use super::write::Write;
+use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName, Filter, IdentifiedDocument, IndexDefinition, NodeName};
+use crate::state::model::ScramVerifier;
 use crate::state::model::{Audit, NewEvent, Settings, Staging, UserRole};
 use crate::storage::keys::CollectionId;
+use bytes::Bytes;
 
 /// What a command does.
 #[derive(Debug, Clone, PartialEq)]
@@ -24,7 +28,11 @@ pub enum Op {
         writes: Vec<Write>,
         /// What was searched for, where any further document like that would be changed too.
         search: Option<Search>,
+        /// A document to repeat in the answer, so that a retry of the request gets it too.
+        returned: Option<Bytes>,
     },
+    /// `modify`: finds one document and changes it.
+    Modify(Box<Modify>),
     /// `commit`: a transaction, whose writes are carried out together where it would read now what it has read.
     Commit {
         /// The revision that it has read at.
@@ -49,6 +57,8 @@ pub enum Op {
         name: DatabaseName,
         /// The engine to report, where one was named.
         engine: Option<String>,
+        /// Its value model.
+        model: ValueModel,
     },
     /// `delete_db`: fine where it is absent.
     DeleteDatabase {
@@ -170,6 +180,15 @@ pub enum Op {
         only_if_no_admin: bool,
         /// Do it only where the user was changed at this revision last; 0: where there is none.
         expected: Option<u64>,
+    },
+    /// `set_verifier`: stores a user's SCRAM verifier, unless the password has changed or verifiers are turned off.
+    SetVerifier {
+        /// The user's name.
+        name: String,
+        /// The stored hash of the password from which the verifier was derived.
+        password_hash: String,
+        /// The verifier.
+        verifier: ScramVerifier,
     },
     /// `delete_user`: fine where there is none.
     DeleteUser {

@@ -5,8 +5,10 @@ use jettra_client::wire::EventKind;
 
 use super::op::Op;
 use super::write::{Action, Write};
+use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName, Filter};
 use crate::feature;
+use crate::state::model::SCRAM_VERIFIERS;
 use crate::state::model::staging_name;
 
 impl Op {
@@ -15,6 +17,7 @@ impl Op {
     pub fn brings_in(&self) -> bool {
         match self {
             Op::Write(write) => write.brings_in(),
+            Op::Modify(modify) => modify.update.is_some(),
             Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(Write::brings_in)
             }
@@ -36,6 +39,7 @@ impl Op {
             | Op::ClusterStop { .. }
             | Op::ClusterUpdateNode { .. }
             | Op::SetUser { .. }
+            | Op::SetVerifier { .. }
             | Op::DeleteUser { .. }
             | Op::TokenIssue { .. }
             | Op::TokenRenew { .. }
@@ -55,6 +59,7 @@ impl Op {
         let inside = |db: &DatabaseName, col: &CollectionName| is_staging(db.as_str()) || is_staging(col.as_str());
         match self {
             Op::Write(write) => inside(&write.db, &write.col),
+            Op::Modify(modify) => inside(&modify.db, &modify.col),
             Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(|write| inside(&write.db, &write.col))
             }
@@ -73,6 +78,11 @@ impl Op {
     pub fn feature_level(&self) -> u64 {
         let plain = |db: &DatabaseName, col: &CollectionName| db.is_plain() && col.is_plain();
         let is_plain = match self {
+            Op::Modify(_) | Op::Amend { returned: Some(_), .. } => return feature::MODIFY,
+            Op::CreateDatabase { model: ValueModel::Bson, .. } => return feature::BSON,
+            Op::CreateIndex { definition, .. } if !definition.model.is_json() => return feature::BSON,
+            Op::SetVerifier { .. } => return feature::SCRAM,
+            Op::SetSettings(changes) if changes.contains_key(SCRAM_VERIFIERS) => return feature::SCRAM,
             Op::CreateIndex { definition, .. } if definition.filter.as_ref().is_some_and(Filter::has_date) => {
                 return feature::DATES;
             }

@@ -1,9 +1,11 @@
 //! A write to one document: its action and its precondition.
 
+use crate::document::index::duplicate_id;
 use crate::document::json::parse_u64;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, MergePatch};
 use crate::error::Error;
+use bytes::Bytes;
 
 /// One write to one document.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub struct Write {
 pub enum Action {
     /// Replace or create.
     Save(IdentifiedDocument),
+    /// A save whose document is the result of update operators. The change feed of a `bson` database reports it as an update.
+    Rewrite(IdentifiedDocument),
     /// Merge a patch into a document that is there.
     Update {
         /// The document.
@@ -49,11 +53,30 @@ pub enum Action {
     },
 }
 
+impl Write {
+    /// Checks the condition against the revision of the stored document, if there is one.
+    ///
+    /// # Errors
+    /// `conflict`.
+    pub fn check(&self, rev: Option<u64>) -> Result<(), Error> {
+        let Some(condition) = self.condition else { return Ok(()) };
+        condition.check(rev, self.action.id()).map_err(|error| match self.action.document() {
+            Some(document) if condition == Condition::Absent => duplicate_id(error, document),
+            _ => error,
+        })
+    }
+}
+
 impl Action {
+    /// The whole document that it writes, if it has one.
+    pub fn document(&self) -> Option<&Bytes> {
+        if let Action::Save(document) | Action::Rewrite(document) = self { Some(&document.json) } else { None }
+    }
+
     /// The document it is about.
     pub fn id(&self) -> &DocumentId {
         match self {
-            Action::Save(document) => &document.id,
+            Action::Save(document) | Action::Rewrite(document) => &document.id,
             Action::Update { id, .. }
             | Action::Delete { id }
             | Action::Check { id }

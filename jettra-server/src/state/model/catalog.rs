@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::halt::Halt;
 use super::index::{Index, IndexState};
 use super::{staging_name, system};
+use crate::document::ValueModel;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
 use crate::feature;
@@ -42,6 +43,7 @@ pub struct Catalog {
 pub struct Database {
     pub id: u64,
     pub engine: String,
+    pub model: ValueModel,
     pub collections: BTreeMap<CollectionName, CollectionId>,
 }
 
@@ -50,7 +52,12 @@ pub struct Database {
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum CatalogDoc {
     /// A database.
-    Database { name: String, engine: String },
+    Database {
+        name: String,
+        engine: String,
+        #[serde(default, skip_serializing_if = "ValueModel::is_json")]
+        model: ValueModel,
+    },
     /// A collection of the database with the id `database`, in hexadecimal digits.
     Collection { database: String, name: String },
     /// An index of the collection with the id `collection`, in hexadecimal digits.
@@ -71,7 +78,8 @@ impl Catalog {
         for (name, id) in system::VISIBLE {
             collections.insert(CollectionName::parse(name).map_err(broken_name)?, id);
         }
-        let system = Database { id: system::DATABASE, engine: OTHER_ENGINE.to_owned(), collections };
+        let system =
+            Database { id: system::DATABASE, engine: OTHER_ENGINE.to_owned(), model: ValueModel::Json, collections };
         let name = DatabaseName::parse(SYSTEM_DATABASE).map_err(broken_name)?;
         Ok(Catalog { databases: BTreeMap::from([(name, Arc::new(system))]), collections: 0, indexes: BTreeMap::new() })
     }
@@ -83,9 +91,9 @@ impl Catalog {
         let mut collections = Vec::new();
         for (id, doc) in docs {
             match doc {
-                CatalogDoc::Database { name, engine } => {
+                CatalogDoc::Database { name, engine, model } => {
                     let name = DatabaseName::parse(&name).map_err(broken_name)?;
-                    catalog.insert_database(name.clone(), Database { id, engine, collections: BTreeMap::new() });
+                    catalog.insert_database(name.clone(), Database { id, engine, model, collections: BTreeMap::new() });
                     names.insert(id, name);
                 }
                 CatalogDoc::Collection { database, name } => collections.push((CollectionId(id), database, name)),
@@ -113,6 +121,11 @@ impl Catalog {
 
     pub fn database(&self, name: &str) -> Option<&Database> {
         self.databases.get(name).map(|database| &**database)
+    }
+
+    /// The value model of a database, if it exists.
+    pub fn model(&self, database: &str) -> Option<ValueModel> {
+        self.database(database).map(|database| database.model)
     }
 
     /// The id of a collection.

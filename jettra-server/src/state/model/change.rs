@@ -7,6 +7,9 @@
 //!
 //! From feature level 7 on, saves of one revision that follow each other in one collection share a record (operation 8): its rest is
 //! their ids, each written as a name, and its key is the position of the last of them.
+//!
+//! In a `bson` database, 8 is added to the operations of a saved, deleted or expired document (11, 12, 15). The rest is its id,
+//! written as a name, and then the JSON of [`Changed::detail`].
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
@@ -57,6 +60,9 @@ pub struct Changed {
     /// Of a saved document, what that revision wrote, where it is still kept. A revision that writes a document twice
     /// keeps what came last.
     pub doc: Option<Bytes>,
+    /// For a document of a `bson` database, `{"op":…,"_id":…,"time":…,"update":…}`: `insert`, `update`, `replace` or `delete`,
+    /// the exact `_id`, cluster time in milliseconds, and for an update the fields that it changed.
+    pub detail: Option<Bytes>,
 }
 
 /// Stands for the length of a name whose length does not fit into a byte.
@@ -64,6 +70,8 @@ const LONG: u8 = u8::MAX;
 
 /// The operation of a record that saves share.
 const SAVES: u8 = 8;
+/// Added to the operation of a record that has a detail.
+const DETAILED: u8 = 8;
 /// Such a record is closed at so many bytes. Replicas count the bytes of changes alike: it changes with a feature level only.
 const SAVES_BYTES: usize = 1 << 10;
 
@@ -101,7 +109,13 @@ fn take_name<'a>(rest: &mut &'a [u8]) -> Option<&'a str> {
 
 impl Change {
     /// The record of it, for a collection that had these names before it.
-    pub(in crate::state) fn encode(&self, collection: CollectionId, db: &str, col: &str) -> Bytes {
+    pub(in crate::state) fn encode(
+        &self,
+        collection: CollectionId,
+        db: &str,
+        col: &str,
+        detail: Option<&[u8]>,
+    ) -> Bytes {
         let (operation, id) = match self {
             Change::Saved { id } => (3, id.as_str()),
             Change::Deleted { id } => (4, id.as_str()),
@@ -109,6 +123,12 @@ impl Change {
             Change::Renamed { .. } => (6, ""),
             Change::Expired { id } => (7, id.as_str()),
         };
+        if let Some(detail) = detail {
+            let mut out = begin(collection, operation + DETAILED, (db, col), 3 + id.len() + detail.len());
+            push_name(&mut out, id);
+            out.extend_from_slice(detail);
+            return out.into();
+        }
         let mut out = begin(collection, operation, (db, col), id.len());
         out.extend_from_slice(id.as_bytes());
         if let Change::Renamed { db, col } = self {
@@ -165,8 +185,13 @@ impl Changed {
         let (collection, rest) = value.split_first_chunk()?;
         let (operation, mut rest) = rest.split_first()?;
         let (db, col) = (take_name(&mut rest)?, take_name(&mut rest)?);
+        let (mut operation, mut detail) = (*operation, None);
+        if matches!(operation.checked_sub(DETAILED), Some(3 | 4 | 7)) {
+            let id = take_name(&mut rest)?;
+            (operation, detail, rest) = (operation - DETAILED, Some(Bytes::copy_from_slice(rest)), id.as_bytes());
+        }
         let id = move || Some(std::str::from_utf8(rest).ok()?.to_owned());
-        let mut changes = vec![match *operation {
+        let mut changes = vec![match operation {
             3 => Change::Saved { id: id()? },
             4 => Change::Deleted { id: id()? },
             5 => Change::Dropped,
@@ -175,7 +200,7 @@ impl Changed {
             SAVES => Change::Saved { id: take_name(&mut rest)?.to_owned() },
             _ => return None,
         }];
-        while *operation == SAVES && !rest.is_empty() {
+        while operation == SAVES && !rest.is_empty() {
             changes.push(Change::Saved { id: take_name(&mut rest)?.to_owned() });
         }
         let first = last.n.checked_sub(u32::try_from(changes.len() - 1).ok()?)?;
@@ -185,6 +210,7 @@ impl Changed {
             col: col.to_owned(),
             change,
             doc: None,
+            detail: detail.clone(),
         });
         Some((CollectionId(u64::from_be_bytes(*collection)), changes.collect()))
     }

@@ -30,6 +30,9 @@ pub enum Answer {
         matched: u64,
         /// One result for each that was written.
         written: Vec<WriteResult>,
+        /// The JSON of the document that the request asked to get back.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        document: Option<String>,
     },
     /// A command on the catalog, users or settings; `changed` is false where everything was so already.
     Done {
@@ -53,7 +56,7 @@ pub enum Answer {
 /// What one write of a batch came to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteResult {
-    /// The document's id.
+    /// The document's id, as clients write it.
     pub id: String,
     /// The document's revision: this entry's, or for a delete of an absent one the last it had (0: never).
     pub rev: u64,

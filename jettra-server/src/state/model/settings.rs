@@ -62,6 +62,9 @@ pub struct Settings {
     /// The public key of who may read the users in backups of all databases; empty: they have none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub backup_users: String,
+    /// 1 if the cluster stores a SCRAM verifier beside each password hash, for clients of MongoDB's protocol.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub scram_verifiers: u64,
 }
 
 /// What came with a later feature level is written only once it is set.
@@ -94,6 +97,7 @@ impl Default for Settings {
             backup_keep: 0,
             backup_to: String::new(),
             backup_users: String::new(),
+            scram_verifiers: 0,
         }
     }
 }
@@ -119,8 +123,11 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("digestCheckMs", 1_000, DAY_MS),
     (BACKUP_EVERY, 0, 365 * DAY_MS),
     ("backupKeep", 0, 1_000),
+    (SCRAM_VERIFIERS, 0, 1),
 ];
 
+/// The setting that came with [`crate::feature::SCRAM`].
+pub const SCRAM_VERIFIERS: &str = "scramVerifiers";
 /// The setting that came with [`crate::feature::SCHEDULE`].
 pub const BACKUP_EVERY: &str = "backupEveryMs";
 /// Where backups are copied to: one of the two settings that are texts.

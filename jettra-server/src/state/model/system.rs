@@ -32,8 +32,11 @@ pub const EVENTS: CollectionId = CollectionId(11);
 /// The audit log, oldest first.
 pub const AUDIT: CollectionId = CollectionId(12);
 
+/// The SCRAM verifier of each user who has one.
+pub const VERIFIERS: CollectionId = CollectionId(13);
+
 /// Every collection of the system.
-pub const ALL: [CollectionId; 12] = [
+pub const ALL: [CollectionId; 13] = [
     CLUSTERNODES,
     CATALOG,
     USERS,
@@ -46,6 +49,7 @@ pub const ALL: [CollectionId; 12] = [
     SESSION_ORDER,
     EVENTS,
     AUDIT,
+    VERIFIERS,
 ];
 
 /// The name of the one that holds the members.
@@ -77,6 +81,7 @@ pub fn name_of(collection: CollectionId) -> &'static str {
         SESSION_ORDER => "_sessionorder",
         EVENTS => "_events",
         AUDIT => AUDIT_NAME,
+        VERIFIERS => "_verifiers",
         _ => "_unknown",
     }
 }

@@ -68,3 +68,23 @@ pub struct Issued {
     #[serde(rename = "userRev")]
     pub user_rev: u64,
 }
+
+/// What a server needs to verify a password with SCRAM-SHA-256 (RFC 5802, RFC 7677). The byte strings are in base64.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ScramVerifier {
+    /// The salt of PBKDF2.
+    pub salt: String,
+    /// The iterations of PBKDF2.
+    pub iterations: u32,
+    /// Checks the client's proof.
+    pub stored_key: String,
+    /// Signs the server's reply.
+    pub server_key: String,
+}
+
+impl std::fmt::Debug for ScramVerifier {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ScramVerifier").finish_non_exhaustive()
+    }
+}

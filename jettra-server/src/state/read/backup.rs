@@ -6,7 +6,7 @@ use bytes::Bytes;
 use jettra_client::wire::{ClusterEvent, EventKind};
 
 use super::snapshot::Export;
-use crate::document::{DatabaseName, IndexDefinition, json};
+use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
 use crate::state::model::{CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, parse_id, system};
 use crate::state::pins::Pin;
@@ -28,6 +28,8 @@ pub enum Saved {
         name: String,
         /// Its engine.
         engine: String,
+        /// Its value model.
+        model: ValueModel,
     },
     /// There was this collection.
     Collection {
@@ -174,8 +176,8 @@ impl Saved {
         if collection == system::CATALOG {
             let number = parse_id(id).ok_or_else(broken)?;
             return Ok(match system::parse(&body, "a document of the catalog")? {
-                CatalogDoc::Database { name, engine } => {
-                    Saved::Database { id: number, named_at: state.rev, name, engine }
+                CatalogDoc::Database { name, engine, model } => {
+                    Saved::Database { id: number, named_at: state.rev, name, engine, model }
                 }
                 CatalogDoc::Collection { database, name } => Saved::Collection {
                     id: CollectionId(number),

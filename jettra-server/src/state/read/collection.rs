@@ -48,6 +48,11 @@ impl State {
         indexes.map(|index| (Arc::clone(index), view.stats.get(index.id).count)).collect()
     }
 
+    /// The size of the entries of an index.
+    pub(crate) fn index_bytes(&self, index: &Index) -> u64 {
+        self.view().stats.get(index.id).bytes
+    }
+
     /// The indexes that are being built, as collection and number, oldest first.
     pub fn builds(&self) -> Vec<(CollectionId, CollectionId)> {
         self.view().core.catalog.builds()

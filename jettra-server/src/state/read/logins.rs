@@ -1,6 +1,7 @@
 //! What the state tells of tokens: who is logged in.
 
 use crate::state::machine::State;
+use crate::state::model::ScramVerifier;
 use crate::state::model::{CLUSTER_DOC, Envelope, Halt, Issued, TokenDoc, User, system};
 use crate::storage::keys;
 
@@ -53,5 +54,16 @@ impl State {
         }
         found.sort_by_key(|token| std::cmp::Reverse(token.issued.map_or(0, |issued| issued.at_ms)));
         Ok(found)
+    }
+}
+
+impl State {
+    /// A user's SCRAM verifier, with the user as of the same revision. May read the disk.
+    pub(crate) fn scram_verifier(&self, name: &str) -> Result<Option<(User, ScramVerifier)>, Halt> {
+        let _between_applies = self.writer();
+        let Some(user) = self.user(name) else { return Ok(None) };
+        let stored = self.store().get(&keys::current(system::VERIFIERS, name))?;
+        let body = stored.map(|bytes| Envelope::decode(&bytes)).transpose()?.and_then(Envelope::into_body);
+        body.map(|body| Ok((user, system::parse(&body, "a SCRAM verifier")?))).transpose()
     }
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use bytes::Bytes;
 
+use crate::document::extended::id::for_report;
 use crate::state::model::{Envelope, Halt, Note, system};
 use crate::storage::Pair;
 use crate::storage::keys::{self, CollectionId};
@@ -157,7 +158,7 @@ impl Past {
             When::Time(_) => (self.last.0, self.next - 1),
         };
         match self.missing.take().filter(|(since, _)| *since <= latest) {
-            Some((_, id)) => Err(id),
+            Some((_, id)) => Err(for_report(&id, None).into_owned()),
             None => Ok((rev, self.last.1)),
         }
     }

@@ -23,6 +23,7 @@ impl Stage<'_> {
         stats.add("", 0, &place[keys::ENTRY_KEY..]);
         self.set_stats(index, stats);
         self.is_due_before(index, &place);
+        self.gaps.fill(&place);
         self.put(place, spans.encode());
         Ok(())
     }
@@ -41,6 +42,7 @@ impl Stage<'_> {
         stats.add("", 0, &place[keys::ENTRY_KEY..]);
         self.set_stats(index, stats);
         self.is_due_before(index, &place);
+        self.gaps.fill(&place);
         // An id has at most 512 bytes.
         self.create(place, Lives { id_length: id.len() as u16, spans: vec![(self.rev, 0)] }.encode());
     }

@@ -4,6 +4,7 @@
 //! In comes what an entry writes, one document or note at a time; out go one batch of keys for the whole run, and the view
 //! after it. `write` is the one path by which a document changes, `index` keeps the entries of indexes, `queue` are records that are let go oldest first.
 
+mod gaps;
 mod index;
 mod queue;
 mod write;
@@ -20,6 +21,7 @@ use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};
 
+pub use gaps::Gaps;
 pub use queue::Queue;
 
 /// The changes of a revision may have so many bytes on average; where they have more, fewer revisions' are kept.
@@ -68,6 +70,8 @@ pub struct Stage<'a> {
     pub fronts: BTreeMap<CollectionId, String>,
     /// Of indexes by which documents end, the first entry that may be alive: views may still need many that are over.
     pub dues: BTreeMap<CollectionId, Vec<u8>>,
+    /// Stretches of indexes that are known to have no live entry.
+    pub gaps: Gaps,
     /// Of collections that were made since this state was opened, the highest id that was ever written to: nothing is behind
     /// it, and a store need not be asked.
     pub tops: BTreeMap<CollectionId, String>,
@@ -113,6 +117,7 @@ impl<'a> Stage<'a> {
             scrub_before: None,
             fronts: BTreeMap::new(),
             dues: BTreeMap::new(),
+            gaps: Gaps::default(),
             tops: BTreeMap::new(),
             begun: Vec::new(),
             fronts_before: None,
@@ -243,7 +248,16 @@ impl<'a> Stage<'a> {
 
     /// The first pair between the bounds in `order` as this entry sees it.
     pub fn first(&self, from: &[u8], to: &[u8], order: Order) -> Result<Option<(Vec<u8>, Bytes)>, Halt> {
-        let (mut from, mut to) = (Bound::Excluded(from.to_vec()), Bound::Excluded(to.to_vec()));
+        self.first_within(Bound::Excluded(from.to_vec()), to, order)
+    }
+
+    fn first_within(
+        &self,
+        mut from: Bound<Vec<u8>>,
+        to: &[u8],
+        order: Order,
+    ) -> Result<Option<(Vec<u8>, Bytes)>, Halt> {
+        let mut to = Bound::Excluded(to.to_vec());
         loop {
             let bounds = || (as_slice(&from), as_slice(&to));
             if is_empty_range(bounds().0, bounds().1) {

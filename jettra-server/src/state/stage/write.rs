@@ -82,9 +82,20 @@ impl Stage<'_> {
 
     /// Records a change of a collection, by the names that it has before it.
     pub fn note_change(&mut self, collection: CollectionId, db: &str, col: &str, change: &Change) {
+        self.note_with_detail(collection, (db, col), change, None);
+    }
+
+    /// The same with the detail that a `bson` database keeps of a document's change.
+    pub fn note_with_detail(
+        &mut self,
+        collection: CollectionId,
+        (db, col): (&str, &str),
+        change: &Change,
+        detail: Option<&[u8]>,
+    ) {
         self.end_saves();
         let n = self.next_change();
-        let value = change.encode(collection, db, col);
+        let value = change.encode(collection, db, col, detail);
         self.create(keys::change(self.rev, n), value);
     }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use serde::de::IgnoredAny;
 
+use crate::document::extended::id::for_client;
 use crate::state::machine::State;
 use crate::state::model::{Changed, Envelope, Halt, Lives, Note, Scrub, Stats, Tracker};
 use crate::state::view::View;
@@ -125,6 +126,7 @@ impl State {
                 let entry = self.store().get(&keys::entry(index.id, &key, id))?;
                 if !entry.map(|entry| Lives::decode(&entry)).transpose()?.is_some_and(|lives| lives.is_alive()) {
                     let (name, col) = (&index.definition.name, self.collection_name(collection));
+                    let id = index.definition.model.scope(|| for_client(id, Some(body)));
                     return Err(Halt::damage(format!(
                         "the index {name} of {col} has no entry for the document {id:?}"
                     )));

@@ -107,6 +107,8 @@ pub struct CreateDatabaseRequest {
     name: String,
     /// `JettraBasicStore` or `JettraEngineStore`. Stored for JettraDBVM clients; it has no effect.
     engine: Option<String>,
+    /// The value model, which cannot be changed later. The default is `json`.
+    model: Option<jettra_client::wire::ValueModel>,
 }
 
 /// The old and the new name of a database.

@@ -11,7 +11,8 @@ use serde_json::{Map, Value};
 
 use super::schemas::{Document, Either};
 
-/// The result of a statement: rows, a summary, a plan, or the document of `findOne`, which is null if none matches.
+/// The result of a statement: rows, a summary, a plan, or the document of `findOne` or a `findOneAnd…` method, which is null
+/// if none matches.
 #[derive(JsonSchema)]
 #[serde(untagged)]
 pub enum CommandResponse {
@@ -33,6 +34,9 @@ pub struct CommandSummary {
     /// The effect of a new TTL index on the existing documents.
     #[serde(skip_serializing_if = "Option::is_none")]
     ttl: Option<wire::TtlReport>,
+    /// The effect of `bulkWrite`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<wire::BulkWriteResult>,
 }
 
 /// A new transaction.

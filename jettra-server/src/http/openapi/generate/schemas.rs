@@ -30,7 +30,8 @@ macro_rules! open_object {
 }
 
 open_object! {
-    /// Any JSON object. Its `_id`, a string of up to 512 bytes, identifies it in its collection.
+    /// Any JSON object. Its `_id`, a string of up to 512 bytes, identifies it in its collection. In a `bson`
+    /// database it is Extended JSON, and its `_id` may have any type except array, regular expression and undefined.
     Document
 }
 open_object! {

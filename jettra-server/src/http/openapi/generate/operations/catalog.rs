@@ -1,6 +1,6 @@
 //! Databases, collections, indexes and rules.
 
-use jettra_client::wire::{DatabaseInfo, IndexReport, IndexView, RulesChecked, StatusAnswer};
+use jettra_client::wire::{DatabaseDetails, IndexReport, IndexView, RulesChecked, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
@@ -13,8 +13,9 @@ use crate::http::openapi::generate::schemas::Document;
 pub fn operations() -> Vec<Operation> {
     vec![
         operation("GET /api/dbs", "listDatabases", "List the databases that the user may access")
-            .returns::<Vec<DatabaseInfo>>(json!([{"name": "shop", "engine": "JettraBasicStore"}])),
+            .returns::<Vec<DatabaseDetails>>(json!([{"name": "shop", "engine": "JettraBasicStore"}])),
         operation("POST /api/dbs", "createDatabase", "Create a database unless it exists")
+            .describe("Fails with `conflict` if `model` is given and the database exists with the other value model.")
             .body::<CreateDatabaseRequest>(json!({"name": "drafts"}))
             .returns::<StatusAnswer>(json!({"status": "created"})),
         operation("DELETE /api/dbs", "dropDatabase", "Drop a database if it exists")

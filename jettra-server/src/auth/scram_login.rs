@@ -1,0 +1,155 @@
+//! Logins by SCRAM, and the verifiers that they need.
+//!
+//! An Argon2 hash cannot serve SCRAM. While the setting `scramVerifiers` is on, the cluster therefore stores a verifier
+//! whenever it learns a password: when it is set, and at a login over HTTP.
+
+use std::time::Duration;
+
+use super::scram::{self, Challenge, ClientFirst};
+use super::users::databases_of;
+use super::{ADMIN, Auth, LEARN, Origin, Principal};
+use crate::cluster::{Call, Consistency};
+use crate::error::{Error, Result};
+use crate::feature;
+use crate::state::{Op, SCRAM_VERIFIERS, ScramVerifier, User};
+use crate::sys::random;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// A login that waits for the client's proof.
+pub struct ScramExchange {
+    pub challenge: Challenge,
+    password_hash: String,
+}
+
+/// A completed login. It lasts as long as the user's password.
+pub struct ScramLogin {
+    name: String,
+    password_hash: String,
+}
+
+impl Auth {
+    /// Answers the first message of a client.
+    ///
+    /// # Errors
+    /// `unauthorized` for a malformed message. An unknown user fails only at the proof.
+    pub async fn scram_start(&self, message: &[u8]) -> Result<ScramExchange> {
+        let first = ClientFirst::parse(message)?;
+        self.wait_until_set().await?;
+        // The password may just have been set through another node.
+        self.cluster.ready_to_read(&Call::internal(LEARN), Consistency::Linearizable, None).await.ok();
+        let mut found = self.stored_verifier(&first.user).await?;
+        if found.is_none() && first.user == ADMIN && self.store_configured_verifier().await {
+            found = self.stored_verifier(ADMIN).await?;
+        }
+        let (password_hash, verifier) = match found {
+            Some((user, verifier)) => (user.password_hash, verifier),
+            None => (String::new(), scram::decoy(&self.decoy_salt(&first.user)?)),
+        };
+        Ok(ScramExchange { challenge: first.challenge(verifier), password_hash })
+    }
+
+    /// Checks the client's proof, and returns the server's signature.
+    ///
+    /// # Errors
+    /// `unauthorized`, or `busy` after too many wrong passwords.
+    pub fn scram_finish(
+        &self,
+        exchange: ScramExchange,
+        message: &[u8],
+        origin: &Origin,
+    ) -> Result<(ScramLogin, String)> {
+        let ScramExchange { challenge, password_hash } = exchange;
+        let signature = self.verifier.throttled(challenge.user(), origin.address, || challenge.verify(message))?;
+        Ok((ScramLogin { name: challenge.user().to_owned(), password_hash }, signature))
+    }
+
+    /// The user of a login as it is now; `None` if the user was deleted or the password has changed.
+    pub fn scram_principal(&self, login: &ScramLogin) -> Option<Principal> {
+        let users = self.state()?.users();
+        let user = users.get(&login.name).filter(|user| user.password_hash == login.password_hash)?;
+        Some(Principal {
+            name: login.name.clone(),
+            role: user.role,
+            rev: user.rev,
+            token: None,
+            databases: databases_of(user),
+        })
+    }
+
+    /// Turns the setting `scramVerifiers` on, as soon as the cluster's feature level allows it.
+    pub async fn enable_verifiers(&self) {
+        loop {
+            if let Some(state) =
+                self.state().filter(|state| state.cluster_id().is_some() && state.feature_level() >= feature::SCRAM)
+            {
+                if state.settings().scram_verifiers != 0 {
+                    return;
+                }
+                let op = Op::SetSettings([(SCRAM_VERIFIERS.to_owned(), 1.into())].into_iter().collect());
+                match self.run((&Call::internal(TIMEOUT), None), op).await {
+                    Ok(()) => return,
+                    Err(error) => tracing::debug!(%error, "failed to turn on SCRAM verifiers; retrying"),
+                }
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Stores the verifier of a password whose Argon2 hash is `password_hash`, if the cluster wants one and has none. A failure
+    /// is only logged, because the next login over HTTP tries again.
+    pub(super) async fn store_verifier(&self, name: &str, password: &str, password_hash: String) {
+        if self.state().is_none_or(|state| state.settings().scram_verifiers == 0) {
+            return;
+        }
+        let store = async {
+            if self.stored_verifier(name).await?.is_some() {
+                return Ok(());
+            }
+            let password = password.to_owned();
+            let derived = tokio::task::spawn_blocking(move || {
+                scram::derive(&password, &random::bytes::<{ scram::SALT_BYTES }>())
+            });
+            let verifier = derived
+                .await
+                .ok()
+                .flatten()
+                .ok_or_else(|| Error::bad_request("SASLprep forbids a character of the password"))?;
+            self.run(
+                (&Call::internal(TIMEOUT), None),
+                Op::SetVerifier { name: name.to_owned(), password_hash, verifier },
+            )
+            .await
+        };
+        if let Err(error) = Box::pin(store).await {
+            tracing::warn!(user = name, %error, "failed to store a SCRAM verifier; the user cannot log in with a MongoDB driver");
+        }
+    }
+
+    /// `AdminPassword` may have been set before verifiers were turned on. Returns whether it is still the password.
+    async fn store_configured_verifier(&self) -> bool {
+        let (Some(password), Some(user)) = (&self.configured, self.state().and_then(|state| state.user(ADMIN))) else {
+            return false;
+        };
+        let is_current = self.verifier.verify(ADMIN, password, Some(&user), Origin::internal().address).await.is_ok();
+        if is_current {
+            tokio::time::timeout(LEARN, self.enable_verifiers()).await.ok();
+            self.store_verifier(ADMIN, password, user.password_hash).await;
+        }
+        is_current
+    }
+
+    async fn stored_verifier(&self, name: &str) -> Result<Option<(User, ScramVerifier)>> {
+        let (state, name) = (self.cluster.state()?, name.to_owned());
+        let read = tokio::task::spawn_blocking(move || state.scram_verifier(&name).map_err(|halt| halt.to_string()));
+        read.await.map_err(|error| error.to_string()).flatten().map_err(Error::internal)
+    }
+
+    /// The same on every node, as the salt of a real user is.
+    fn decoy_salt(&self, name: &str) -> Result<Vec<u8>> {
+        let secret = self.cluster.state()?.token_key().unwrap_or_default();
+        let key = blake3::derive_key("JettraDB SCRAM decoy salt", &secret);
+        Ok(blake3::keyed_hash(&key, name.as_bytes()).as_bytes()[..scram::SALT_BYTES].to_vec())
+    }
+}

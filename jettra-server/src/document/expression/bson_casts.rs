@@ -1,0 +1,74 @@
+//! Conversions between BSON types, as `$convert` defines them in MongoDB.
+
+use super::is_true;
+use crate::document::date::Moment;
+use crate::document::decimal::Rounding;
+use crate::document::extended::{Typed, number_text};
+use crate::document::json::push_string;
+use crate::document::numeric::Numeric;
+use crate::document::value::{self, Kind};
+
+/// Converts a value to the named type; `None` if that is impossible.
+pub(super) fn cast(json: &[u8], target: &str) -> Option<Vec<u8>> {
+    let kind = value::kind(json);
+    let text = (kind == Kind::String).then(|| value::text(json));
+    let integer = || match &text {
+        Some(text) => text.parse().ok(),
+        None => number(json)?.rounded(0, Rounding::ToZero).to_i64(),
+    };
+    let typed = match (target, &text) {
+        ("bool", _) => return Some(is_true(Some(json)).to_string().into_bytes()),
+        ("string", _) => {
+            let mut out = Vec::new();
+            push_string(&mut out, &string(json)?);
+            return Some(out);
+        }
+        ("int", _) if kind != Kind::Date => Typed::Int(integer()?.try_into().ok()?),
+        ("long", _) => Typed::Long(integer()?),
+        ("double", Some(text)) => Typed::Double(text.parse().ok()?),
+        ("double", None) => Typed::Double(number(json)?.to_f64()),
+        ("decimal", Some(text)) => Typed::Decimal(text.parse().ok()?),
+        ("decimal", None) => return Some(Numeric::Decimal(number(json)?.to_decimal()).to_json()),
+        ("date", Some(text)) => Typed::Date(Moment::parse_iso(text)?.ms()),
+        ("date", None) if kind == Kind::Number && !matches!(Typed::parse(json), Some(Typed::Int(_))) => {
+            Typed::Date(integer()?)
+        }
+        ("date", None) => Typed::Date(date_ms(json)?),
+        ("objectId", Some(text)) => Typed::ObjectId(text.parse().ok()?),
+        ("objectId", None) if kind == Kind::ObjectId => return Some(json.to_vec()),
+        _ => return None,
+    };
+    Some(typed.to_json())
+}
+
+/// The time in a date, an ObjectId or a timestamp, in milliseconds since 1970.
+pub(super) fn date_ms(json: &[u8]) -> Option<i64> {
+    match Typed::parse(json)? {
+        Typed::Date(ms) => Some(ms),
+        Typed::ObjectId(id) => Some(id.timestamp().timestamp_millis()),
+        Typed::Timestamp { seconds, .. } => Some(i64::from(seconds) * 1_000),
+        _ => None,
+    }
+}
+
+fn number(json: &[u8]) -> Option<Numeric> {
+    match value::kind(json) {
+        Kind::Number => Numeric::of(json).ok(),
+        Kind::False | Kind::True => Some(Numeric::Int((json == b"true").into())),
+        Kind::Date => date_ms(json).map(Numeric::Long),
+        _ => None,
+    }
+}
+
+fn string(json: &[u8]) -> Option<String> {
+    Some(match (value::kind(json), Typed::parse(json)) {
+        (Kind::String, _) => value::text(json).into_owned(),
+        (_, Some(Typed::ObjectId(id))) => id.to_hex(),
+        (_, Some(Typed::Date(ms))) => Moment::of_ms(ms)?.to_string(),
+        (Kind::Number, _) if json.starts_with(b"{") => String::from_utf8_lossy(number_text(json)).into_owned(),
+        (Kind::Number | Kind::False | Kind::True, _) => {
+            String::from_utf8_lossy(json.strip_suffix(b".0").unwrap_or(json)).into_owned()
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,135 @@
+//! The storage key of an `_id` in a `bson` database, and the text by which clients name it.
+//!
+//! A key is a control character for the type, followed by the text of a string or the hexadecimal sort key of any other
+//! value. Keys sort as their values do, and equal values such as `1` and `1.0` have the same key. This form is on disk.
+//!
+//! Outside the server an id is its JSON, except that a string needs no quotes unless it would read as JSON without them.
+
+use std::borrow::Cow;
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use bson::oid::ObjectId;
+
+use super::Typed;
+use crate::document::json::{self, push_string};
+use crate::document::model::{caused_by, is_bson};
+use crate::document::order_key;
+use crate::document::place::quoted;
+use crate::document::value::{self, Kind};
+use crate::error::{Error, Result};
+use crate::sys::random;
+
+/// The first character of the keys of a type.
+pub(crate) fn class(kind: Kind) -> char {
+    char::from(kind as u8)
+}
+
+/// Whether an id could be a key.
+pub(crate) fn is_key(id: &str) -> bool {
+    id.starts_with(|first| (class(Kind::MinKey)..=class(Kind::MaxKey)).contains(&first))
+}
+
+/// The key of any value, whatever its length.
+pub(crate) fn key(json: &[u8]) -> String {
+    let kind = value::kind(json);
+    let mut key = String::from(class(kind));
+    match kind {
+        Kind::String => key.push_str(&value::text(json)),
+        _ => key.push_str(&random::to_hex(&order_key::of(json)[1..])),
+    }
+    key
+}
+
+/// Checks that a value may be an `_id`.
+///
+/// # Errors
+/// `bad_request`.
+pub(crate) fn check(json: &[u8]) -> Result<()> {
+    if matches!(value::kind(json), Kind::Array | Kind::Regex | Kind::Undefined) {
+        let message = format!("_id cannot be an array, a regular expression or undefined: {}", quoted(json));
+        return Err(caused_by(Error::bad_request(message), "invalid_id"));
+    }
+    match value::members(json).find(|(name, _)| name.starts_with('$') && !matches!(&**name, "$ref" | "$id" | "$db")) {
+        Some((name, _)) => {
+            Err(caused_by(Error::bad_request(format!("_id cannot contain the field {name}")), "dollar_field"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// A value that has this key, if it is a string, a number, an ObjectId or binary data.
+pub(crate) fn value_of(key: &str) -> Option<Vec<u8>> {
+    let (first, rest) = key.split_at_checked(1)?;
+    let is = |kind| first.starts_with(class(kind));
+    if is(Kind::String) {
+        let mut json = Vec::new();
+        push_string(&mut json, rest);
+        return Some(json);
+    }
+    let bytes = random::from_hex(rest)?;
+    let typed = match &bytes[..] {
+        bytes if is(Kind::ObjectId) => Typed::ObjectId(ObjectId::from_bytes(bytes.try_into().ok()?)),
+        [_, _, _, _, subtype, bytes @ ..] if is(Kind::Binary) => {
+            Typed::Binary { subtype: *subtype, bytes: bytes.into() }
+        }
+        bytes if is(Kind::Number) => {
+            let text = order_key::number_of(bytes)?;
+            return Some(value::integer(text.as_bytes()).map_or(text, |integer| integer.to_string()).into_bytes());
+        }
+        _ => return None,
+    };
+    Some(typed.to_json())
+}
+
+/// The text by which clients name the `_id` with this JSON.
+pub(crate) fn text(json: &[u8]) -> Cow<'_, str> {
+    json::unquote(json)
+        .filter(|text| !text.is_empty() && !reads_as_json(text))
+        .unwrap_or_else(|| String::from_utf8_lossy(json))
+}
+
+/// Malformed Extended JSON counts too, so that it is an error and not a string.
+fn reads_as_json(text: &str) -> bool {
+    text.starts_with('{') || json::compact_plain(text.as_bytes()).is_ok()
+}
+
+/// The JSON of the `_id` that a client names by this text.
+///
+/// # Errors
+/// `bad_request` for malformed Extended JSON.
+pub(crate) fn parse(text: &str) -> Result<Vec<u8>> {
+    if reads_as_json(text) {
+        let json = json::compact(text.as_bytes());
+        return json.map(Cow::into_owned).map_err(|error| Error::bad_request(format!("the id is not JSON: {error}")));
+    }
+    let mut json = Vec::new();
+    push_string(&mut json, text);
+    Ok(json)
+}
+
+/// The text of a stored document's id for a client, in either model. `document` makes it exact for every type.
+pub(crate) fn for_client<'a>(id: &'a str, document: Option<&[u8]>) -> Cow<'a, str> {
+    if !is_bson() || !is_key(id) {
+        return Cow::Borrowed(id);
+    }
+    let json =
+        document.and_then(|document| value::member(document, "_id")).map(<[u8]>::to_vec).or_else(|| value_of(id));
+    json.map_or(Cow::Borrowed(id), |json| Cow::Owned(text(&json).into_owned()))
+}
+
+/// The text of an id in a report for which the value model is unknown. An id that could be a key is taken for one.
+pub(crate) fn for_report<'a>(id: &'a str, document: Option<&[u8]>) -> Cow<'a, str> {
+    crate::document::ValueModel::Bson.scope(|| for_client(id, document))
+}
+
+/// A new ObjectId: four bytes of seconds, five that are random for this process, and a counter.
+pub(crate) fn new_object_id(now_ms: u64) -> ObjectId {
+    static PROCESS: LazyLock<[u8; 5]> = LazyLock::new(random::bytes);
+    static COUNTER: AtomicU32 = AtomicU32::new(0);
+    let mut bytes = [0; 12];
+    bytes[..4].copy_from_slice(&((now_ms / 1_000) as u32).to_be_bytes());
+    bytes[4..9].copy_from_slice(&*PROCESS);
+    bytes[9..].copy_from_slice(&COUNTER.fetch_add(1, Ordering::Relaxed).to_be_bytes()[1..]);
+    ObjectId::from_bytes(bytes)
+}

@@ -1,0 +1,21 @@
+//! The `bson` value model: BSON values as Extended JSON text.
+//!
+//! A bare integer is an int32, or an int64 if it does not fit. A number with a point or an exponent is a double. Every
+//! other type that JSON lacks is an object with a reserved key, such as `{"$oid":"…"}`. Each value has one stored form.
+//!
+//! - `typed`: the wrapped values, parsed and written
+//! - `normalize`: from any Extended JSON to the stored form
+//! - `types`: the names and numbers of the BSON types
+//! - [`id`]: the storage key of an `_id`
+
+pub mod id;
+mod normalize;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+mod typed;
+mod types;
+
+pub(crate) use normalize::{check_name, normalize};
+pub(crate) use typed::{Typed, UNDEFINED, number_text, wrapped_kind};
+pub(crate) use types::BsonType;

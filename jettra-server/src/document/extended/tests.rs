@@ -1,0 +1,155 @@
+use super::{BsonType, id};
+use crate::document::json::compact;
+use crate::document::update::Update;
+use crate::document::{DocumentId, Filter, ValueModel, order_key, value};
+
+fn stored(json: &str) -> Result<String, String> {
+    let compacted = compact(json.as_bytes()).map_err(|error| error.what)?;
+    Ok(String::from_utf8(compacted.into_owned()).unwrap())
+}
+
+/// Each value is less than the next, as in MongoDB.
+const ASCENDING: &[&str] = &[
+    r#"{"$minKey":1}"#,
+    "null",
+    r#"{"$numberDouble":"NaN"}"#,
+    r#"{"$numberDouble":"-Infinity"}"#,
+    "-1e300",
+    r#"{"$numberLong":"-5"}"#,
+    "0",
+    r#"{"$numberDecimal":"0.5"}"#,
+    "4611686018427387903",
+    "4611686018427387904.0",
+    "4611686018427387905",
+    r#"{"$numberDecimal":"1E+6000"}"#,
+    r#"{"$numberDouble":"Infinity"}"#,
+    r#""""#,
+    r#"{"$symbol":"a"}"#,
+    r#""b""#,
+    "{}",
+    r#"{"b":1}"#,
+    r#"{"a":"x"}"#,
+    r#"{"$binary":{"base64":"/w==","subType":"05"}}"#,
+    r#"{"$binary":{"base64":"AAA=","subType":"00"}}"#,
+    r#"{"$oid":"000000000000000000000001"}"#,
+    r#"{"$oid":"ff0000000000000000000000"}"#,
+    "false",
+    "true",
+    r#"{"$date":{"$numberLong":"-1"}}"#,
+    r#"{"$date":"1970-01-01T00:00:00.000Z"}"#,
+    r#"{"$date":"2024-05-01T10:00:00.000Z"}"#,
+    r#"{"$timestamp":{"t":1,"i":2}}"#,
+    r#"{"$timestamp":{"t":4294967295,"i":0}}"#,
+    r#"{"$regularExpression":{"pattern":"a","options":"i"}}"#,
+    r#"{"$code":"z"}"#,
+    r#"{"$code":"a","$scope":{"x":1}}"#,
+    r#"{"$maxKey":1}"#,
+];
+
+#[test]
+fn values_sort_keys_and_id_keys_have_mongodbs_order() {
+    let _model = ValueModel::Bson.enter();
+    for (n, a) in ASCENDING.iter().enumerate() {
+        assert_eq!(stored(a).as_deref(), Ok(*a));
+        for (m, b) in ASCENDING.iter().enumerate() {
+            let (x, y) = (a.as_bytes(), b.as_bytes());
+            let orders = [value::compare(x, y), order_key::of(x).cmp(&order_key::of(y)), id::key(x).cmp(&id::key(y))];
+            assert_eq!(orders, [n.cmp(&m); 3], "{a} {b}");
+        }
+    }
+}
+
+#[test]
+fn the_keys_are_those_on_disk() {
+    let _model = ValueModel::Bson.enter();
+    for (json, key) in [
+        ("1", "\u{4}03810b00"),
+        ("1.0", "\u{4}03810b00"),
+        (r#"{"$numberLong":"1"}"#, "\u{4}03810b00"),
+        (r#""ann""#, "\u{5}ann"),
+        (r#"{"a":true}"#, "\u{6}0a61000b00"),
+        (r#"{"$oid":"507f1f77bcf86cd799439011"}"#, "\u{9}507f1f77bcf86cd799439011"),
+        (r#"{"$date":"1970-01-01T00:00:00.001Z"}"#, "\u{c}8000000000000001"),
+    ] {
+        assert_eq!(id::key(json.as_bytes()), key);
+    }
+}
+
+#[test]
+fn every_spelling_becomes_the_stored_form_or_an_error() {
+    let _model = ValueModel::Bson.enter();
+    for (written, expected) in [
+        (r#"[1.50, 1e2, -0, -0.0, 1e21, 1e-7, 3000000000]"#, "[1.5,100.0,0,-0.0,1e21,1e-7,3000000000]"),
+        (r#"{"a":{"$numberInt":"5"},"b":{"$numberDouble":"5"}}"#, r#"{"a":5,"b":5.0}"#),
+        (r#"{"$date":0}"#, r#"{"$date":"1970-01-01T00:00:00.000Z"}"#),
+        (r#"{"$oid":"507F1F77BCF86CD799439011"}"#, r#"{"$oid":"507f1f77bcf86cd799439011"}"#),
+        (r#"{"$ref":"c","$id":1.0,"text":"{\"$oid\":1}"}"#, r#"{"$ref":"c","$id":1.0,"text":"{\"$oid\":1}"}"#),
+    ] {
+        assert_eq!(stored(written).as_deref(), Ok(expected));
+    }
+    for invalid in [
+        r#"{"$oid":"xyz"}"#,
+        r#"{"$date":0,"a":1}"#,
+        r#"{"a":1,"$date":0}"#,
+        r#"{"\u0024oid":1}"#,
+        "1e999",
+        "9223372036854775808",
+    ] {
+        assert!(stored(invalid).is_err(), "{invalid}");
+    }
+}
+
+#[test]
+fn a_json_database_sees_wrappers_as_objects() {
+    let json = r#"{"$oid":"not one"}"#;
+    assert_eq!((stored(json).as_deref(), value::kind(json.as_bytes())), (Ok(json), value::Kind::Object));
+}
+
+#[test]
+fn an_id_is_found_again_by_its_text() {
+    let _model = ValueModel::Bson.enter();
+    for json in [r#""ann""#, r#""5""#, r#""""#, r#""{""#, "5", "-120", r#"{"$oid":"507f1f77bcf86cd799439011"}"#] {
+        let key = DocumentId::of_value(json.as_bytes()).unwrap();
+        assert_eq!(DocumentId::of_text(&id::text(json.as_bytes())).unwrap(), key, "{json}");
+        assert_eq!(id::value_of(key.as_str()).unwrap(), json.as_bytes());
+    }
+    assert!(DocumentId::of_value(b"[1]").is_err());
+}
+
+#[test]
+fn arithmetic_widens_types_as_mongodb_does() {
+    let _model = ValueModel::Bson.enter();
+    let increased = |old: &str, by: &str| {
+        let update = Update::parse(format!(r#"{{"$inc":{{"n":{by}}}}}"#).as_bytes()).unwrap();
+        let document = update.apply(format!(r#"{{"n":{old}}}"#).as_bytes(), 0).ok()?;
+        let number = value::member(&document, "n").unwrap();
+        Some((String::from_utf8(number.to_vec()).unwrap(), BsonType::name_of(number)))
+    };
+    for (old, by, sum, name) in [
+        ("2147483647", "1", "2147483648", "long"),
+        ("2147483648", "-1", r#"{"$numberLong":"2147483647"}"#, "long"),
+        ("0.1", "0.2", "0.30000000000000004", "double"),
+        ("1", "0.0", "1.0", "double"),
+        (r#"{"$numberDecimal":"0.10"}"#, "1", r#"{"$numberDecimal":"1.10"}"#, "decimal"),
+    ] {
+        assert_eq!(increased(old, by), Some((sum.to_owned(), name)));
+    }
+    assert_eq!(increased("9223372036854775807", "1"), None);
+}
+
+#[test]
+fn null_and_nan_match_as_in_mongodb() {
+    let _model = ValueModel::Bson.enter();
+    for (filter, document, expected) in [
+        (r#"{"a.b":null}"#, r#"{"a":[{"b":1},{"c":1}]}"#, true),
+        (r#"{"a.b":null}"#, r#"{"a":[]}"#, false),
+        (r#"{"a.b":null}"#, r#"{"a":5}"#, true),
+        (r#"{"a":{"$lt":5}}"#, r#"{"a":{"$numberDouble":"NaN"}}"#, false),
+        (r#"{"a":{"$gt":{"$minKey":1}}}"#, "{}", true),
+        (r#"{"a":{"$type":"long"}}"#, r#"{"a":[1,3000000000]}"#, true),
+        (r#"{"a":{"$regularExpression":{"pattern":"^x","options":"i"}}}"#, r#"{"a":"Xy"}"#, true),
+    ] {
+        let matches = Filter::parse(filter.as_bytes()).unwrap().matches(document.as_bytes()).unwrap();
+        assert_eq!(matches, expected, "{filter} {document}");
+    }
+}

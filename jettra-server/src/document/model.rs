@@ -1,0 +1,100 @@
+//! The value model of a database: plain JSON, or BSON types stored as Extended JSON.
+//!
+//! One filter, planner, update engine and pipeline serve both models. They reach values only through this layer, whose
+//! functions consult the model of the current thread. Code that works on a database therefore enters its model first:
+//! the service around parsing and around each query, `apply` around each write, and an index around its own keys.
+
+use std::cell::Cell;
+use std::marker::PhantomData;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, Result};
+
+/// The types, order and arithmetic of a database's values. It is fixed when the database is created.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ValueModel {
+    /// JSON values, string ids and exact decimal arithmetic.
+    #[default]
+    Json,
+    /// MongoDB's types, order, ids and arithmetic.
+    Bson,
+}
+
+thread_local! {
+    static CURRENT: Cell<ValueModel> = const { Cell::new(ValueModel::Json) };
+}
+
+/// Restores the previous model when it is dropped. It is not `Send`, so a task cannot hold it across an await.
+#[must_use]
+pub struct ModelGuard {
+    previous: ValueModel,
+    _this_thread: PhantomData<*const ()>,
+}
+
+impl Drop for ModelGuard {
+    fn drop(&mut self) {
+        CURRENT.set(self.previous);
+    }
+}
+
+impl ValueModel {
+    /// The model that this thread has entered; `Json` outside any.
+    pub fn current() -> ValueModel {
+        CURRENT.get()
+    }
+
+    /// Enters the model until the guard is dropped.
+    pub fn enter(self) -> ModelGuard {
+        ModelGuard { previous: CURRENT.replace(self), _this_thread: PhantomData }
+    }
+
+    /// Runs `work` in this model.
+    pub fn scope<T>(self, work: impl FnOnce() -> T) -> T {
+        let _model = self.enter();
+        work()
+    }
+
+    /// Whether this is the default model, which stored formats omit.
+    pub fn is_json(&self) -> bool {
+        *self == ValueModel::Json
+    }
+
+    /// `json` or `bson`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            ValueModel::Json => "json",
+            ValueModel::Bson => "bson",
+        }
+    }
+
+    /// Parses the name of a model.
+    ///
+    /// # Errors
+    /// `bad_request` for an unknown name.
+    pub fn parse(name: &str) -> Result<ValueModel> {
+        let found = [ValueModel::Json, ValueModel::Bson].into_iter().find(|model| model.as_str() == name);
+        found.ok_or_else(|| Error::bad_request("the value model must be json or bson"))
+    }
+
+    /// The error for a request that was prepared for another model than that of the database `db`, which is this one.
+    pub fn mismatch(self, db: &str) -> Error {
+        let message =
+            format!("database {db} was created as a {} database during this request: repeat it", self.as_str());
+        Error::conflict(message).with("model", self.as_str())
+    }
+}
+
+/// Whether this thread works on a `bson` database.
+pub(crate) fn is_bson() -> bool {
+    ValueModel::current() == ValueModel::Bson
+}
+
+/// The detail of an error in a `bson` database that names its cause, for protocols with finer error codes.
+pub const CAUSE: &str = "cause";
+
+/// Names the cause of an error in a `bson` database.
+pub(crate) fn caused_by(error: Error, cause: &str) -> Error {
+    if is_bson() { error.with(CAUSE, cause) } else { error }
+}

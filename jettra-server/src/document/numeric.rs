@@ -1,0 +1,234 @@
+//! Arithmetic in either value model: exact decimals for `json`, and MongoDB's four number types for `bson`.
+
+use dec::{Context, Decimal128};
+
+use super::decimal::{Decimal, Rounding};
+use super::extended::Typed;
+use super::model::is_bson;
+use super::number::Number;
+use super::place::quoted;
+use crate::error::{Error, Result};
+
+/// A number. In a `bson` database a result has the wider type of its operands, or the next one if it overflows.
+#[derive(Debug, Clone, Copy)]
+pub enum Numeric {
+    /// Every number of a `json` database.
+    Exact(Decimal),
+    Int(i32),
+    Long(i64),
+    Double(f64),
+    Decimal(Decimal128),
+}
+
+/// Two operands in their common type.
+enum Pair {
+    Exact(Decimal, Decimal),
+    /// With whether both are int32s.
+    Integers(i128, i128, bool),
+    Doubles(f64, f64),
+    Decimals(Decimal128, Decimal128),
+}
+
+impl Numeric {
+    /// Reads a checked number.
+    ///
+    /// # Errors
+    /// `bad_request` if it is beyond the range or precision of the model.
+    pub fn of(json: &[u8]) -> Result<Numeric> {
+        if !is_bson() {
+            return Decimal::of(json).map(Numeric::Exact);
+        }
+        match Typed::parse(json) {
+            Some(Typed::Int(value)) => Ok(Numeric::Int(value)),
+            Some(Typed::Long(value)) => Ok(Numeric::Long(value)),
+            Some(Typed::Double(value)) => Ok(Numeric::Double(value)),
+            Some(Typed::Decimal(value)) => Ok(Numeric::Decimal(decimal(&value.to_string()))),
+            _ => Err(Error::bad_request(format!("{} is not a BSON number", quoted(json)))),
+        }
+    }
+
+    /// An integer that is an int64 in a `bson` database, however small it is.
+    pub fn long(value: i64) -> Numeric {
+        if is_bson() { Numeric::Long(value) } else { value.into() }
+    }
+
+    /// A float; `None` if the model cannot represent it.
+    pub fn of_f64(value: f64) -> Option<Numeric> {
+        if is_bson() { Some(Numeric::Double(value)) } else { Decimal::of_f64(value).map(Numeric::Exact) }
+    }
+
+    /// Whether it is an int32 or an int64.
+    pub fn is_integer_type(self) -> bool {
+        matches!(self, Numeric::Int(_) | Numeric::Long(_))
+    }
+
+    /// The nearest float.
+    pub fn to_f64(self) -> f64 {
+        match self {
+            Numeric::Int(value) => value.into(),
+            Numeric::Long(value) => value as f64,
+            Numeric::Double(value) => value,
+            Numeric::Exact(value) => String::from_utf8_lossy(&value.to_json()).parse().unwrap_or(f64::NAN),
+            Numeric::Decimal(value) => value.to_string().parse().unwrap_or(f64::NAN),
+        }
+    }
+
+    /// As a decimal128. Like MongoDB, this keeps 15 digits of a double.
+    pub fn to_decimal(self) -> Decimal128 {
+        match self {
+            Numeric::Int(value) => value.into(),
+            Numeric::Long(value) => value.into(),
+            Numeric::Double(value) if value == 0.0 || !value.is_finite() => decimal(&value.to_string()),
+            Numeric::Double(value) => decimal(&format!("{value:.14e}")),
+            Numeric::Exact(value) => decimal(&String::from_utf8_lossy(&value.to_json())),
+            Numeric::Decimal(value) => value,
+        }
+    }
+
+    /// As an integer, if it is one that fits.
+    pub fn to_i64(self) -> Option<i64> {
+        Number::of(&self.to_json()).to_i64()
+    }
+
+    /// The stored form.
+    pub fn to_json(self) -> Vec<u8> {
+        match self {
+            Numeric::Exact(value) => value.to_json(),
+            Numeric::Int(value) => Typed::Int(value).to_json(),
+            Numeric::Long(value) => Typed::Long(value).to_json(),
+            Numeric::Double(value) => Typed::Double(value).to_json(),
+            Numeric::Decimal(value) if value.is_nan() => br#"{"$numberDecimal":"NaN"}"#.to_vec(),
+            Numeric::Decimal(value) => format!(r#"{{"$numberDecimal":"{value}"}}"#).into_bytes(),
+        }
+    }
+
+    fn with(self, other: Numeric) -> Pair {
+        use Numeric::{Decimal, Exact, Int, Long};
+        match (self, other) {
+            (Exact(a), Exact(b)) => Pair::Exact(a, b),
+            (Int(a), Int(b)) => Pair::Integers(a.into(), b.into(), true),
+            (Int(a), Long(b)) => Pair::Integers(a.into(), b.into(), false),
+            (Long(a), Int(b)) => Pair::Integers(a.into(), b.into(), false),
+            (Long(a), Long(b)) => Pair::Integers(a.into(), b.into(), false),
+            (Decimal(_) | Exact(_), _) | (_, Decimal(_) | Exact(_)) => {
+                Pair::Decimals(self.to_decimal(), other.to_decimal())
+            }
+            _ => Pair::Doubles(self.to_f64(), other.to_f64()),
+        }
+    }
+
+    fn integer(value: i128, may_be_int: bool) -> Numeric {
+        match (i32::try_from(value), i64::try_from(value)) {
+            (Ok(value), _) if may_be_int => Numeric::Int(value),
+            (_, Ok(value)) => Numeric::Long(value),
+            _ => Numeric::Double(value as f64),
+        }
+    }
+
+    pub fn add(self, other: Numeric) -> Result<Numeric> {
+        Ok(match self.with(other) {
+            Pair::Exact(a, b) => Numeric::Exact(a.add(b)?),
+            Pair::Integers(a, b, are_ints) => Numeric::integer(a + b, are_ints),
+            Pair::Doubles(a, b) => Numeric::Double(a + b),
+            Pair::Decimals(a, b) => Numeric::Decimal(a + b),
+        })
+    }
+
+    pub fn subtract(self, other: Numeric) -> Result<Numeric> {
+        Ok(match self.with(other) {
+            Pair::Exact(a, b) => Numeric::Exact(a.subtract(b)?),
+            Pair::Integers(a, b, are_ints) => Numeric::integer(a - b, are_ints),
+            Pair::Doubles(a, b) => Numeric::Double(a - b),
+            Pair::Decimals(a, b) => Numeric::Decimal(a - b),
+        })
+    }
+
+    pub fn multiply(self, other: Numeric) -> Result<Numeric> {
+        Ok(match self.with(other) {
+            Pair::Exact(a, b) => Numeric::Exact(a.multiply(b)?),
+            Pair::Integers(a, b, are_ints) => Numeric::integer(a * b, are_ints),
+            Pair::Doubles(a, b) => Numeric::Double(a * b),
+            Pair::Decimals(a, b) => Numeric::Decimal(a * b),
+        })
+    }
+
+    /// The quotient; `None` if `other` is 0.
+    pub fn divide(self, other: Numeric) -> Option<Numeric> {
+        match self.with(other) {
+            Pair::Exact(a, b) => a.divide(b).map(Numeric::Exact),
+            Pair::Decimals(a, b) => (!b.is_zero()).then(|| Numeric::Decimal(a / b)),
+            _ => (other.to_f64() != 0.0).then(|| Numeric::Double(self.to_f64() / other.to_f64())),
+        }
+    }
+
+    /// The remainder, with the sign of the dividend; `None` if `other` is 0.
+    pub fn remainder(self, other: Numeric) -> Result<Option<Numeric>> {
+        Ok(match self.with(other) {
+            Pair::Exact(a, b) => a.remainder(b)?.map(Numeric::Exact),
+            Pair::Integers(a, b, are_ints) => a.checked_rem(b).map(|rest| Numeric::integer(rest, are_ints)),
+            Pair::Doubles(a, b) => (b != 0.0).then(|| Numeric::Double(a % b)),
+            Pair::Decimals(a, b) => (!b.is_zero()).then(|| Numeric::Decimal(a % b)),
+        })
+    }
+
+    pub fn negated(self) -> Numeric {
+        match self {
+            Numeric::Exact(value) => Numeric::Exact(value.negated()),
+            Numeric::Int(value) => Numeric::integer(-i128::from(value), true),
+            Numeric::Long(value) => Numeric::integer(-i128::from(value), false),
+            Numeric::Double(value) => Numeric::Double(-value),
+            Numeric::Decimal(value) => Numeric::Decimal(-value),
+        }
+    }
+
+    pub fn absolute(self) -> Numeric {
+        match self {
+            Numeric::Exact(value) => Numeric::Exact(value.absolute()),
+            Numeric::Decimal(value) => Numeric::Decimal(Context::<Decimal128>::default().abs(value)),
+            _ if self.to_f64().is_sign_negative() => self.negated(),
+            _ => self,
+        }
+    }
+
+    /// Rounded to `places` after the point, or before it if negative. The type stays the same.
+    pub fn rounded(self, places: i32, how: Rounding) -> Numeric {
+        match self {
+            Numeric::Exact(value) => Numeric::Exact(value.rounded(places, how)),
+            Numeric::Decimal(value) => Numeric::Decimal(quantized(value, places, how)),
+            Numeric::Double(value) if !value.is_finite() => self,
+            Numeric::Double(value) => {
+                Numeric::Double(Numeric::Decimal(quantized(decimal(&format!("{value:.33e}")), places, how)).to_f64())
+            }
+            Numeric::Int(_) | Numeric::Long(_) if places >= 0 => self,
+            Numeric::Int(_) | Numeric::Long(_) => {
+                let rounded = Numeric::Decimal(quantized(self.to_decimal(), places, how));
+                let as_integer = |value: i64| Numeric::integer(value.into(), matches!(self, Numeric::Int(_)));
+                rounded.to_i64().map_or_else(|| Numeric::Double(rounded.to_f64()), as_integer)
+            }
+        }
+    }
+}
+
+impl From<i64> for Numeric {
+    fn from(value: i64) -> Self {
+        if is_bson() { Numeric::integer(value.into(), true) } else { Numeric::Exact(value.into()) }
+    }
+}
+
+fn decimal(text: &str) -> Decimal128 {
+    text.parse().unwrap_or(Decimal128::NAN)
+}
+
+/// A value that would need more than 34 digits stays as it is.
+fn quantized(value: Decimal128, places: i32, how: Rounding) -> Decimal128 {
+    let mut context = Context::<Decimal128>::default();
+    context.set_rounding(match how {
+        Rounding::HalfEven => dec::Rounding::HalfEven,
+        Rounding::HalfUp => dec::Rounding::HalfUp,
+        Rounding::Down => dec::Rounding::Floor,
+        Rounding::Up => dec::Rounding::Ceiling,
+        Rounding::ToZero => dec::Rounding::Down,
+    });
+    let rounded = context.quantize(value, decimal(&format!("1E{}", -places)));
+    if rounded.is_nan() { value } else { rounded }
+}

@@ -1,0 +1,241 @@
+//! Bulk writes: inserts, updates and deletes that are applied in order, each atomically by itself.
+//!
+//! Consecutive inserts share a command. If it fails, the documents before the offending one are sent again, and then that
+//! one alone, so the result is that of inserting them one by one.
+
+use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::update_many::{self, UpdateSpec};
+use super::{Context, Namespace, Service, access, documents};
+use crate::dialect::{BulkOperation, Modification};
+use crate::document::{Document, IdentifiedDocument, ValueModel};
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::state::{Action, Condition, RequestKey, Write};
+
+/// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
+const BATCH_BYTES: usize = 2 << 20;
+
+/// How a bulk write is carried out.
+pub struct Bulk {
+    pub namespace: Namespace,
+    /// The value model in which the operations were parsed.
+    pub model: ValueModel,
+    /// Whether the first failed operation ends it.
+    pub is_ordered: bool,
+    /// Whether an operation on more documents than fit into one command takes several instead of failing.
+    pub may_split: bool,
+}
+
+/// The effect of a bulk write. Ids come with the position of their operation.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct BulkSummary {
+    pub inserted: Vec<(usize, String)>,
+    pub upserted: Vec<(usize, String)>,
+    pub matched: u64,
+    pub modified: u64,
+    pub deleted: u64,
+    /// The log index that the result reflects.
+    pub index: u64,
+}
+
+/// The effect of a bulk write, and the operations that failed, by position.
+#[derive(Debug, Default)]
+pub struct BulkResult {
+    pub summary: BulkSummary,
+    pub errors: Vec<(usize, Error)>,
+}
+
+impl BulkSummary {
+    /// The result as mongosh prints it.
+    pub fn to_json(&self) -> Value {
+        let ids = |ids: &[(usize, String)]| {
+            ids.iter().map(|(n, id)| (n.to_string(), json!(id))).collect::<serde_json::Map<_, _>>()
+        };
+        json!({
+            "insertedCount": self.inserted.len(),
+            "matchedCount": self.matched,
+            "modifiedCount": self.modified,
+            "deletedCount": self.deleted,
+            "upsertedCount": self.upserted.len(),
+            "insertedIds": ids(&self.inserted),
+            "upsertedIds": ids(&self.upserted),
+        })
+    }
+}
+
+impl BulkResult {
+    /// The summary, if no operation failed.
+    ///
+    /// # Errors
+    /// The first failure, with all of them as the detail `errors` and the effect of the others as `result`.
+    pub fn into_summary(self) -> Result<BulkSummary> {
+        let Some((first, error)) = self.errors.first() else { return Ok(self.summary) };
+        let describe =
+            |(n, error): &(usize, Error)| json!({ "operation": n, "code": error.code(), "message": error.message() });
+        let BulkSummary { inserted, upserted, modified, deleted, .. } = &self.summary;
+        let written = (inserted.len() + upserted.len()) as u64 + modified + deleted;
+        let message = format!(
+            "operation {first}: {} (failed operations: {}; documents written by the others: {written})",
+            error.message(),
+            self.errors.len()
+        );
+        Err(Error::new(error.code(), message)
+            .with("operation", *first)
+            .with("errors", self.errors.iter().map(describe).collect::<Vec<_>>())
+            .with("result", self.summary.to_json()))
+    }
+}
+
+/// Whether an error belongs to one operation and left nothing written. Any other error ends the whole request.
+fn is_operation_error(error: &Error) -> bool {
+    matches!(
+        error.code(),
+        ErrorCode::BadRequest | ErrorCode::Conflict | ErrorCode::TooLarge | ErrorCode::ValidationFailed
+    )
+}
+
+/// The context of the command for `count` operations from `first` on. Each command needs its own idempotency key.
+fn step(
+    service: &Service,
+    context: &Context,
+    (first, count): (usize, usize),
+    is_first_command: bool,
+) -> Result<Context> {
+    let derived = |principal, base: String, hash| {
+        // No key of a client contains a control character.
+        RequestKey::Key { principal, key: format!("{}\u{1f}{first}+{count}", blake3::hash(base.as_bytes())), hash }
+    };
+    let key = context.key()?.map(|key| match key {
+        key if is_first_command => key,
+        RequestKey::Key { principal, key, hash } => derived(principal, key, hash),
+        RequestKey::Session { principal, session, sequence, .. } => {
+            derived(principal, format!("{session}\u{1f}{sequence}"), String::new())
+        }
+    });
+    Ok(Context { idempotency_key: Ok(key), ..context.renewed(service) })
+}
+
+impl Bulk {
+    /// Applies the operations. One that could not be parsed fails in its turn.
+    ///
+    /// # Errors
+    /// `forbidden`, or a failure of the cluster, after which any prefix of the operations may have been applied.
+    pub async fn run(
+        &self,
+        service: &Service,
+        context: &Context,
+        operations: Vec<Result<BulkOperation>>,
+    ) -> Result<BulkResult> {
+        access::check_write(&context.principal, &self.namespace.0, &self.namespace.1)?;
+        let parse = |json: &Bytes| {
+            self.model.scope(|| Document::parse(json, service.config.max_body_bytes)?.with_own_id(documents::fresh_id))
+        };
+        let (mut result, mut pending) = (BulkResult::default(), Vec::new());
+        for (n, operation) in operations.into_iter().enumerate() {
+            let operation = match operation {
+                Ok(BulkOperation::Insert(json)) => match parse(&json) {
+                    Ok(document) => {
+                        pending.push((n, document));
+                        continue;
+                    }
+                    Err(error) => Err(error),
+                },
+                Ok(BulkOperation::Modify(modification)) => Ok(*modification),
+                Err(error) => Err(error),
+            };
+            self.insert(service, context, &std::mem::take(&mut pending), &mut result).await?;
+            if !self.has_stopped(&result) {
+                let done = async { self.modify(service, context, (n, operation?), &mut result.summary).await }.await;
+                match done {
+                    Err(error) if is_operation_error(&error) => result.errors.push((n, error)),
+                    done => done?,
+                }
+            }
+            if self.has_stopped(&result) {
+                break;
+            }
+        }
+        self.insert(service, context, &pending, &mut result).await?;
+        Ok(result)
+    }
+
+    fn has_stopped(&self, result: &BulkResult) -> bool {
+        self.is_ordered && !result.errors.is_empty()
+    }
+
+    async fn modify(
+        &self,
+        service: &Service,
+        context: &Context,
+        (n, modification): (usize, Modification),
+        summary: &mut BulkSummary,
+    ) -> Result<()> {
+        let context = step(service, context, (n, 1), n == 0)?;
+        let (is_delete, may_split) = (modification.change.is_none(), self.may_split && modification.is_many);
+        let (namespace, spec) = (self.namespace.clone(), UpdateSpec::new(self.model, modification));
+        let done = match may_split {
+            true => Box::pin(update_many::run_in_parts(service, &context, namespace, spec)).await?,
+            false => update_many::run(service, &context, namespace, spec).await?,
+        };
+        summary.index = done.index;
+        match done.upserted {
+            Some(id) => summary.upserted.push((n, id)),
+            None if is_delete => summary.deleted += done.matched,
+            None => {
+                (summary.matched, summary.modified) = (summary.matched + done.matched, summary.modified + done.written)
+            }
+        }
+        Ok(())
+    }
+
+    async fn insert(
+        &self,
+        service: &Service,
+        context: &Context,
+        mut rest: &[(usize, IdentifiedDocument)],
+        result: &mut BulkResult,
+    ) -> Result<()> {
+        let (db, col) = &self.namespace;
+        let mut limit = limits::BULK_DOCUMENTS;
+        while let Some((first, _)) = rest.first().filter(|_| !self.has_stopped(result)) {
+            let mut bytes = 0;
+            let fitting = rest.iter().take(limit).take_while(|(_, document)| {
+                bytes += document.json.len();
+                bytes <= BATCH_BYTES
+            });
+            let (batch, later) = rest.split_at(fitting.count().max(1));
+            let write = |(_, document): &(usize, IdentifiedDocument)| Write {
+                db: db.clone(),
+                col: col.clone(),
+                action: Action::Save(document.clone()),
+                condition: Some(Condition::Absent),
+            };
+            let context =
+                step(service, context, (*first, batch.len()), *first == 0 && limit == limits::BULK_DOCUMENTS)?;
+            match documents::write_batch(service, &context, batch.iter().map(write).collect()).await {
+                Ok(written) => {
+                    result.summary.index = written.index;
+                    result
+                        .summary
+                        .inserted
+                        .extend(batch.iter().zip(written.results).map(|((n, _), saved)| (*n, saved.id)));
+                    (rest, limit) = (later, (2 * limit).min(limits::BULK_DOCUMENTS));
+                }
+                Err(error) if !is_operation_error(&error) => return Err(error),
+                Err(error) if batch.len() == 1 => {
+                    result.errors.push((*first, error));
+                    (rest, limit) = (later, 1);
+                }
+                Err(error) => {
+                    let offender = error.detail("operation").and_then(Value::as_u64);
+                    limit = offender.map_or(batch.len() / 2, |n| n as usize).clamp(1, batch.len() - 1);
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,72 @@
+//! The change feed for clients that poll: each request returns the changes after a position, or waits for some.
+
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::{ErrorCode, Position};
+
+use super::{Context, Service, access};
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::{Error, Result};
+use crate::state::{Change, Changed, Changes, ChangesLimit};
+
+const STEP: ChangesLimit = ChangesLimit { records: 1_024, bytes: 1 << 20 };
+/// The pause before looking again, so that writes to other collections do not wake a request for each of them.
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// The position after every write that was acknowledged before this call.
+///
+/// # Errors
+/// `forbidden`, or no leader.
+pub async fn now(service: &Service, context: &Context, db: &DatabaseName) -> Result<Position> {
+    access::check_read(&context.principal, db)?;
+    service.wait_until_readable(context).await?;
+    Ok(Position::after(service.cluster.state()?.applied().rev))
+}
+
+/// The next changes of a collection or a whole database, and the position up to which there are no others. Waits for one
+/// until `until`.
+///
+/// # Errors
+/// `compacted` if the changes after `after` are no longer kept.
+pub async fn poll(
+    service: &Service,
+    context: &Context,
+    (db, col): (&DatabaseName, Option<&CollectionName>),
+    mut after: Position,
+    until: Instant,
+) -> Result<(Vec<Changed>, Position)> {
+    access::check_read(&context.principal, db)?;
+    let is_restricted = context.principal.databases.is_some();
+    let is_watched = |changed: &Changed| changed.db == db.as_str() && col.is_none_or(|col| changed.col == col.as_str());
+    loop {
+        let (db, col) = (db.clone(), col.cloned());
+        let read = service.read_state(move |state| {
+            let applied = state.applied();
+            let wanted = |other_db: &str, other_col: &str| {
+                other_db == db.as_str() && col.as_ref().is_none_or(|col| other_col == col.as_str())
+            };
+            let changes = match is_restricted {
+                true => state.changes_within(db.as_str(), after, applied.rev, wanted, STEP)?,
+                false => state.changes(after, applied.rev, wanted, STEP)?,
+            };
+            Ok((changes, applied))
+        });
+        let (Changes::Run { mut changes, through }, applied) = read.await? else {
+            return Err(Error::new(
+                ErrorCode::Compacted,
+                "the changes after this position are no longer kept: read the documents again, and watch from then on",
+            ));
+        };
+        // A collection that gets the watched name is not a change of the watched one.
+        changes.retain(|changed| !matches!(changed.change, Change::Renamed { .. }) || is_watched(changed));
+        after = through;
+        let left = until.saturating_duration_since(Instant::now());
+        if !changes.is_empty() || left.is_zero() {
+            return Ok((changes, through));
+        }
+        if through >= Position::after(applied.rev) {
+            tokio::time::sleep(PAUSE).await;
+            service.cluster.consensus()?.wait_applied(applied.index.map_or(0, |index| index + 1), left).await;
+        }
+    }
+}

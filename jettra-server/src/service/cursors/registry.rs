@@ -1,0 +1,74 @@
+//! The open cursors of a node, limited in number and idle time.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::auth::Principal;
+use crate::error::{Error, Result};
+use crate::limits;
+
+/// A cursor keeps dropped data from being freed, so on a full disk it may be this old at most.
+const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
+
+/// Cursors by id. Each is visible only to the user who opened it.
+pub struct Registry<T>(Mutex<HashMap<i64, Slot<T>>>);
+
+struct Slot<T> {
+    user: String,
+    opened: Instant,
+    used: Instant,
+    cursor: Arc<tokio::sync::Mutex<T>>,
+}
+
+impl<T> Default for Registry<T> {
+    fn default() -> Self {
+        Registry(Mutex::default())
+    }
+}
+
+impl<T> Registry<T> {
+    /// Adds a cursor and returns its id, a positive random number.
+    ///
+    /// # Errors
+    /// `busy` at the limit of the node or of the user.
+    pub fn insert(&self, principal: &Principal, cursor: T) -> Result<i64> {
+        let mut slots = self.0.lock();
+        let share = limits::CURSORS / 4 * 3;
+        if slots.len() >= limits::CURSORS
+            || (slots.len() >= share && slots.values().filter(|slot| slot.user == principal.name).count() >= share)
+        {
+            return Err(Error::busy(format!(
+                "too many open cursors: a node allows {}, and {share} for one user; close some",
+                limits::CURSORS
+            )));
+        }
+        let (id, now) = (i64::from_le_bytes(crate::sys::random::bytes()) & i64::MAX | 1 << 62, Instant::now());
+        slots
+            .insert(id, Slot { user: principal.name.clone(), opened: now, used: now, cursor: Arc::new(cursor.into()) });
+        Ok(id)
+    }
+
+    /// A cursor of this user.
+    pub fn get(&self, principal: &Principal, id: i64) -> Option<Arc<tokio::sync::Mutex<T>>> {
+        let mut slots = self.0.lock();
+        let slot = slots.get_mut(&id).filter(|slot| slot.user == principal.name)?;
+        slot.used = Instant::now();
+        Some(slot.cursor.clone())
+    }
+
+    /// Closes a cursor of this user, and returns whether there was one.
+    pub fn remove(&self, principal: &Principal, id: i64) -> bool {
+        let mut slots = self.0.lock();
+        slots.get(&id).is_some_and(|slot| slot.user == principal.name) && slots.remove(&id).is_some()
+    }
+
+    /// Closes the cursors that have been idle for too long.
+    pub fn expire(&self, is_disk_full: bool) {
+        self.0.lock().retain(|_, slot| {
+            slot.used.elapsed() < limits::CURSOR_IDLE && !(is_disk_full && slot.opened.elapsed() > MAX_AGE_ON_FULL_DISK)
+        });
+    }
+}

@@ -1,0 +1,71 @@
+//! Sends an update of a single document to the log as one command, which `apply` evaluates.
+
+use bytes::Bytes;
+
+use super::update_many::{UpdateResult, UpdateSpec};
+use super::{Context, Service};
+use crate::document::update::Update;
+use crate::document::{CollectionName, DatabaseName, DocumentId, Filter};
+use crate::error::Result;
+use crate::state::{Access, DECLINED, Modify, Op, RULES, State};
+use crate::{feature, query};
+
+/// Runs the update. `None` if `apply` cannot evaluate it, and nothing was written.
+pub(super) async fn run(
+    service: &Service,
+    context: &Context,
+    namespace: (&DatabaseName, &CollectionName),
+    spec: &UpdateSpec,
+) -> Result<Option<UpdateResult>> {
+    if context.transaction.is_some() {
+        return Ok(None);
+    }
+    let state = service.cluster.state()?;
+    let Some(command) = spec.model.scope(|| command(&state, namespace, spec)) else { return Ok(None) };
+    let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
+    match UpdateResult::of_outcome(committed.outcome, committed.index) {
+        Err(error) if error.detail(DECLINED).is_some() => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn command(state: &State, (db, col): (&DatabaseName, &CollectionName), spec: &UpdateSpec) -> Option<Modify> {
+    let (modification, filter) = (&spec.modification, spec.modification.condition.filter());
+    let is_plain = modification.condition.is_plain()
+        && spec.returning.is_none()
+        && !filter.has_regex()
+        && !filter.has_expression();
+    // New rules need their indexes first.
+    if !is_plain || state.feature_level() < feature::MODIFY || col.as_str() == RULES {
+        return None;
+    }
+    let update = match &modification.change {
+        Some(change) => {
+            let (update, array_filters) = change.as_operators()?;
+            Update::parse_filtered(update, array_filters).ok().filter(Update::is_replicable)?;
+            Some((Bytes::copy_from_slice(update), Bytes::copy_from_slice(array_filters)))
+        }
+        None => None,
+    };
+    let access = match filter.only_id() {
+        Some(id) => Access::Id(id.into()),
+        None => {
+            // Without a sort, a `json` database changes the matching document with the least id.
+            let sort = Some(&modification.sort).filter(|sort| spec.model.is_json() || !sort.0.is_empty());
+            query::locate(state.indexes(db, col).iter().map(|(index, _)| &**index), filter, sort)?
+        }
+    };
+    if modification.is_many && !matches!(access, Access::Id(_)) {
+        return None;
+    }
+    Some(Modify {
+        db: db.clone(),
+        col: col.clone(),
+        model: spec.model,
+        filter: Filter::to_json(filter).into(),
+        access,
+        update,
+        upsert_id: modification.is_upsert.then(DocumentId::generate).transpose().ok()?,
+        returns: spec.image,
+    })
+}

@@ -1,0 +1,88 @@
+//! Finds the first live entry in a range of an index, and remembers the dead stretches that it passed.
+//!
+//! A queue takes its entries from one end of a range. Each claim leaves a deleted key there, which the engine must skip until
+//! a compaction removes it, so without this memory the cost of a claim would grow with the number of earlier ones.
+
+use std::collections::VecDeque;
+
+use super::Stage;
+use crate::state::model::{Halt, Lives};
+use crate::storage::Order;
+use crate::storage::keys;
+
+const MAX_GAPS: usize = 32;
+
+/// Ranges of storage keys, each from its first key and before its second, that contain no live index entry. They differ
+/// between replicas and affect only speed. The most recently used one is first.
+#[derive(Debug, Default)]
+pub struct Gaps(VecDeque<(Vec<u8>, Vec<u8>)>);
+
+impl Gaps {
+    /// Splits the gaps that contain a new entry.
+    pub(super) fn fill(&mut self, place: &[u8]) {
+        for n in 0..self.0.len() {
+            let (from, to) = &mut self.0[n];
+            if **from <= *place && *place < **to {
+                let upper = ([place, &[0]].concat(), std::mem::replace(to, place.to_vec()));
+                self.0.push_back(upper);
+            }
+        }
+        self.0.truncate(MAX_GAPS);
+    }
+
+    /// Adds a gap, merged with those that it touches.
+    fn add(&mut self, mut from: Vec<u8>, mut to: Vec<u8>) {
+        self.0.retain_mut(|(other_from, other_to)| {
+            let is_apart = *other_to < from || to < *other_from;
+            if !is_apart {
+                from = std::mem::take(&mut from).min(std::mem::take(other_from));
+                to = std::mem::take(&mut to).max(std::mem::take(other_to));
+            }
+            is_apart
+        });
+        self.0.push_front((from, to));
+        self.0.truncate(MAX_GAPS);
+    }
+
+    /// The range without the gaps at its ends.
+    fn narrow<'a>(&'a self, (mut from, mut to): (&'a [u8], &'a [u8])) -> (Vec<u8>, Vec<u8>) {
+        for (gap_from, gap_to) in self.0.iter().map(|(from, to)| (&from[..], &to[..])) {
+            from = if (gap_from..gap_to).contains(&from) { gap_to } else { from };
+            to = if gap_from < to && to <= gap_to { gap_from } else { to };
+        }
+        (from.to_vec(), to.to_vec())
+    }
+}
+
+impl Stage<'_> {
+    /// The storage key and the document id of the first live entry in `order`, from one key on and before another.
+    ///
+    /// Call it only before the command has removed an entry: a gap must stay empty if the command is discarded.
+    pub fn first_live_entry(
+        &mut self,
+        bounds: (&[u8], &[u8]),
+        order: Order,
+    ) -> Result<Option<(Vec<u8>, String)>, Halt> {
+        let (mut from, mut to) = self.gaps.narrow(bounds);
+        let mut found = None;
+        while let Some((place, value)) = self.first_within(std::ops::Bound::Included(from.clone()), &to, order)? {
+            let lives = Lives::decode(&value)?;
+            if lives.is_alive() {
+                let id = keys::entry_id(&place, lives.id_length)
+                    .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
+                found = Some((id.to_owned(), place));
+                break;
+            }
+            if order == Order::Ascending { from = [&place[..], &[0]].concat() } else { to = place }
+        }
+        let (gap_from, gap_to) = match (&found, order) {
+            (None, _) => (bounds.0.to_vec(), bounds.1.to_vec()),
+            (Some((_, place)), Order::Ascending) => (bounds.0.to_vec(), place.clone()),
+            (Some((_, place)), Order::Descending) => ([&place[..], &[0]].concat(), bounds.1.to_vec()),
+        };
+        if gap_from < gap_to {
+            self.gaps.add(gap_from, gap_to);
+        }
+        Ok(found.map(|(id, place)| (place, id)))
+    }
+}
