@@ -40,6 +40,8 @@ pub const TARGETS: &[(&str, Target)] = &[
     ("handshake", handshake),
     ("backup", backup),
     ("config", config),
+    ("mongo", crate::mongo::round_trip),
+    ("scram", scram),
 ];
 
 /// The first line, and the JSON document behind it.
@@ -129,6 +131,14 @@ fn config(input: &[u8]) {
     if let Ok(text) = std::str::from_utf8(input) {
         let file = FileText { path: "config.json".into(), text: text.to_owned() };
         Config::resolve(Some(&file), &BTreeMap::new(), &Flags::default()).ok();
+    }
+}
+
+/// The two messages of a client, on a line each. No proof satisfies a verifier without keys.
+fn scram(input: &[u8]) {
+    let mut lines = input.splitn(2, |byte| *byte == b'\n');
+    if let Ok(first) = crate::auth::scram::ClientFirst::parse(lines.next().unwrap_or_default()) {
+        assert!(first.challenge(crate::auth::scram::decoy(b"salt")).verify(lines.next().unwrap_or_default()).is_none());
     }
 }
 

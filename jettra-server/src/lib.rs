@@ -40,6 +40,8 @@ pub mod fuzzing;
 mod http;
 mod legacy;
 mod limits;
+mod mongo;
+mod net;
 pub mod node;
 mod offline;
 pub mod peers;

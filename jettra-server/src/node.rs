@@ -14,8 +14,12 @@ use crate::auth::Auth;
 use crate::cluster::identity::{self, Identity, Membership};
 use crate::cluster::{Call, Cluster, Options, Stop};
 use crate::config::{Config, PASSWORD_BYTES};
-use crate::http::{self, App, Listener};
+use crate::http::{self, App};
 use crate::limits;
+use crate::mongo;
+use crate::net::acceptor::Acceptor;
+use crate::net::listener::Listener;
+use crate::net::slots::ConnectionSlots;
 use crate::offline::recover;
 use crate::peers::{Secret, Secrets};
 use crate::raft::Settings;
@@ -26,6 +30,7 @@ use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::fd_limit;
 use crate::sys::host_metrics::HostMetrics;
 use crate::tls::Tls;
+use tokio_util::sync::CancellationToken;
 
 /// Why a node did not start, or could not go on. Displays as one line with what to do.
 #[derive(Debug, thiserror::Error)]
@@ -59,28 +64,27 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
     fit_connections(&mut config).map_err(StartError::Start)?;
     check_admin_password(&mut config).map_err(StartError::Start)?;
     let prepared = prepare(&config).await.map_err(StartError::Start)?;
-    let Prepared { cluster, prometheus, listener, lock } = prepared;
+    let Prepared { cluster, prometheus, listener, mongo_listener, lock } = prepared;
     // The storage stays open after this function returns, so the lock must too.
     std::mem::forget(lock);
     let auth = Auth::new(cluster.clone(), config.admin_password.as_ref().map(|p| p.expose().to_owned()));
     let service = Service::new(cluster.clone(), auth.clone(), config.clone());
     let app = App::start(service.clone(), prometheus.clone());
     cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
-    cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service));
+    cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service.clone()));
     let peers = cluster.peers.clone();
     let changed = move |tls: &Tls| peers.set_tls(tls.client());
     cluster.keep("the reloading of certificates", cluster.tls.clone().follow(changed));
     cluster.keep("the maintenance of metrics", tidy_metrics(prometheus));
-    let (stop_serving, served) = tokio::sync::oneshot::channel::<()>();
     let (ended, server) = tokio::sync::oneshot::channel::<()>();
-    let serving = http::serve(
-        app,
-        listener,
-        async {
-            served.await.ok();
-        },
-        limits::REQUESTS_FINISH,
-    );
+    let stop_serving = CancellationToken::new();
+    let _stop_on_return = stop_serving.clone().drop_guard();
+    let slots = ConnectionSlots::new(config.max_connections, config.max_connections_per_address);
+    let acceptor = |listener| Acceptor::new(listener, slots.clone(), config.send_timeout);
+    let http = http::serve(app, acceptor(listener), stop_serving.clone().cancelled_owned(), limits::REQUESTS_FINISH);
+    let mongo = mongo_listener
+        .map(|listener| mongo::serve(service, acceptor(listener), stop_serving.clone(), limits::REQUESTS_FINISH));
+    let serving = futures_util::future::join(http, futures_util::future::OptionFuture::from(mongo));
     cluster.keep("the HTTP server", async {
         serving.await;
         // Nobody waits where the node could not start.
@@ -121,7 +125,7 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
     let stop = async {
         // Leadership first, so that the requests under way can be finished by the new leader.
         cluster.hand_over_before_stop().await;
-        stop_serving.send(()).ok();
+        stop_serving.cancel();
         if let Err(e) = server.await {
             tracing::warn!(error = %e, "some requests did not finish: the HTTP server task has failed");
         }
@@ -170,6 +174,7 @@ struct Prepared {
     cluster: Arc<Cluster>,
     prometheus: PrometheusHandle,
     listener: Listener,
+    mongo_listener: Option<Listener>,
     /// Keeps other nodes out of the data directory.
     lock: File,
 }
@@ -188,6 +193,14 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
         ));
     }
     let listener = Listener::bind(&config.host, config.port).await?;
+    let mongo_listener = match config.mongo_port {
+        Some(port) => Some(
+            Listener::bind(&config.host, port)
+                .await
+                .map_err(|why| format!("MongoPort: {}", why.replace("--port", "--mongo-port")))?,
+        ),
+        None => None,
+    };
     let identity = Identity::load_or_create(&config.data_dir, config.node_id.as_ref().map(|n| n.as_str()))
         .map_err(|e| unreadable(&e, &config.data_dir))?;
     let stored = Secret::load(&config.data_dir.join("secret")).map_err(|e| unreadable(&e, &config.data_dir))?;
@@ -224,7 +237,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
     let read = config.clone();
     let tls = tokio::task::spawn_blocking(move || Tls::load(&read)).await.map_err(|e| e.to_string())??;
     let cluster = Cluster::new(options, identity, secrets, ours, machine, tls)?;
-    Ok(Prepared { cluster, prometheus: prometheus()?, listener, lock })
+    Ok(Prepared { cluster, prometheus: prometheus()?, listener, mongo_listener, lock })
 }
 
 /// What is said of a small file in `dir` that cannot be read or is damaged.

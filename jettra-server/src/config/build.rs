@@ -45,6 +45,7 @@ pub(super) fn defaults() -> Config {
     Config {
         host: "0.0.0.0".to_owned(),
         port: DEFAULT_PORT,
+        mongo_port: None,
         data_dir: PathBuf::from("data"),
         backup_dir: None,
         distributed: false,
@@ -95,6 +96,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
     let max_body_bytes = values.number(keys::MAX_BODY_BYTES, default.max_body_bytes)?;
     let max_connections = values.number(keys::MAX_CONNECTIONS, default.max_connections)?;
     Ok(Config {
+        mongo_port: Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0),
         data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
             .unwrap_or(default.data_dir),
         backup_dir: path(values, keys::BACKUP_DIR, "a directory, such as /mnt/backups")?,

@@ -50,6 +50,8 @@ keys! {
         "Address or host name to listen on [default: 0.0.0.0]";
     PORT = "Port", "JETTRA_PORT", Some("port"), Kind::Number(1..=65_535),
         "Port for clients, other nodes, the web UI and probes [default: 8080]";
+    MONGO_PORT = "MongoPort", "JETTRA_MONGO_PORT", Some("mongo-port"), Kind::Number(1..=65_535),
+        "Port for MongoDB's drivers and tools, usually 27017 [default: none, the protocol is off]";
     DATA_DIR = "DataDir", "JETTRA_DATA_DIR", Some("data-dir"), Kind::Text,
         "Data directory; a relative path starts at the working directory [default: data]";
     BACKUP_DIR = "BackupDir", "JETTRA_BACKUP_DIR", Some("backup-dir"), Kind::Text,

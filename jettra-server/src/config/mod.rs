@@ -46,6 +46,9 @@ pub struct Config {
     pub host: String,
     /// The one port for clients, nodes, the UI and probes.
     pub port: u16,
+    /// The port for MongoDB's wire protocol; `None` turns the protocol off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mongo_port: Option<u16>,
     /// Where everything is kept. Absolute once loaded by [`Config::load`].
     pub data_dir: PathBuf,
     /// Directory of the node's backups; none: one in the data directory.

@@ -9,12 +9,12 @@ use axum::http::{HeaderValue, Method, Response};
 use jettra_client::wire::ErrorCode;
 use tracing::Instrument as _;
 
-use crate::auth::{Basis, FarEnd, Origin, Principal, Role, check_host, check_one_host, check_page};
+use crate::auth::{Basis, FarEnd, Origin, Principal, check_host, check_one_host, check_page};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body;
-use crate::http::conn::connection::{AuthLevel, Connection, ends};
+use crate::http::conn::ends::ends;
 use crate::http::meter::Meter;
 use crate::http::proxy::client as proxy;
 use crate::http::request::{Query, Request, RequestHead, call};
@@ -24,6 +24,7 @@ use crate::http::routes::health;
 use crate::http::routes::system::LIVEZ;
 use crate::http::span;
 use crate::limits;
+use crate::net::connection::Connection;
 use crate::service::access::ADMINISTER;
 use crate::state::CHANGED;
 
@@ -161,13 +162,7 @@ fn login_too_large() -> Error {
 
 /// Notes what a connection's client has shown, and sends it away where it is on a place that is kept for others.
 fn come_in(app: &App, connection: &Connection, principal: &Principal, has_shown: bool) -> Result<()> {
-    let is_admin = principal.role >= Role::Admin;
-    connection.belongs_to(principal, &app.service.quotas.connections)?;
-    if connection.is_extra() && !is_admin {
-        return Err(Error::busy("too many connections: try again in a moment, or raise MaxConnections"));
-    }
-    connection.shows(if is_admin && has_shown { AuthLevel::Admin } else { AuthLevel::User });
-    Ok(())
+    connection.admit(principal, &app.service.quotas.connections, has_shown)
 }
 
 pub(super) fn authority(parts: &Parts) -> Option<&str> {

@@ -29,7 +29,6 @@ mod sse;
 mod upload;
 
 pub use self::app::App;
-pub use self::conn::listener::Listener;
 pub use self::conn::server::serve;
 use self::route::{Access, Database};
 use self::routes::all as routes;

@@ -11,8 +11,8 @@ use jettra_client::wire::{ErrorCode, StatusAnswer};
 use serde::Serialize;
 
 use crate::error::{Error, Result};
-use crate::http::conn::connection::Connection;
 use crate::http::conn::response_body;
+use crate::net::connection::Connection;
 use crate::peers::NOT_LET_IN;
 use crate::service::documents::Written;
 use crate::service::query::QueryResult;

@@ -22,6 +22,7 @@ use crate::cli::args::DemoArgs;
 use crate::sys::fatal::shell_word;
 use crate::sys::signals::Signals;
 use crate::sys::stdio;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use registration::MemberInfo;
 use site::{NodeSite, Site};
 
@@ -111,6 +112,7 @@ fn spawn(site: &NodeSite) -> Result<Child, DemoError> {
         command.env_remove(name);
     }
     command
+        .env("JETTRA_MONGO_PORT", site.mongo_port.to_string())
         .stdin(Stdio::piped())
         .stdout(log.try_clone().map_err(|error| failed("write the log", error))?)
         .stderr(log)
@@ -212,6 +214,10 @@ fn welcome(site: &Site, members: &[MemberInfo]) -> String {
         text.push_str("        jettra-shell is not installed: install it the same way as jettra-server\n");
     }
     // Writing to a string cannot fail.
+    let hosts: Vec<_> = site.nodes.iter().map(|node| format!("localhost:{}", node.mongo_port)).collect();
+    let encoded = |path: &Path| utf8_percent_encode(&path.display().to_string(), NON_ALPHANUMERIC).to_string();
+    let tls = site.ca.as_deref().map(|ca| format!("?tls=true&tlsCAFile={}", encoded(ca))).unwrap_or_default();
+    writeln!(text, "MongoDB mongodb://{}/{tls}", hosts.join(",")).unwrap_or_default();
     match site.is_temporary() {
         true => text.push_str("data    in a temporary directory, removed on exit; use --dir DIR to keep it\n"),
         false => writeln!(text, "data    in {}, kept on exit", site.dir().display()).unwrap_or_default(),

@@ -45,6 +45,8 @@ enum Dir {
 pub(super) struct NodeSite {
     pub id: String,
     pub url: NodeUrl,
+    /// Its port for MongoDB's protocol, which is chosen anew at each start.
+    pub mongo_port: u16,
     dir: PathBuf,
 }
 
@@ -102,7 +104,12 @@ impl Dir {
 impl NodeSite {
     fn new(root: &Path, place: u16, first_port: u16) -> Self {
         let id = format!("node{}", place + 1);
-        NodeSite { url: NodeUrl::localhost(first_port + place), dir: root.join(&id), id }
+        NodeSite {
+            url: NodeUrl::localhost(first_port + place),
+            mongo_port: mongo_port(place, first_port),
+            dir: root.join(&id),
+            id,
+        }
     }
 
     /// The node's configuration file.
@@ -216,6 +223,18 @@ fn unusable(path: &Path, error: &io::Error) -> DemoError {
         "cannot use {} ({error}): check its permissions or choose another --dir",
         path.display()
     ))
+}
+
+/// MongoDB's usual port and those after it for a demo on the default ports, unless they are in use. Otherwise any free one.
+fn mongo_port(place: u16, first_port: u16) -> u16 {
+    const DEFAULT_PORTS: (u16, u16) = (8080, 27017);
+    let usual = DEFAULT_PORTS.1 + place;
+    if first_port == DEFAULT_PORTS.0 && refuse_port_in_use(usual).is_ok() {
+        return usual;
+    }
+    TcpListener::bind(("127.0.0.1", 0))
+        .and_then(|listener| listener.local_addr())
+        .map_or(usual, |address| address.port())
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use std::task::{Context, Poll, ready};
 use bytes::{BufMut, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::http::conn::connection::{AuthLevel, Connection};
+use crate::net::connection::{AuthLevel, Connection};
 
 /// Bytes of the longest first line that is looked at.
 const LONGEST: usize = 64 << 10;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 
 use crate::error::Result;
-use crate::http::conn::connection::Connection;
+use crate::net::connection::Connection;
 use crate::service::response_budget::{BudgetPermit, ResponseBudget, SMALL_RESPONSE_BYTES, exhausted};
 
 /// HTTP/2 receives a body in chunks of this size, as the client reads them.

@@ -1,7 +1,5 @@
 //! Connections: accepted up to a bound, HTTP/1.1 and HTTP/2 cleartext, finished before the node stops.
 
-use std::io::ErrorKind;
-use std::os::fd::AsRawFd as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,42 +10,33 @@ use axum::http::header::UPGRADE;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
-use socket2::SockRef;
 use tower::ServiceExt as _;
 
 use crate::auth::FarEnd;
 use crate::http::app::App;
-use crate::http::conn::connection::{Ends, Wire};
-use crate::http::conn::listener::Listener;
+use crate::http::conn::ends::Ends;
 use crate::http::conn::request_line::RequestLineFilter;
-use crate::http::conn::slots::ConnectionSlots;
 use crate::http::conn::tls;
 use crate::http::router::router;
 use crate::limits;
+use crate::net::acceptor::{Accepted, Acceptor};
+use crate::net::connection::Wire;
 use crate::peers::Pace;
-use crate::sys::fd_limit;
-use crate::sys::log_limiter::LogLimiter;
 
-/// Bytes that the kernel holds of an answer beyond what is on its way to the client. With more, a slow client would
-/// seem to take nothing for long, and then much at once.
-const UNSENT: u32 = 32 << 10;
 /// Bytes that HTTP/2 takes of an answer before the client has room for them.
 const STREAM_BYTES: usize = 64 << 10;
 
-/// Serves `app` on `listener` until `stop`, then finishes what was accepted, at most for `grace`.
+/// Serves `app` on the connections of `acceptor` until `stop`, then finishes what was accepted, at most for `grace`.
 ///
 /// Where the node has a certificate, only TLS is spoken.
-pub async fn serve(app: Arc<App>, listener: Listener, stop: impl Future<Output = ()>, grace: Duration) {
-    let places =
-        ConnectionSlots::new(app.service.config.max_connections, app.service.config.max_connections_per_address);
-    let descriptors = fd_limit::limit().saturating_sub(fd_limit::SPARE);
+pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output = ()>, grace: Duration) {
     let send_timeout = app.service.config.send_timeout;
     let tls = app.service.cluster.tls.clone();
     let router = router(app);
     let graceful = GracefulShutdown::new();
     // Who has not greeted yet when the node stops is not waited for.
     let (greeting, _) = tokio::sync::watch::channel(());
-    let (unaccepted, crowded) = (LogLimiter::default(), LogLimiter::default());
+
     let mut http = Builder::new(TokioExecutor::new());
     let head_timeout = limits::shortened_in_tests(limits::HEAD);
     http.http1().timer(TokioTimer::new()).header_read_timeout(head_timeout).max_buf_size(64 << 10);
@@ -60,58 +49,13 @@ pub async fn serve(app: Arc<App>, listener: Listener, stop: impl Future<Output =
         .keep_alive_interval(Some(head_timeout));
     let http = Arc::new(http);
     let mut stop = std::pin::pin!(stop);
-    let mut overdue = std::pin::pin!(places.clone().cut_overdue(head_timeout, send_timeout));
+    let mut overdue = std::pin::pin!(acceptor.slots().clone().cut_overdue(head_timeout, send_timeout));
     loop {
-        // Beyond the bound new connections wait in the kernel's queue, which is bounded as well.
-        let accepted = async {
-            places.room().await;
-            listener.accept().await
-        };
-        let (stream, peer) = tokio::select! {
-            accepted = accepted => match accepted {
-                Ok(accepted) => accepted,
-                Err(e) => {
-                    // A connection that is gone already, or the system has no more open files to give.
-                    if !is_gone(&e) {
-                        unaccepted.tell(move |times| tracing::warn!(times, error = %e, "failed to accept a connection"));
-                        places.cut_one();
-                        tokio::time::sleep(Duration::from_millis(50)).await;
-                    }
-                    continue;
-                }
-            },
+        let Accepted { stream, peer, local, slot: place } = tokio::select! {
+            accepted = acceptor.next() => accepted,
             () = &mut stop => break,
             () = &mut overdue => break,
         };
-        // The system gives the lowest number that is free, so the files below this one are open.
-        let open = usize::try_from(stream.as_raw_fd()).unwrap_or_default();
-        if open >= descriptors {
-            unaccepted.tell(move |times| {
-                tracing::warn!(
-                    times,
-                    open,
-                    "rejected a connection: the remaining file descriptors are reserved for the log and the store"
-                );
-            });
-            places.cut_one();
-            continue;
-        }
-        let Some(place) = places.take(peer) else {
-            crowded.tell(move |times| {
-                tracing::warn!(times, from = %peer.ip(), "rejected connections from an address that has reached MaxConnectionsPerAddress");
-            });
-            continue;
-        };
-        let Ok(local) = stream.local_addr() else { continue };
-        if let Err(e) = stream.set_nodelay(true) {
-            tracing::debug!(error = %e, "TCP_NODELAY was not set");
-        }
-        let socket = SockRef::from(&stream);
-        // A client that is no longer there does not say so.
-        let set = socket.set_tcp_notsent_lowat(UNSENT).and_then(|()| socket.set_tcp_user_timeout(Some(send_timeout)));
-        if let Err(e) = set {
-            tracing::debug!(error = %e, "a connection's limits were not set");
-        }
         let router = router.clone();
         // How fast this connection may call without a session, as another node that calls does twice.
         let pace = Arc::new(Pace::new(32, Duration::from_millis(50), Duration::from_secs(1)));
@@ -169,7 +113,7 @@ pub async fn serve(app: Arc<App>, listener: Listener, stop: impl Future<Output =
             }
         });
     }
-    drop((listener, greeting));
+    drop((acceptor, greeting));
     let finished = async {
         tokio::select! {
             () = graceful.shutdown() => {}
@@ -179,9 +123,4 @@ pub async fn serve(app: Arc<App>, listener: Listener, stop: impl Future<Output =
     if tokio::time::timeout(grace, finished).await.is_err() {
         tracing::warn!(grace = ?grace, "some requests did not finish before shutdown");
     }
-}
-
-/// Whether an accept failed because of the connection itself.
-fn is_gone(e: &std::io::Error) -> bool {
-    matches!(e.kind(), ErrorKind::ConnectionAborted | ErrorKind::ConnectionReset | ErrorKind::Interrupted)
 }

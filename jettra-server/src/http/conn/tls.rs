@@ -12,8 +12,8 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
 use crate::error::Error;
-use crate::http::conn::connection::Wire;
 use crate::http::response;
+use crate::net::connection::Wire;
 use crate::peers::{SPEAKS_TLS, not_let_in};
 
 /// The bytes of requests and answers.

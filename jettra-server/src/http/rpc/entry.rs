@@ -17,9 +17,10 @@ use super::{Audience, Bound, Call, Caller, Handler, unknown_call};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body;
-use crate::http::conn::connection::{AuthLevel, Connection, Ends, ends};
+use crate::http::conn::ends::{Ends, ends};
 use crate::http::response::{self, HttpResponse, Response};
 use crate::limits;
+use crate::net::connection::{AuthLevel, Connection};
 use crate::peers::{Admitted, LINE, PEER_HEADER, Pace, Refused, SEALED, far_end_is_ours, not_let_in};
 use crate::raft::incoming;
 

@@ -9,7 +9,6 @@ use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
-use axum::http::request::Parts;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
@@ -18,20 +17,6 @@ use tokio::time::Sleep;
 use crate::auth::Principal;
 use crate::error;
 use crate::service::quotas::{Quota, QuotaPermit};
-
-/// The two ends of a request's connection.
-#[derive(Debug, Clone, Copy)]
-pub struct Ends {
-    /// The client's.
-    pub peer: SocketAddr,
-    /// Ours.
-    pub local: SocketAddr,
-}
-
-/// The ends of the connection that a request came over.
-pub fn ends(parts: &Parts) -> error::Result<Ends> {
-    parts.extensions.get::<Ends>().copied().ok_or_else(|| error::Error::internal("a request without a connection"))
-}
 
 /// What the client of a connection has shown of itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,6 +101,20 @@ impl Connection {
         if owner.as_ref().is_none_or(|(known, _)| *known != user.name) {
             *owner = Some((user.name.clone(), all.try_acquire(user, 1)?));
         }
+        Ok(())
+    }
+
+    /// Counts the connection against its user's quota and raises its priority. `has_credentials` is false in protected mode.
+    ///
+    /// # Errors
+    /// `busy` if the user has too many connections, or if this one has a slot that is reserved for administrators.
+    pub fn admit(&self, user: &Principal, quota: &Quota, has_credentials: bool) -> error::Result<()> {
+        let is_admin = user.role >= crate::auth::Role::Admin;
+        self.belongs_to(user, quota)?;
+        if self.is_extra() && !is_admin {
+            return Err(error::Error::busy("too many connections: try again in a moment, or raise MaxConnections"));
+        }
+        self.shows(if is_admin && has_credentials { AuthLevel::Admin } else { AuthLevel::User });
         Ok(())
     }
 

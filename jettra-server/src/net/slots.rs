@@ -14,7 +14,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::http::conn::connection::{AuthLevel, Connection};
+use crate::net::connection::{AuthLevel, Connection};
 
 /// Places beyond the bound.
 const EXTRA: usize = 16;

@@ -1,0 +1,81 @@
+//! The arguments that several commands share: filters, pipelines, sorts and hints.
+
+use bson::RawBsonRef;
+
+use crate::document::{Filter, Sort, ValueModel, value};
+use crate::error::{Error, Result};
+use crate::mongo::decode::Target;
+use crate::mongo::failure::unsupported;
+use crate::mongo::fields::Fields;
+use crate::mongo::request::Request;
+use crate::query::aggregate::with_variables;
+use crate::service::{Namespace, indexes};
+
+/// Parses arguments in the value model of a database, with the variables of a command's `let`.
+pub struct Parser {
+    pub model: ValueModel,
+    variables: Option<Vec<u8>>,
+}
+
+impl Parser {
+    pub fn new(model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
+        command.document("let")?;
+        Ok(Parser { model, variables: command.json("let", Target::query(model))? })
+    }
+
+    /// A pipeline as JSON, with the values of the variables in it.
+    pub fn bound(&self, pipeline: Vec<u8>) -> Result<Vec<u8>> {
+        match &self.variables {
+            Some(variables) => self.model.scope(|| with_variables(&pipeline, variables)),
+            None => Ok(pipeline),
+        }
+    }
+
+    pub fn filter(&self, fields: &Fields<'_>, name: &str) -> Result<Filter> {
+        let (json, _model) = (fields.object(name, Target::query(self.model))?, self.model.enter());
+        if self.variables.is_none() {
+            return Filter::parse(&json);
+        }
+        let pipeline = self.bound([br#"[{"$match":"#, &json[..], b"}]"].concat())?;
+        Filter::parse(
+            value::elements(&pipeline).next().and_then(|stage| value::member(stage, "$match")).unwrap_or_default(),
+        )
+    }
+
+    /// The field `sort` as JSON. The natural order is that of `_id`.
+    pub fn sort_json(&self, fields: &Fields<'_>) -> Result<Vec<u8>> {
+        let hint = fields
+            .get("hint")
+            .and_then(RawBsonRef::as_document)
+            .filter(|hint| hint.get("$natural").is_ok_and(|natural| natural.is_some()));
+        let sort = fields.object("sort", Target::Bson)?;
+        let json = if hint.is_some() && sort == b"{}" { fields.object("hint", Target::Bson)? } else { sort };
+        let natural = value::member(&json, "$natural").filter(|_| value::members(&json).count() == 1);
+        Ok(natural.map(|direction| [br#"{"_id":"#, direction, b"}"].concat()).unwrap_or(json))
+    }
+
+    pub fn sort(&self, fields: &Fields<'_>) -> Result<Sort> {
+        let json = self.sort_json(fields)?;
+        ValueModel::Bson.scope(|| Sort::of_json(&json))
+    }
+}
+
+/// Checks the field `hint`. The planner still chooses the index, so a hint that would omit documents is rejected.
+pub async fn check_hint(request: &Request<'_>, namespace: &Namespace, fields: &Fields<'_>) -> Result<()> {
+    let Some(hint) = fields.json("hint", Target::Bson)? else { return Ok(()) };
+    let keys = ValueModel::Bson.scope(|| Sort::of_json(&hint)).ok();
+    if hint == br#""_id_""# || value::member(&hint, "$natural").is_some() || keys.as_ref().is_some_and(Sort::is_by_id) {
+        return Ok(());
+    }
+    let list = indexes::list(request.service, &request.context, namespace).await?;
+    let mut definitions = list.indexes.iter().map(|(index, _)| &index.definition);
+    match definitions
+        .find(|index| keys.as_ref().map_or_else(|| index.name == value::text(&hint), |keys| keys.0 == index.keys))
+    {
+        Some(index) if index.sparse || index.filter.is_some() => {
+            Err(unsupported("a hint that names a sparse or partial index"))
+        }
+        None if list.documents > 0 => Err(Error::bad_request("hint provided does not correspond to an existing index")),
+        _ => Ok(()),
+    }
+}

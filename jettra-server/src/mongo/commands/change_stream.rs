@@ -1,0 +1,321 @@
+//! Change streams: the change feed of a `bson` database as MongoDB's events.
+//!
+//! A resume token is a position in the log, so it is valid on every node.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use jettra_client::wire::{ErrorCode, Position};
+use serde_json::json;
+use tokio::sync::Mutex;
+
+use crate::document::compose::ObjectWriter;
+use crate::document::extended::Typed;
+use crate::document::json::push_string;
+use crate::document::names::STANDARD_COLLECTIONS;
+use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel, value};
+use crate::error::{Error, Result};
+use crate::mongo::dispatch::{index_of, timestamp};
+use crate::mongo::failure::{Cause, fail, recast, unsupported};
+use crate::mongo::fields::Fields;
+use crate::mongo::request::{Reply, Request};
+use crate::query::Budget;
+use crate::query::aggregate::Pipeline;
+use crate::service::{changes, documents};
+use crate::state::{Change, Changed};
+
+const OPTIONS: [&str; 5] =
+    ["fullDocument", "fullDocumentBeforeChange", "resumeAfter", "startAfter", "startAtOperationTime"];
+/// The stages that treat each event by itself.
+const STAGES: [&str; 7] = ["$match", "$project", "$addFields", "$set", "$unset", "$replaceRoot", "$replaceWith"];
+/// How long `getMore` waits for an event by default, and at most.
+const WAIT: Duration = Duration::from_secs(1);
+const MAX_WAIT: Duration = Duration::from_secs(30);
+const BATCH_BYTES: usize = 1 << 20;
+
+/// A position in a stream.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Token {
+    position: Position,
+    phase: Phase,
+}
+
+/// A drop or a rename is followed by `invalidate` at the same position.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Open = 0,
+    Ending = 1,
+    Invalidated = 2,
+}
+
+impl Token {
+    fn to_json(self) -> String {
+        format!(r#"{{"_data":"{:016X}{:08X}{:02X}"}}"#, self.position.rev, self.position.n, self.phase as u8)
+    }
+
+    fn parse(fields: &Fields<'_>) -> Result<Token> {
+        let text = fields.text("_data")?.unwrap_or_default();
+        let part = |range| u64::from_str_radix(text.get(range)?, 16).ok();
+        let token = || {
+            let phase = *[Phase::Open, Phase::Ending, Phase::Invalidated].get(part(24..26)? as usize)?;
+            Some(Token { position: Position { rev: part(0..16)?, n: part(16..24)? as u32 }, phase })
+        };
+        token()
+            .filter(|_| text.len() == 26)
+            .ok_or_else(|| fail(Cause::INVALID_RESUME_TOKEN, "this resume token was not issued by JettraDB"))
+    }
+}
+
+/// The document that an update event includes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FullDocument {
+    None,
+    /// The current version.
+    Lookup,
+    /// The version that the update wrote, if it is still kept.
+    WhenAvailable,
+    Required,
+}
+
+/// An open change stream.
+pub struct ChangeStream {
+    db: DatabaseName,
+    col: Option<CollectionName>,
+    pipeline: Pipeline,
+    full_document: FullDocument,
+    /// The last event that was returned or skipped.
+    token: Token,
+}
+
+pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u8], size: usize) -> Result<Reply> {
+    options.check_known("$changeStream", |name| OPTIONS.contains(&name))?;
+    if request.context.transaction.is_some() {
+        return Err(fail(Cause::NOT_IN_TRANSACTION, "a change stream cannot be opened in a transaction"));
+    }
+    if options.text("fullDocumentBeforeChange")?.is_some_and(|mode| mode != "off") {
+        return Err(unsupported("fullDocumentBeforeChange"));
+    }
+    if let Some((name, _)) =
+        value::elements(later_stages).flat_map(value::members).find(|(name, _)| !STAGES.contains(&&**name))
+    {
+        return Err(Error::bad_request(format!("{name} is not permitted in a $changeStream pipeline")));
+    }
+    let db = request.database()?;
+    let now = changes::now(request.service, &request.context, &db).await?;
+    if request.model(&db).await.is_json() {
+        return Err(unsupported("a change stream on a json database, which GET /api/watch serves,"));
+    }
+    let mut stream = ChangeStream {
+        col: request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?,
+        db,
+        pipeline: ValueModel::Bson.scope(|| Pipeline::parse(later_stages))?,
+        full_document: match options.text("fullDocument")?.unwrap_or("default") {
+            "default" => FullDocument::None,
+            "updateLookup" => FullDocument::Lookup,
+            "whenAvailable" => FullDocument::WhenAvailable,
+            "required" => FullDocument::Required,
+            _ => {
+                return Err(Error::bad_request("fullDocument must be default, updateLookup, whenAvailable or required"));
+            }
+        },
+        token: start(request, options, now)?,
+    };
+    let (rows, name) = (stream.next_events(request, size, Instant::now()).await?, stream.name());
+    let token = stream.token;
+    let id = (token.phase != Phase::Invalidated)
+        .then(|| request.server.streams.insert(&request.context.principal, stream))
+        .transpose()?;
+    reply(&name, id, ("firstBatch", &rows), token)
+}
+
+fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Result<Token> {
+    let open = |position| Token { position, phase: Phase::Open };
+    let token = match (options.get("resumeAfter"), options.get("startAfter"), options.get("startAtOperationTime")) {
+        (None, None, None) => open(now),
+        (Some(_), None, None) => Token::parse(&options.nested("resumeAfter")?)?,
+        (None, Some(_), None) => Token::parse(&options.nested("startAfter")?)
+            .map(|token| if token.phase == Phase::Invalidated { open(token.position) } else { token })?,
+        (None, None, Some(time)) => open(Position::after(
+            request.service.cluster.state()?.rev_of(index_of(time)?.min(u64::MAX / 2)).saturating_sub(1),
+        )),
+        _ => {
+            return Err(fail(
+                Cause::INVALID_OPTIONS,
+                "give only one of resumeAfter, startAfter and startAtOperationTime",
+            ));
+        }
+    };
+    match token.phase {
+        Phase::Invalidated => {
+            Err(fail(Cause::INVALID_RESUME_TOKEN, "a stream cannot resume after invalidate: use startAfter"))
+        }
+        // A wall-clock time would be far ahead of the log, and the stream would stay empty.
+        _ if token.position.rev > now.rev.saturating_add(u32::MAX.into()) => Err(Error::bad_request(
+            "the start lies in the future: use a resume token or an operationTime of this cluster",
+        )),
+        _ => Ok(token),
+    }
+}
+
+pub async fn more(request: &Request<'_>, (id, stream): (i64, &Mutex<ChangeStream>), size: usize) -> Result<Reply> {
+    let mut stream = stream.try_lock().map_err(|_| Error::busy(format!("cursor {id} is in use by another request")))?;
+    let wait = request.fields.count("maxTimeMS")?.map_or(WAIT, |ms| Duration::from_millis(ms as u64).min(MAX_WAIT));
+    let rows = stream.next_events(request, size, Instant::now() + wait).await;
+    let stays_open = rows.is_ok() && stream.token.phase != Phase::Invalidated;
+    if !stays_open {
+        request.server.streams.remove(&request.context.principal, id);
+    }
+    reply(&stream.name(), stays_open.then_some(id), ("nextBatch", &rows?), stream.token)
+}
+
+fn reply(name: &str, id: Option<i64>, batch: (&str, &[Bytes]), token: Token) -> Result<Reply> {
+    Reply::cursor(
+        name,
+        id,
+        batch,
+        ValueModel::Bson,
+        format!(r#"{{"postBatchResumeToken":{}}}"#, token.to_json()).as_bytes(),
+    )
+}
+
+fn history_lost() -> Error {
+    fail(
+        Cause::HISTORY_LOST,
+        "the document of this event is no longer kept: read the collection again, or raise the setting maxVersions",
+    )
+}
+
+impl ChangeStream {
+    fn name(&self) -> String {
+        format!("{}.{}", self.db, self.col.as_ref().map_or("$cmd.aggregate", CollectionName::as_str))
+    }
+
+    /// Up to `size` events. Waits for the first one until `until`.
+    async fn next_events(&mut self, request: &Request<'_>, size: usize, until: Instant) -> Result<Vec<Bytes>> {
+        // A node without a leader would never see another change. The error makes the driver resume elsewhere.
+        if !request.server.has_leader() {
+            return Err(Error::no_leader("this node has no leader: resume the stream on another node"));
+        }
+        let (mut rows, mut bytes, mut pending) = (Vec::new(), 0, VecDeque::new());
+        let mut through = None;
+        while rows.len() < size && bytes < BATCH_BYTES && self.token.phase != Phase::Invalidated {
+            let fields = if self.token.phase == Phase::Ending {
+                self.token.phase = Phase::Invalidated;
+                vec![("operationType", br#""invalidate""#.to_vec())]
+            } else if let Some(changed) = pending.pop_front() {
+                self.describe(request, &changed).await?
+            } else {
+                self.token.position = through.unwrap_or(self.token.position);
+                if through.is_some() && (!rows.is_empty() || Instant::now() >= until) {
+                    break;
+                }
+                let polled = changes::poll(
+                    request.service,
+                    &request.context,
+                    (&self.db, self.col.as_ref()),
+                    self.token.position,
+                    until,
+                )
+                .await;
+                let (changes, position) = polled.map_err(|error| {
+                    if error.code() == ErrorCode::Compacted { recast(&error, Cause::HISTORY_LOST) } else { error }
+                })?;
+                (pending, through) = (changes.into(), Some(position));
+                continue;
+            };
+            for row in self.event(request, fields)? {
+                bytes += row.len();
+                rows.push(row);
+            }
+        }
+        Ok(rows)
+    }
+
+    /// The event at the current token, unless it has no fields or the pipeline drops it.
+    fn event(&self, request: &Request<'_>, fields: Vec<(&str, Vec<u8>)>) -> Result<Vec<Bytes>> {
+        if fields.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (mut out, token, _model) = (Vec::new(), self.token.to_json(), ValueModel::Bson.enter());
+        let mut object = ObjectWriter::new(&mut out);
+        object.key("_id").extend(token.bytes());
+        timestamp(request.service.cluster.state()?.index_of(self.token.position.rev)).write(object.key("clusterTime"));
+        fields.into_iter().for_each(|(name, json)| object.key(name).extend(json));
+        object.end();
+        let rows = self
+            .pipeline
+            .run_on_rows(&[out.into()], &Budget::until(Instant::now() + request.service.config.request_timeout))?;
+        if rows.iter().any(|row| value::member(row, "_id") != Some(token.as_bytes())) {
+            return Err(fail(
+                Cause::STREAM_FATAL,
+                "the pipeline changed the _id of an event, which is needed to resume",
+            ));
+        }
+        Ok(rows)
+    }
+
+    /// Advances to a change, and returns the fields of its event; none if clients do not see it.
+    async fn describe(&mut self, request: &Request<'_>, changed: &Changed) -> Result<Vec<(&'static str, Vec<u8>)>> {
+        self.token.position = changed.position;
+        let namespace = |db: &str, col: &str| json!({ "db": db, "coll": col }).to_string().into_bytes();
+        let event = |operation: &str, namespace: Vec<u8>| {
+            let mut name = Vec::new();
+            push_string(&mut name, operation);
+            vec![("operationType", name), ("ns", namespace)]
+        };
+        let own = namespace(&changed.db, &changed.col);
+        let (fields, ends_stream) = match &changed.change {
+            // The standard collections go only with their database.
+            Change::Dropped | Change::Renamed { .. } if changed.col == STANDARD_COLLECTIONS[0] => {
+                (event("dropDatabase", json!({ "db": changed.db }).to_string().into_bytes()), true)
+            }
+            _ if changed.col.starts_with('_') => return Ok(Vec::new()),
+            Change::Dropped => (event("drop", own), self.col.is_some()),
+            Change::Renamed { db, col } => {
+                ([event("rename", own), vec![("to", namespace(db, col))]].concat(), self.col.is_some())
+            }
+            Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => {
+                let detail =
+                    changed.detail.as_deref().ok_or_else(|| unsupported("a change stream on a json database"))?;
+                let part = |name| value::member(detail, name).unwrap_or(b"null");
+                let operation = value::text(part("op"));
+                let mut fields = event(&operation, own);
+                fields.push(("wallTime", Typed::Date(value::integer(part("time")).unwrap_or(0)).to_json()));
+                fields.push(("documentKey", [br#"{"_id":"#, part("_id"), b"}"].concat()));
+                fields.extend(value::member(detail, "update").map(|update| ("updateDescription", update.to_vec())));
+                fields.extend(
+                    self.document(request, changed, (id, &operation))
+                        .await?
+                        .map(|document| ("fullDocument", document.to_vec())),
+                );
+                (fields, false)
+            }
+        };
+        self.token.phase = if ends_stream { Phase::Ending } else { Phase::Open };
+        Ok(fields)
+    }
+
+    async fn document(
+        &self,
+        request: &Request<'_>,
+        changed: &Changed,
+        (id, operation): (&str, &str),
+    ) -> Result<Option<Bytes>> {
+        let or_null = |document: Option<Bytes>| Some(document.unwrap_or(Bytes::from_static(b"null")));
+        match (operation, self.full_document) {
+            ("delete", _) | ("update", FullDocument::None) => Ok(None),
+            ("update", FullDocument::WhenAvailable) => Ok(or_null(changed.doc.clone())),
+            ("update", FullDocument::Lookup) => {
+                // This node has applied the change, so its own state is recent enough.
+                let mut context = request.context.clone();
+                context.read_options =
+                    Ok(crate::service::ReadOptions { level: crate::service::ReadLevel::Local, ..Default::default() });
+                let namespace = (self.db.clone(), CollectionName::parse(&changed.col)?);
+                let found = documents::get(request.service, &context, namespace, DocumentId::parse(id)?).await?;
+                Ok(or_null(found.document.map(|found| found.body)))
+            }
+            _ => changed.doc.clone().map(Some).ok_or_else(history_lost),
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Indexes.
+
+use std::time::Instant;
+
+use bson::RawBsonRef;
+use serde_json::{Value, json};
+
+use super::catalog::find_collection;
+use crate::dialect::Index;
+use crate::document::compose::ObjectWriter;
+use crate::document::json::push_string;
+use crate::document::{Filter, IndexDefinition, Sort, ValueModel, value};
+use crate::error::{Error, Result};
+use crate::mongo::decode::Target;
+use crate::mongo::failure::{Cause, fail};
+use crate::mongo::fields::{Fields, missing};
+use crate::mongo::request::{Reply, Request};
+use crate::service::indexes::{self, CreationStatus};
+use crate::service::{Context, Namespace, access};
+use crate::state::IndexBy;
+use crate::{feature, limits};
+
+const PRIMARY: &str = "_id_";
+/// Every build runs in the background, and `v` and `ns` come from dumps.
+const OPTIONS: [&str; 9] =
+    ["key", "name", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "background", "v", "ns"];
+
+/// The description of the index that every collection has.
+pub fn primary() -> Value {
+    json!({ "v": 2, "key": { "_id": 1 }, "name": PRIMARY })
+}
+
+fn keys(fields: &Fields<'_>, name: &str) -> Result<Sort> {
+    let json = fields.object(name, Target::Bson)?;
+    let _model = ValueModel::Bson.enter();
+    match value::members(&json).find(|(_, direction)| value::kind(direction) == value::Kind::String) {
+        Some((_, kind)) => Err(fail(
+            Cause::CANNOT_CREATE_INDEX,
+            format!("a {} index is not supported by JettraDB", crate::document::place::quoted(kind)),
+        )),
+        None => Sort::of_json(&json).map_err(|error| fail(Cause::CANNOT_CREATE_INDEX, error.message())),
+    }
+}
+
+/// `None` stands for the index on `_id`.
+fn definition(fields: &Fields<'_>, model: ValueModel) -> Result<Option<IndexDefinition>> {
+    fields.check_known("an index", |name| OPTIONS.contains(&name))?;
+    let keys = keys(fields, "key")?;
+    if keys.0.len() == 1 && keys.is_by_id() {
+        return Ok(None);
+    }
+    let (filter, _model) = (fields.json("partialFilterExpression", Target::query(model))?, model.enter());
+    let index = Index {
+        keys,
+        name: Some(fields.text("name")?.ok_or_else(|| missing("name"))?.to_owned()),
+        is_unique: fields.is_set("unique")?,
+        is_sparse: fields.is_set("sparse")?,
+        filter: filter.map(|json| Filter::parse_replicated(&json, feature::LEVEL)).transpose()?,
+        expire_after_seconds: fields.count("expireAfterSeconds")?.map(|seconds| seconds as u64),
+    };
+    index.definition()?.map(|definition| definition.settled()).transpose()
+}
+
+/// The indexes that exist or are being built.
+async fn existing(request: &Request<'_>, context: &Context, namespace: &Namespace) -> Result<Vec<IndexDefinition>> {
+    let list = indexes::list(request.service, context, namespace).await?;
+    Ok(list
+        .indexes
+        .iter()
+        .filter(|(index, _)| index.is_kept())
+        .map(|(index, _)| IndexDefinition::clone(&index.definition))
+        .collect())
+}
+
+pub async fn create(request: &Request<'_>) -> Result<Reply> {
+    let namespace = request.namespace()?;
+    access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
+    let (specifications, model) = (request.documents("indexes")?, request.ensure_database(&namespace.0).await?);
+    let wanted =
+        specifications.into_iter().map(|index| definition(&Fields::of(index)?, model)).collect::<Result<Vec<_>>>()?;
+    let before = existing(request, &request.context, &namespace).await?;
+    let mut context = request.context.clone();
+    if !context.has_timeout {
+        context.call.deadline = Instant::now() + limits::TIMEOUT;
+    }
+    for definition in wanted.into_iter().flatten() {
+        let renamed = |other: &&IndexDefinition| {
+            other.name != definition.name
+                && IndexDefinition { name: definition.name.clone(), ..(*other).clone() } == definition
+        };
+        if let Some(other) = before.iter().find(renamed) {
+            return Err(fail(
+                Cause::INDEX_OPTIONS_CONFLICT,
+                format!("the index already exists with a different name: {}", other.name),
+            ));
+        }
+        // Drivers expect the index to be ready when the command returns. Asking again waits for the same build.
+        while indexes::create(request.service, &context, namespace.clone(), Some(definition.clone()), false)
+            .await?
+            .status
+            == CreationStatus::Building
+        {
+            if context.call.left().is_zero() {
+                return Err(Error::timeout(format!("the index {} is still being built", definition.name)));
+            }
+        }
+    }
+    let after = existing(request, &context, &namespace).await?;
+    Reply::of(&json!({ "numIndexesBefore": before.len() + 1, "numIndexesAfter": after.len() + 1 }))
+}
+
+pub async fn drop(request: &Request<'_>) -> Result<Reply> {
+    let (namespace, fields) = (request.namespace()?, request.fields);
+    access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
+    find_collection(request, &namespace).await?;
+    let all = existing(request, &request.context, &namespace).await?;
+    let names: Vec<&str> = match fields.get("index").ok_or_else(|| missing("index"))? {
+        RawBsonRef::String("*") => all.iter().map(|index| index.name.as_str()).collect(),
+        RawBsonRef::String(name) => vec![name],
+        RawBsonRef::Array(_) => {
+            fields.array("index", 64)?.into_iter().flatten().map(|name| name.as_str().unwrap_or_default()).collect()
+        }
+        _ => {
+            let keys = keys(fields, "index")?;
+            vec![
+                all.iter()
+                    .find(|index| index.keys == keys.0)
+                    .map_or(if keys.is_by_id() { PRIMARY } else { "" }, |index| &index.name),
+            ]
+        }
+    };
+    match names.iter().find(|name| !all.iter().any(|index| index.name == **name)) {
+        Some(&PRIMARY) => return Err(fail(Cause::INVALID_OPTIONS, "cannot drop _id index")),
+        Some(name) => return Err(fail(Cause::INDEX_NOT_FOUND, format!("index not found with name [{name}]"))),
+        None => {}
+    }
+    let mut reply = Reply::of(&json!({ "nIndexesWas": all.len() + 1 }))?;
+    for name in names {
+        (_, reply.index) =
+            indexes::drop(request.service, &request.context, namespace.clone(), name.to_owned(), IndexBy::Name).await?;
+    }
+    Ok(reply)
+}
+
+pub async fn list(request: &Request<'_>) -> Result<Reply> {
+    let namespace = request.namespace()?;
+    find_collection(request, &namespace).await?;
+    let secondary = existing(request, &request.context, &namespace).await?;
+    let rows: Vec<_> =
+        std::iter::once(primary().to_string().into_bytes()).chain(secondary.iter().map(describe)).collect();
+    Reply::rows(&format!("{}.{}", namespace.0, namespace.1), &rows, request.model(&namespace.0).await)
+}
+
+fn describe(index: &IndexDefinition) -> Vec<u8> {
+    let mut out = Vec::new();
+    let mut object = ObjectWriter::new(&mut out);
+    object.key("v").push(b'2');
+    object.key("key").extend(Sort(index.keys.clone()).to_json());
+    push_string(object.key("name"), &index.name);
+    let options = [
+        ("unique", index.unique.then(|| b"true".to_vec())),
+        ("sparse", index.sparse.then(|| b"true".to_vec())),
+        ("partialFilterExpression", index.filter.as_ref().map(Filter::to_json)),
+        ("expireAfterSeconds", index.expire_after.map(|seconds| seconds.to_string().into_bytes())),
+    ];
+    options
+        .into_iter()
+        .filter_map(|(name, json)| Some((name, json?)))
+        .for_each(|(name, json)| object.key(name).extend(json));
+    object.end();
+    out
+}

@@ -1,0 +1,118 @@
+//! The table of commands. To add one, write its handler and add a row.
+
+mod arguments;
+mod catalog;
+mod change_stream;
+mod handshake;
+mod indexes;
+mod login;
+mod read;
+mod statistics;
+mod transactions;
+mod write;
+
+use futures_util::future::BoxFuture;
+
+pub use self::change_stream::ChangeStream;
+use super::request::{Reply, Request};
+use crate::error::Result;
+
+/// How a command relates to logins and sessions. The service decides what each user may do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// Needs no login, and ignores unknown arguments, which newer drivers add to the handshake.
+    Public,
+    /// Follows the read preference, and may be part of a transaction.
+    Read,
+    /// May be retryable, or part of a transaction. Its first option may be a document sequence.
+    Write,
+    EndTransaction,
+    Other,
+}
+
+/// A row of the table.
+pub struct Command {
+    pub name: &'static str,
+    pub kind: Kind,
+    /// Its arguments, apart from the generic ones. Any other is rejected by name.
+    pub options: &'static [&'static str],
+    #[cfg_attr(not(test), allow(dead_code))]
+    summary: &'static str,
+    pub run: for<'a> fn(&'a Request<'a>) -> BoxFuture<'a, Result<Reply>>,
+}
+
+macro_rules! commands {
+    ($($name:literal, $kind:ident, $handler:path, [$($option:literal),*], $summary:literal;)*) => {
+        static COMMANDS: &[Command] = &[$(Command {
+            name: $name,
+            kind: Kind::$kind,
+            options: &[$($option),*],
+            summary: $summary,
+            run: |request| Box::pin($handler(request)),
+        }),*];
+    };
+}
+
+commands! {
+    "find", Read, read::find,
+        ["filter", "sort", "projection", "skip", "limit", "batchSize", "singleBatch", "hint", "let", "allowDiskUse",
+         "allowPartialResults", "noCursorTimeout", "oplogReplay"],
+        "A cursor reads one snapshot. It closes after 10 idle minutes, even with `noCursorTimeout`";
+    "insert", Write, write::insert, ["documents", "ordered", "bypassDocumentValidation"], "";
+    "update", Write, write::update, ["updates", "ordered", "let", "bypassDocumentValidation"],
+        "A statement takes `q`, `u`, `upsert`, `multi`, `arrayFilters`, `sort` and `hint`";
+    "delete", Write, write::delete, ["deletes", "ordered", "let"], "A statement takes `q`, `limit` and `hint`";
+    "findAndModify", Write, write::find_and_modify,
+        ["query", "sort", "update", "remove", "new", "fields", "upsert", "arrayFilters", "hint", "let",
+         "bypassDocumentValidation"], "";
+    "getMore", Read, read::get_more, ["collection", "batchSize"], "";
+    "killCursors", Read, read::kill_cursors, ["cursors"], "";
+    "aggregate", Read, read::aggregate, ["pipeline", "cursor", "hint", "let", "allowDiskUse", "bypassDocumentValidation"],
+        "The first stage may also be `$changeStream` or `$collStats`";
+    "count", Read, read::count, ["query", "skip", "limit", "hint", "fields"], "";
+    "distinct", Read, read::distinct, ["key", "query", "hint"], "";
+    "explain", Other, read::explain, ["verbosity"], "For `find` and `count`. The plan has JettraDB's format";
+    "commitTransaction", EndTransaction, transactions::commit, ["recoveryToken"], "Works on any node";
+    "abortTransaction", EndTransaction, transactions::abort, ["recoveryToken"], "Works on any node";
+    "endSessions", Public, transactions::end_sessions, [], "Aborts the open transactions of the sessions";
+    "create", Other, catalog::create, ["idIndex", "autoIndexId"], "";
+    "drop", Other, catalog::drop_collection, [], "";
+    "renameCollection", Other, catalog::rename, ["to", "dropTarget"], "Within one database, to a name that is free";
+    "dropDatabase", Other, catalog::drop_database, [], "";
+    "listCollections", Other, catalog::list_collections, ["filter", "nameOnly", "authorizedCollections", "cursor"], "";
+    "listDatabases", Other, catalog::list_databases, ["filter", "nameOnly", "authorizedDatabases"], "";
+    "createIndexes", Other, indexes::create, ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
+        "Ascending and descending keys, with `unique`, `sparse`, `partialFilterExpression` and `expireAfterSeconds`";
+    "dropIndexes", Other, indexes::drop, ["index"], "";
+    "listIndexes", Other, indexes::list, ["cursor"], "";
+    "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
+    "collStats", Other, statistics::collection, ["scale"], "";
+    "hello", Public, handshake::hello, [], "Fails while the node has no leader, so that drivers use another node";
+    "isMaster", Public, handshake::hello, [], "";
+    "ping", Public, handshake::ping, [], "";
+    "buildInfo", Public, handshake::build_info, [], "Reports MongoDB 7.0, and JettraDB's version as `jettradb`";
+    "saslStart", Public, login::start, [], "SCRAM-SHA-256";
+    "saslContinue", Public, login::proceed, [], "";
+    "logout", Public, login::logout, [], "";
+    "connectionStatus", Public, login::status, [], "";
+    "serverStatus", Other, handshake::server_status, [], "Only the name, version and uptime";
+    "hostInfo", Other, handshake::host_info, [], "Only the name, architecture and cores";
+    "getParameter", Other, handshake::get_parameter, ["featureCompatibilityVersion"], "";
+    "getLog", Other, handshake::get_log, [], "Only `startupWarnings`, of which there are none";
+}
+
+/// The command of this name, in any letter case.
+pub fn find(name: &str) -> Option<&'static Command> {
+    COMMANDS.iter().find(|command| command.name.eq_ignore_ascii_case(name))
+}
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub fn reference() -> Vec<[String; 3]> {
+    let options =
+        |command: &Command| command.options.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(" ");
+    COMMANDS
+        .iter()
+        .map(|command| [format!("`{}`", command.name), options(command), command.summary.to_owned()])
+        .collect()
+}

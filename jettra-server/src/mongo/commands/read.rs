@@ -1,0 +1,247 @@
+//! Queries and their cursors.
+
+use bson::RawBsonRef;
+use bytes::{Bytes, BytesMut};
+use futures_util::StreamExt;
+
+use super::arguments::{Parser, check_hint};
+use super::{change_stream, statistics};
+use crate::dialect::{Find, Statement};
+use crate::document::extended::Typed;
+use crate::document::path::Path;
+use crate::document::projection::QueryProjection;
+use crate::document::value::{self, Kind};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::mongo::decode::Target;
+use crate::mongo::failure::{Cause, fail, unsupported};
+use crate::mongo::fields::{self, Fields, missing};
+use crate::mongo::request::{self, Reply, Request};
+use crate::query::aggregate::Pipeline;
+use crate::service::Namespace;
+use crate::service::cursors::{self, Query, Rows};
+use crate::service::query::JsonArray;
+use crate::service::statements::{self, StatementResult};
+use crate::service::stream::{Chunk, Output};
+
+/// MongoDB's default.
+pub const FIRST_BATCH: usize = 101;
+
+pub async fn find(request: &Request<'_>) -> Result<Reply> {
+    let (namespace, fields) = (request.namespace()?, request.fields);
+    let parser = Parser::new(request.model(&namespace.0).await, fields)?;
+    check_hint(request, &namespace, fields).await?;
+    let projection = fields.object("projection", Target::query(parser.model))?;
+    let rows = match parser.model.scope(|| computes_values(&projection)) {
+        true => Rows::Aggregate(find_as_pipeline(&parser, fields, &projection)?),
+        false => Rows::Find(parse_find(&parser, namespace.1.clone(), fields, ("filter", &projection))?),
+    };
+    let (is_single_batch, limit) = (fields.is_set("singleBatch")?, fields.count("limit")?.filter(|limit| *limit > 0));
+    let size = fields.count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
+    open(request, Query { namespace, model: parser.model, rows }, size, is_single_batch).await
+}
+
+fn parse_find(
+    parser: &Parser,
+    collection: CollectionName,
+    fields: &Fields<'_>,
+    (filter, projection): (&str, &[u8]),
+) -> Result<Box<Find>> {
+    Ok(Box::new(Find {
+        collection,
+        filter: parser.filter(fields, filter)?,
+        fields: parser.model.scope(|| QueryProjection::of_json(projection))?,
+        hint: None,
+        sort: parser.sort(fields)?,
+        skip: fields.count("skip")?.unwrap_or(0),
+        limit: fields.count("limit")?.filter(|limit| *limit > 0),
+        is_one: false,
+        is_explained: false,
+    }))
+}
+
+/// Whether a projection has expressions or nested objects, which only a pipeline evaluates.
+fn computes_values(projection: &[u8]) -> bool {
+    value::members(projection).any(|(_, choice)| match value::kind(choice) {
+        Kind::Number | Kind::False | Kind::True => false,
+        _ => value::member(choice, "$slice").or(value::member(choice, "$elemMatch")).is_none(),
+    })
+}
+
+fn find_as_pipeline(parser: &Parser, fields: &Fields<'_>, projection: &[u8]) -> Result<Pipeline> {
+    let count = |name| {
+        Ok::<_, Error>(fields.count(name)?.filter(|count| *count > 0).map(|count| count.to_string().into_bytes()))
+    };
+    let stages = [
+        ("$match", Some(fields.object("filter", Target::query(parser.model))?)),
+        ("$sort", Some(parser.sort_json(fields)?).filter(|sort| sort != b"{}")),
+        ("$skip", count("skip")?),
+        ("$limit", count("limit")?),
+        ("$project", Some(projection.to_vec())),
+    ];
+    let stages: Vec<_> = stages
+        .into_iter()
+        .filter_map(|(name, json)| Some([format!("{{\"{name}\":").as_bytes(), &json?, b"}"].concat()))
+        .collect();
+    let json = parser.bound([b"[", &stages.join(&b',')[..], b"]"].concat())?;
+    parser.model.scope(|| Pipeline::parse(&json))
+}
+
+async fn open(request: &Request<'_>, query: Query, size: usize, is_single_batch: bool) -> Result<Reply> {
+    let name = format!("{}.{}", query.namespace.0, query.namespace.1);
+    let batch = cursors::open(request.service, &request.context, query, size, is_single_batch).await?;
+    Reply::cursor(&name, batch.cursor, ("firstBatch", &batch.rows), batch.model, b"{}")
+}
+
+pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
+    let (db, fields) = (request.database()?, request.fields);
+    let size = fields.nested("cursor")?.count("batchSize")?.unwrap_or(FIRST_BATCH);
+    let stages = fields.array("pipeline", 1_000)?.ok_or_else(|| missing("pipeline"))?;
+    let parser = Parser::new(request.model(&db).await, fields)?;
+    let json = parser.bound(fields.json("pipeline", Target::query(parser.model))?.unwrap_or_default())?;
+    let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
+    let later_stages = || {
+        let stages: Vec<_> = value::elements(&json).skip(1).collect();
+        [b"[", &stages.join(&b',')[..], b"]"].concat()
+    };
+    match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
+        Some((name @ "$changeStream", stage)) => {
+            return change_stream::open(request, &stage.nested(name)?, &later_stages(), size).await;
+        }
+        Some(("$collStats", _)) => return statistics::stage(request, &later_stages()).await,
+        _ if fields.first().is_some_and(|(_, target)| target.as_str().is_none()) => {
+            return Err(unsupported("aggregate without a collection, other than for $changeStream,"));
+        }
+        _ => {}
+    }
+    let namespace = request.namespace()?;
+    check_hint(request, &namespace, fields).await?;
+    let rows = Rows::Aggregate(parser.model.scope(|| Pipeline::parse(&json))?);
+    open(request, Query { namespace, model: parser.model, rows }, size, false).await
+}
+
+pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
+    let id = request
+        .fields
+        .first()
+        .and_then(|(_, id)| id.as_i64())
+        .ok_or_else(|| fail(Cause::TYPE_MISMATCH, "getMore must be an int64"))?;
+    let size = request.fields.count("batchSize")?.filter(|size| *size > 0).unwrap_or(usize::MAX);
+    if let Some(stream) = request.server.streams.get(&request.context.principal, id) {
+        return change_stream::more(request, (id, &stream), size).await;
+    }
+    let name =
+        format!("{}.{}", request.database()?, request.fields.text("collection")?.ok_or_else(|| missing("collection"))?);
+    let batch = cursors::more(request.service, &request.context, id, size).await?;
+    Reply::cursor(&name, batch.cursor, ("nextBatch", &batch.rows), batch.model, b"{}")
+}
+
+pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
+    let ids = request.fields.array("cursors", limits::CURSORS)?.ok_or_else(|| missing("cursors"))?;
+    let ids = ids
+        .into_iter()
+        .map(fields::integer)
+        .collect::<Option<Vec<_>>>()
+        .ok_or_else(|| fail(Cause::TYPE_MISMATCH, "cursors must contain only integers"))?;
+    let close = |id: &i64| {
+        cursors::close(request.service, &request.context, *id)
+            || request.server.streams.remove(&request.context.principal, *id)
+    };
+    let (killed, unknown): (Vec<_>, Vec<_>) = ids.into_iter().partition(close);
+    let mut reply = Reply::empty();
+    for (name, ids) in
+        [("cursorsKilled", killed), ("cursorsNotFound", unknown), ("cursorsAlive", vec![]), ("cursorsUnknown", vec![])]
+    {
+        reply.body.array(name);
+        ids.into_iter().enumerate().for_each(|(n, id)| reply.body.scalar(n, Typed::Long(id)));
+        reply.body.end();
+    }
+    Ok(reply)
+}
+
+/// The namespace of `count` or `distinct`, and a parser for it.
+async fn prepare(request: &Request<'_>) -> Result<(Namespace, Parser)> {
+    let namespace = request.namespace()?;
+    check_hint(request, &namespace, request.fields).await?;
+    let parser = Parser::new(request.model(&namespace.0).await, request.fields)?;
+    Ok((namespace, parser))
+}
+
+pub async fn count(request: &Request<'_>) -> Result<Reply> {
+    let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
+    let (skip, limit) = (fields.count("skip")?.unwrap_or(0), fields.integer("limit")?.filter(|limit| *limit != 0));
+    let statement = Statement::Count { collection, filter: parser.filter(fields, "query")?, hint: None };
+    let StatementResult::Count(counted) = run(request, (db, parser.model), statement).await? else {
+        return Err(unexpected());
+    };
+    let mut reply = Reply::empty();
+    reply.body.count("n", counted.value.saturating_sub(skip as u64).min(limit.map_or(u64::MAX, i64::unsigned_abs)));
+    Ok(reply)
+}
+
+pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
+    let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
+    let key = fields.text("key")?.ok_or_else(|| missing("key"))?;
+    let statement = Statement::Distinct {
+        collection,
+        path: parser.model.scope(|| Path::parse(key))?,
+        filter: parser.filter(fields, "query")?,
+    };
+    let values = collect(request, run(request, (db, parser.model), statement).await?).await?;
+    let mut reply = Reply::empty();
+    reply.body.json("values", &values, parser.model)?;
+    Ok(reply)
+}
+
+pub async fn explain(request: &Request<'_>) -> Result<Reply> {
+    let explained = request.fields.first().and_then(|(_, command)| RawBsonRef::as_document(command));
+    let (db, fields) = (
+        request.database()?,
+        Fields::of(explained.ok_or_else(|| fail(Cause::TYPE_MISMATCH, "explain takes a command"))?)?,
+    );
+    let filter = match fields.first() {
+        Some(("find", _)) => "filter",
+        Some(("count", _)) => "query",
+        _ => return Err(unsupported("explain for a command other than find and count")),
+    };
+    let (collection, parser) = (request::collection(&fields)?, Parser::new(request.model(&db).await, &fields)?);
+    let mut reply = Reply::empty();
+    reply.body.document("queryPlanner");
+    reply.body.string("namespace", &format!("{db}.{collection}"));
+    let mut find = parse_find(&parser, collection, &fields, (filter, b"{}"))?;
+    find.is_explained = true;
+    let plan = collect(request, run(request, (db, parser.model), Statement::Find(find)).await?).await?;
+    reply.body.json("winningPlan", &plan, parser.model)?;
+    reply.body.end();
+    Ok(reply)
+}
+
+async fn run(
+    request: &Request<'_>,
+    db: (DatabaseName, ValueModel),
+    statement: Statement,
+) -> Result<StatementResult<Output>> {
+    Box::pin(statements::run(request.service, &request.context, db, statement, JsonArray::default())).await
+}
+
+fn unexpected() -> Error {
+    Error::internal("a statement returned a result of the wrong kind")
+}
+
+/// The JSON of a result that must fit into one reply.
+async fn collect(request: &Request<'_>, result: StatementResult<Output>) -> Result<Bytes> {
+    let (StatementResult::Rows(output) | StatementResult::Value(output)) = result else { return Err(unexpected()) };
+    let (mut chunks, mut json) = match output.value {
+        Output::Complete(json) => return Ok(json),
+        Output::Stream(chunks) => (chunks, BytesMut::new()),
+    };
+    while json.len() <= request.server.max_document_bytes() {
+        match chunks.next().await {
+            Some(Chunk::Bytes(bytes)) => json.extend_from_slice(&bytes),
+            Some(Chunk::End) => return Ok(json.freeze()),
+            Some(Chunk::Aborted(_)) | None => return Err(Error::internal("the query was aborted")),
+        }
+    }
+    Err(Error::too_large("the result does not fit into one reply: use aggregate, which returns a cursor"))
+}

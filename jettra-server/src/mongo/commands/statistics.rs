@@ -1,0 +1,74 @@
+//! The sizes of databases and collections.
+
+use serde_json::{Map, Value, json};
+
+use super::catalog::find_collection;
+use crate::document::ValueModel;
+use crate::error::Result;
+use crate::mongo::request::{Reply, Request};
+use crate::query::Budget;
+use crate::query::aggregate::Pipeline;
+use crate::service::catalog::{self, CollectionSize};
+
+fn scale(request: &Request<'_>) -> Result<u64> {
+    Ok(request.fields.count("scale")?.unwrap_or(1).max(1) as u64)
+}
+
+fn index_bytes(collection: &CollectionSize) -> u64 {
+    collection.indexes.iter().map(|(_, bytes)| bytes).sum()
+}
+
+pub async fn database(request: &Request<'_>) -> Result<Reply> {
+    let (db, scale) = (request.database()?, scale(request)?);
+    let collections = catalog::sizes(request.service, &request.context, &db).await?;
+    let sum = |of: fn(&CollectionSize) -> u64| collections.iter().map(of).sum::<u64>();
+    let (documents, bytes, index_bytes) = (sum(|one| one.documents), sum(|one| one.bytes), sum(index_bytes));
+    Reply::of(&json!({
+        "db": db.as_str(),
+        "collections": collections.len(),
+        "views": 0,
+        "objects": documents,
+        "avgObjSize": bytes / documents.max(1),
+        "dataSize": bytes / scale,
+        "storageSize": bytes / scale,
+        "indexes": sum(|one| one.indexes.len() as u64 + 1),
+        "indexSize": index_bytes / scale,
+        "totalSize": (bytes + index_bytes) / scale,
+        "scaleFactor": scale,
+    }))
+}
+
+/// Documents are stored in the order of `_id`, so that index takes no space of its own.
+async fn describe(request: &Request<'_>) -> Result<Value> {
+    let (namespace, scale) = (request.namespace()?, scale(request)?);
+    let collection = find_collection(request, &namespace).await?;
+    let indexes = collection.indexes.iter().map(|(name, bytes)| (name.clone(), json!(bytes / scale)));
+    Ok(json!({
+        "ns": format!("{}.{}", namespace.0, namespace.1),
+        "count": collection.documents,
+        "size": collection.bytes / scale,
+        "avgObjSize": collection.bytes / collection.documents.max(1),
+        "storageSize": collection.bytes / scale,
+        "capped": false,
+        "nindexes": collection.indexes.len() + 1,
+        "indexSizes": std::iter::once(("_id_".to_owned(), json!(0))).chain(indexes).collect::<Map<_, _>>(),
+        "totalIndexSize": index_bytes(&collection) / scale,
+        "totalSize": (collection.bytes + index_bytes(&collection)) / scale,
+        "scaleFactor": scale,
+    }))
+}
+
+pub async fn collection(request: &Request<'_>) -> Result<Reply> {
+    Reply::of(&describe(request).await?)
+}
+
+/// A pipeline that begins with `$collStats`.
+pub async fn stage(request: &Request<'_>, later_stages: &[u8]) -> Result<Reply> {
+    let stats = describe(request).await?;
+    let row = json!({ "ns": stats["ns"], "count": stats["count"], "storageStats": stats });
+    let rows = ValueModel::Bson.scope(|| {
+        Pipeline::parse(later_stages)?
+            .run_on_rows(&[row.to_string().into()], &Budget::until(request.context.call.deadline))
+    })?;
+    Reply::rows(row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
+}

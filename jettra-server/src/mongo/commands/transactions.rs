@@ -1,0 +1,57 @@
+//! The end of transactions and sessions.
+
+use bson::RawBsonRef;
+use jettra_client::wire::ErrorCode;
+
+use crate::error::Result;
+use crate::mongo::failure::{Cause, fail, recast};
+use crate::mongo::request::{Reply, Request};
+use crate::mongo::sessions::session_id;
+use crate::service::{Context, transactions};
+
+/// Drivers end at most this many sessions with one command.
+const MAX_ENDED_SESSIONS: usize = 10_000;
+
+/// The service's id of the command's transaction, which may belong to another node.
+fn transaction(request: &Request<'_>) -> Result<Option<String>> {
+    let session = request.session.filter(|session| session.is_transaction);
+    let session = session.ok_or_else(|| fail(Cause::INVALID_OPTIONS, "this command must run in a transaction"))?;
+    let recovered = request.fields.nested("recoveryToken")?.text("transaction")?.map(str::to_owned);
+    Ok(request.server.transactions.find(&request.context, session).or(recovered))
+}
+
+pub async fn commit(request: &Request<'_>) -> Result<Reply> {
+    // Without a token, another node may have committed it, so this must not be `NoSuchTransaction`.
+    let id = transaction(request)?.ok_or_else(|| {
+        fail(
+            Cause::NO_RECOVERY_TOKEN,
+            "the transaction did not begin on this node, and its outcome cannot be found without a recoveryToken",
+        )
+    })?;
+    let committed = transactions::commit(request.service, &request.context, &id).await?;
+    Ok(Reply { index: request.service.cluster.state()?.index_of(committed.rev), ..Reply::empty() })
+}
+
+pub async fn abort(request: &Request<'_>) -> Result<Reply> {
+    let id = transaction(request)?
+        .ok_or_else(|| fail(Cause::NO_SUCH_TRANSACTION, "the transaction did not begin on this node"))?;
+    match transactions::rollback(request.service, &request.context, &id).await {
+        Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::TRANSACTION_COMMITTED)),
+        done => done.map(|()| Reply::empty()),
+    }
+}
+
+/// A client that has not logged in has no sessions.
+pub async fn end_sessions(request: &Request<'_>) -> Result<Reply> {
+    if let Ok(principal) = request.client.principal(request.service).await {
+        let mut context = Context { principal, ..request.context.clone() };
+        context.call.by = context.principal.by();
+        let name = request.fields.first().map_or("", |(name, _)| name);
+        for lsid in
+            request.fields.array(name, MAX_ENDED_SESSIONS)?.into_iter().flatten().filter_map(RawBsonRef::as_document)
+        {
+            request.server.transactions.end(request.service, &context, session_id(lsid)).await;
+        }
+    }
+    Ok(Reply::empty())
+}

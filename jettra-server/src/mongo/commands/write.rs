@@ -1,0 +1,231 @@
+//! Inserts, updates and deletes.
+
+use bson::{RawBsonRef, RawDocument};
+
+use super::arguments::{Parser, check_hint};
+use crate::dialect::{BulkOperation, Change, Modification};
+use crate::document::extended::id;
+use crate::document::projection::QueryProjection;
+use crate::document::{ValueModel, value};
+use crate::error::{Error, Result};
+use crate::mongo::decode::{self, Target};
+use crate::mongo::encode::Writer;
+use crate::mongo::failure::{Cause, fail, write_error};
+use crate::mongo::fields::{Fields, missing};
+use crate::mongo::request::{Reply, Request};
+use crate::service::bulk_write::{Bulk, BulkResult};
+use crate::service::update_many::{self, UpdateSpec};
+use crate::service::{Namespace, access};
+use crate::state::Image;
+
+/// Later errors of one reply have no message, so that the reply stays small.
+const MAX_ERROR_MESSAGES: usize = 1_000;
+
+/// Checks the user's rights, and returns the namespace with its value model. `may_insert` creates a missing database.
+async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, Parser)> {
+    let (db, col) = request.namespace()?;
+    access::check_write(&request.context.principal, &db, &col)?;
+    let model = if may_insert { request.ensure_database(&db).await? } else { request.model(&db).await };
+    if model.is_json() && request.fields.is_set("bypassDocumentValidation")? {
+        return Err(crate::mongo::failure::unsupported("bypassDocumentValidation in a json database"));
+    }
+    Ok(((db, col), Parser::new(model, request.fields)?))
+}
+
+pub async fn insert(request: &Request<'_>) -> Result<Reply> {
+    let documents = request.documents("documents")?;
+    let (namespace, parser) = target(request, true).await?;
+    let operation = |document| {
+        Ok(BulkOperation::Insert(decode::to_json(RawBsonRef::Document(document), Target::data(parser.model))?.into()))
+    };
+    let (result, mut reply) =
+        run(request, namespace, parser.model, documents.into_iter().map(operation).collect()).await?;
+    reply.body.count("n", result.summary.inserted.len() as u64);
+    Ok(reply)
+}
+
+pub async fn update(request: &Request<'_>) -> Result<Reply> {
+    let statements = statements(request, "updates", &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint"])?;
+    let (namespace, parser) =
+        target(request, statements.iter().any(|statement| statement.is_set("upsert") == Ok(true))).await?;
+    let parse = |statement: &Fields<'_>| {
+        let (change, is_many) =
+            (change(&parser, statement, "u")?.ok_or_else(|| missing("u"))?, statement.is_set("multi")?);
+        if is_many && (matches!(change, Change::Replacement(_)) || statement.get("sort").is_some()) {
+            return Err(fail(Cause::FAILED_TO_PARSE, "multi cannot be combined with a replacement or a sort"));
+        }
+        statement.document("q")?.ok_or_else(|| missing("q"))?;
+        let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
+        Ok(Modification { condition, change: Some(change), is_many, is_upsert: statement.is_set("upsert")?, sort })
+    };
+    let operations = operations(request, &namespace, &statements, parse).await;
+    let (BulkResult { summary, .. }, mut reply) = run(request, namespace, parser.model, operations).await?;
+    let out = &mut reply.body;
+    out.count("n", summary.matched + summary.upserted.len() as u64);
+    out.count("nModified", summary.modified);
+    if !summary.upserted.is_empty() {
+        out.array("upserted");
+        for (n, (index, id)) in summary.upserted.iter().enumerate() {
+            out.document(n);
+            out.count("index", *index as u64);
+            write_id(out, "_id", id, parser.model)?;
+            out.end();
+        }
+        out.end();
+    }
+    Ok(reply)
+}
+
+pub async fn delete(request: &Request<'_>) -> Result<Reply> {
+    let statements = statements(request, "deletes", &["q", "limit", "hint"])?;
+    let (namespace, parser) = target(request, false).await?;
+    let parse = |statement: &Fields<'_>| {
+        let limit = statement
+            .count("limit")?
+            .filter(|limit| *limit <= 1)
+            .ok_or_else(|| fail(Cause::FAILED_TO_PARSE, "limit must be 0 or 1"))?;
+        statement.document("q")?.ok_or_else(|| missing("q"))?;
+        let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
+        Ok(Modification { condition, change: None, is_many: limit == 0, is_upsert: false, sort })
+    };
+    let operations = operations(request, &namespace, &statements, parse).await;
+    let (result, mut reply) = run(request, namespace, parser.model, operations).await?;
+    reply.body.count("n", result.summary.deleted);
+    Ok(reply)
+}
+
+pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
+    let fields = request.fields;
+    let (is_upsert, is_remove, is_new) = (fields.is_set("upsert")?, fields.is_set("remove")?, fields.is_set("new")?);
+    let (namespace, parser) = target(request, is_upsert).await?;
+    check_hint(request, &namespace, fields).await?;
+    let (change, model) = (change(&parser, fields, "update")?, parser.model);
+    if change.is_some() == is_remove || (is_remove && (is_upsert || is_new)) {
+        return Err(fail(
+            Cause::FAILED_TO_PARSE,
+            "findAndModify takes either update, or remove without upsert and new",
+        ));
+    }
+    let modification = Modification {
+        condition: parser.filter(fields, "query")?.into(),
+        change,
+        is_many: false,
+        is_upsert,
+        sort: parser.sort(fields)?,
+    };
+    let projection = fields.object("fields", Target::query(model))?;
+    let returns =
+        (if is_new { Image::After } else { Image::Before }, &model.scope(|| QueryProjection::of_json(&projection))?);
+    let result = update_many::find_and_modify(
+        request.service,
+        &request.context,
+        namespace,
+        UpdateSpec::new(model, modification),
+        returns,
+    )
+    .await?;
+    let mut reply = Reply { index: result.index, ..Reply::empty() };
+    let out = &mut reply.body;
+    out.document("lastErrorObject");
+    out.count("n", result.matched + u64::from(result.upserted.is_some()));
+    if !is_remove {
+        out.json("updatedExisting", (result.matched > 0).to_string().as_bytes(), model)?;
+    }
+    result.upserted.iter().try_for_each(|id| write_id(out, "upserted", id, model))?;
+    out.end();
+    out.json("value", result.document.as_deref().unwrap_or(b"null"), model)?;
+    Ok(reply)
+}
+
+fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Vec<Fields<'a>>> {
+    let parse = |statement: &'a RawDocument| {
+        let fields = Fields::of(statement)?;
+        fields.check_known(name, |field| options.contains(&field))?;
+        Ok(fields)
+    };
+    request.documents(name)?.into_iter().map(parse).collect()
+}
+
+async fn operations(
+    request: &Request<'_>,
+    namespace: &Namespace,
+    statements: &[Fields<'_>],
+    parse: impl Fn(&Fields<'_>) -> Result<Modification>,
+) -> Vec<Result<BulkOperation>> {
+    let mut operations = Vec::with_capacity(statements.len());
+    for statement in statements {
+        let modification = check_hint(request, namespace, statement).await.and_then(|()| parse(statement));
+        operations.push(modification.map(|modification| BulkOperation::Modify(Box::new(modification))));
+    }
+    operations
+}
+
+/// The operators, the pipeline or the replacement in the field `name`.
+fn change(parser: &Parser, fields: &Fields<'_>, name: &str) -> Result<Option<Change>> {
+    let array_filters = fields.json("arrayFilters", Target::query(parser.model))?.filter(|filters| filters != b"[]");
+    let change = match (fields.get(name), array_filters) {
+        (None, _) => return Ok(None),
+        (Some(RawBsonRef::Array(_)), None) => {
+            Change::Pipeline(parser.bound(fields.json(name, Target::query(parser.model))?.unwrap_or_default())?)
+        }
+        (_, array_filters) => {
+            let json = fields.object(name, Target::data(parser.model))?;
+            let (has_operators, dollar_field) = {
+                let mut names = value::members(&json).map(|(name, _)| name.starts_with('$'));
+                (names.next() == Some(true), names.any(|is_dollar| is_dollar))
+            };
+            match (has_operators, array_filters) {
+                (true, Some(array_filters)) => Change::Filtered { operators: json, array_filters },
+                (true, None) => Change::Operators(json),
+                (false, _) if dollar_field => {
+                    return Err(fail(Cause::DOLLAR_FIELD, "a field of a replacement document cannot begin with $"));
+                }
+                (false, None) => Change::Replacement(json),
+                (false, Some(_)) => return Err(Error::bad_request("arrayFilters requires update operators")),
+            }
+        }
+    };
+    Ok(Some(change))
+}
+
+/// Runs the statements of a command, and starts its reply with their errors.
+async fn run(
+    request: &Request<'_>,
+    namespace: Namespace,
+    model: ValueModel,
+    operations: Vec<Result<BulkOperation>>,
+) -> Result<(BulkResult, Reply)> {
+    // The first error aborts a transaction.
+    let is_transaction = request.context.transaction.is_some();
+    let bulk = Bulk {
+        namespace,
+        model,
+        is_ordered: request.fields.flag("ordered")? != Some(false) || is_transaction,
+        may_split: true,
+    };
+    let result = bulk.run(request.service, &request.context, operations).await?;
+    let mut reply =
+        Reply { index: result.summary.index, has_write_errors: !result.errors.is_empty(), ..Reply::empty() };
+    if reply.has_write_errors {
+        let (out, name) = (&mut reply.body, format!("{}.{}", bulk.namespace.0, bulk.namespace.1));
+        out.array("writeErrors");
+        for (n, (index, error)) in result.errors.iter().enumerate() {
+            out.document(n);
+            out.count("index", *index as u64);
+            let brief = (n >= MAX_ERROR_MESSAGES).then(|| fail(Cause::of(error), ""));
+            write_error(out, brief.as_ref().unwrap_or(error), &name);
+            out.end();
+        }
+        out.end();
+    }
+    Ok((result, reply))
+}
+
+/// Writes the id of an upserted document.
+fn write_id(out: &mut Writer, name: &str, text: &str, model: ValueModel) -> Result<()> {
+    if model.is_json() {
+        out.string(name, text);
+        return Ok(());
+    }
+    out.json(name, &model.scope(|| id::parse(text))?, model)
+}

@@ -1,0 +1,189 @@
+//! One connection: its TLS handshake, its login, and its messages, which are answered one after the other.
+
+use std::io;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+
+use super::dispatch;
+use super::failure::{self, Recovery};
+use super::frame::{HEADER_BYTES, Header, Message};
+use super::server::Server;
+use crate::auth::{Basis, FarEnd, Origin, Principal, ScramExchange, ScramLogin};
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::net::acceptor::Accepted;
+use crate::net::connection::{Connection, Wire};
+use crate::service::Service;
+use crate::service::quotas::QuotaPermit;
+use crate::service::response_budget::{self, SMALL_RESPONSE_BYTES};
+
+/// Messages up to this size need neither a login nor a part of the memory budget.
+const SMALL_MESSAGE_BYTES: usize = 16 << 10;
+const READ_BUFFER_BYTES: usize = 4 << 10;
+
+/// The other end of a connection.
+pub struct Client {
+    pub id: i64,
+    pub origin: Origin,
+    pub connection: Arc<Connection>,
+    pub login: Mutex<Login>,
+}
+
+/// How far a client has authenticated.
+#[derive(Default)]
+pub enum Login {
+    #[default]
+    None,
+    Challenged(Box<ScramExchange>),
+    Done(ScramLogin),
+    /// The password has changed. The connection is closed after the current command, so that the driver logs in again.
+    Revoked,
+}
+
+impl Client {
+    /// The user that the client acts for.
+    ///
+    /// # Errors
+    /// `unauthorized` without a login, unless protected mode admits the client.
+    pub async fn principal(&self, service: &Service) -> Result<Principal> {
+        let required = || {
+            Error::unauthorized(
+                "this command requires authentication: add a user name and a password to the connection string",
+            )
+        };
+        let logged_in = match &*self.login.lock() {
+            Login::Done(login) => Some(service.auth.scram_principal(login)),
+            _ => None,
+        };
+        let principal = match logged_in.clone() {
+            Some(Some(principal)) => principal,
+            Some(None) => {
+                *self.login.lock() = Login::Revoked;
+                return Err(Error::unauthorized("the user was deleted or its password has changed: log in again"));
+            }
+            None if service.auth.is_protected_mode() => {
+                let admitted = service.auth.principal(None, &self.origin, Basis::Cluster).await;
+                admitted.map_err(|error| {
+                    if error.code() == jettra_client::wire::ErrorCode::Unauthorized { required() } else { error }
+                })?
+            }
+            None => return Err(required()),
+        };
+        self.connection.admit(&principal, &service.quotas.connections, logged_in.is_some())?;
+        Ok(principal)
+    }
+}
+
+/// Serves a connection until it ends, or until it is idle after `stop`.
+pub async fn serve(
+    server: Arc<Server>,
+    Accepted { stream, peer, local, slot }: Accepted,
+    id: i64,
+    stop: CancellationToken,
+) {
+    let connection = slot.connection().clone();
+    let wire = Wire::new(stream, connection.clone(), server.service.config.send_timeout);
+    let client = Client { id, origin: Origin::direct(FarEnd::new(peer, local)), connection, login: Mutex::default() };
+    let run = async {
+        let Some(tls) = server.service.cluster.tls.server() else {
+            return converse(&server, &client, wire, &stop).await;
+        };
+        match stop.run_until_cancelled(TlsAcceptor::from(tls).accept(wire)).await {
+            Some(encrypted) => Box::pin(converse(&server, &client, encrypted?, &stop)).await,
+            None => Ok(()),
+        }
+    };
+    tokio::select! {
+        biased;
+        ended = run => ended.unwrap_or_else(|error| tracing::debug!(%peer, %error, "MongoDB connection failed")),
+        () = slot.connection().is_cut() => {}
+    }
+}
+
+async fn converse(
+    server: &Server,
+    client: &Client,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    stop: &CancellationToken,
+) -> io::Result<()> {
+    let mut stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
+    let mut head = [0; HEADER_BYTES];
+    while !matches!(*client.login.lock(), Login::Revoked) {
+        match stop.run_until_cancelled(stream.read_exact(&mut head)).await {
+            Some(Err(error)) if error.kind() != io::ErrorKind::UnexpectedEof => return Err(error),
+            Some(Ok(_)) => {}
+            _ => break,
+        }
+        let header = Header::parse(&head).map_err(io::Error::other)?;
+        let _asking = client.connection.asks(None);
+        let memory = match reserve(server, client, header.body_bytes).await {
+            Ok(memory) => memory,
+            Err(error) => return reject(&mut stream, &header, error).await,
+        };
+        let mut body = vec![0; header.body_bytes];
+        timeout(limits::BODY, stream.read_exact(&mut body)).await??;
+        let message = match Message::parse(&header, &body) {
+            Ok(message) => message,
+            Err(error) => return reject(&mut stream, &header, error).await,
+        };
+        let reply = dispatch::execute(server, client, &message).await;
+        if message.wants_reply {
+            let frame = header.reply(&reply);
+            drop((reply, body, memory));
+            // The command has run, so a reply that does not fit is replaced by a closed connection, not by an error.
+            let is_large = frame.len() > SMALL_RESPONSE_BYTES;
+            let _memory = match is_large {
+                true => Some(
+                    server
+                        .service
+                        .response_budget
+                        .acquire(frame.len(), response_budget::MAX_WAIT)
+                        .await
+                        .map_err(io::Error::other)?,
+                ),
+                false => None,
+            };
+            stream.write_all(&frame).await?;
+            stream.flush().await?;
+        }
+    }
+    Ok(())
+}
+
+/// Reserves the memory for a message before it is read.
+async fn reserve(
+    server: &Server,
+    client: &Client,
+    bytes: usize,
+) -> Result<Option<(OwnedSemaphorePermit, QuotaPermit)>> {
+    if bytes <= SMALL_MESSAGE_BYTES {
+        return Ok(None);
+    }
+    let (service, limit) = (&server.service, server.max_message_bytes());
+    if bytes > limit {
+        return Err(Error::too_large(format!("the message has {bytes} bytes, and the limit is {limit}")));
+    }
+    let kib = bytes.div_ceil(1024).min(service.config.max_in_flight_bytes / 1024);
+    let quota =
+        service.quotas.bodies.acquire(&client.principal(service).await?, kib, service.config.request_timeout).await?;
+    let permit =
+        timeout(service.config.request_timeout, service.request_budget.clone().acquire_many_owned(kib as u32)).await;
+    let permit = permit
+        .ok()
+        .and_then(Result::ok)
+        .ok_or_else(|| Error::busy("in-flight requests use all of their memory budget: try again in a moment"))?;
+    Ok(Some((permit, quota)))
+}
+
+/// Answers a message that was not executed, and ends the connection, since the next message cannot be found.
+async fn reject(stream: &mut (impl AsyncWrite + Unpin), header: &Header, error: Error) -> io::Result<()> {
+    stream.write_all(&header.reply(&failure::reply(&error, "", Recovery::None).finish())).await?;
+    stream.shutdown().await?;
+    Err(io::Error::other(error))
+}

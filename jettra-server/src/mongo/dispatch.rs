@@ -1,0 +1,201 @@
+//! Runs a command: finds its handler, builds the service's context from the generic arguments, and completes the reply.
+
+use std::time::{Duration, Instant};
+
+use bson::RawBsonRef;
+
+use super::commands::{self, Command, Kind};
+use super::connection::Client;
+use super::failure::{self, Cause, Recovery, fail, recast, unsupported};
+use super::fields::Fields;
+use super::frame::Message;
+use super::request::{Reply, Request};
+use super::server::Server;
+use super::sessions::Session;
+use crate::auth::Principal;
+use crate::cluster::Call;
+use crate::document::extended::Typed;
+use crate::document::place::cut;
+use crate::error::Result;
+use crate::limits;
+use crate::service::{Context, ReadLevel, ReadOptions, transactions};
+
+/// The arguments that every command accepts. Every write is on a majority's disks, whatever its `writeConcern`.
+const GENERIC: [&str; 14] = [
+    "$db",
+    "lsid",
+    "txnNumber",
+    "$clusterTime",
+    "$readPreference",
+    "autocommit",
+    "startTransaction",
+    "readConcern",
+    "writeConcern",
+    "maxTimeMS",
+    "comment",
+    "apiVersion",
+    "apiStrict",
+    "apiDeprecationErrors",
+];
+
+/// A log index as a cluster time. Drivers treat a time of zero seconds as absent.
+pub fn timestamp(index: u64) -> Typed<'static> {
+    Typed::Timestamp { seconds: (index >> 32) as u32 + 1, increment: index as u32 }
+}
+
+/// The log index of a cluster time from [`timestamp`].
+pub fn index_of(time: RawBsonRef<'_>) -> Result<u64> {
+    let time = time.as_timestamp().ok_or_else(|| fail(Cause::TYPE_MISMATCH, "a cluster time must be a timestamp"))?;
+    Ok(u64::from(time.time.saturating_sub(1)) << 32 | u64::from(time.increment))
+}
+
+/// What is known about a command for its reply, whether it succeeds or not.
+struct Progress {
+    command: &'static str,
+    recovery: Recovery,
+    transaction: Option<String>,
+}
+
+/// Runs a command and returns its reply as BSON.
+pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) -> Vec<u8> {
+    let fields = match Fields::of(message.body) {
+        Ok(fields) => fields,
+        Err(error) => return failure::reply(&error, "", Recovery::None).finish(),
+    };
+    let (started, mut progress) =
+        (Instant::now(), Progress { command: "unknown", recovery: Recovery::None, transaction: None });
+    let (mut body, index, result) = match run(server, client, message, &fields, &mut progress).await {
+        Ok(Reply { mut body, index, .. }) => {
+            body.scalar("ok", Typed::Double(1.0));
+            (body, index, "ok")
+        }
+        Err(error) => {
+            let text = |value: Option<RawBsonRef<'_>>| cut(value.and_then(RawBsonRef::as_str).unwrap_or_default());
+            let namespace = format!("{}.{}", text(fields.get("$db")), text(fields.first().map(|(_, value)| value)));
+            (failure::reply(&error, &namespace, progress.recovery), 0, Cause::of(&error).name())
+        }
+    };
+    if let (Some(_), Some(consensus)) = (fields.get("lsid"), server.service.cluster.running()) {
+        body.scalar("operationTime", timestamp(index.max(consensus.applied_index())));
+    }
+    if let Some(id) = progress.transaction {
+        body.document("recoveryToken");
+        body.string("transaction", &id);
+        body.end();
+    }
+    metrics::counter!("jettra_mongo_commands_total", "command" => progress.command, "result" => result).increment(1);
+    metrics::histogram!("jettra_mongo_command_seconds", "command" => progress.command)
+        .record(started.elapsed().as_secs_f64());
+    body.finish()
+}
+
+async fn run(
+    server: &Server,
+    client: &Client,
+    message: &Message<'_>,
+    fields: &Fields<'_>,
+    progress: &mut Progress,
+) -> Result<Reply> {
+    let name = fields.first().map_or("", |(name, _)| name);
+    let command = commands::find(name)
+        .ok_or_else(|| fail(Cause::COMMAND_NOT_FOUND, format!("no such command: '{}'", cut(name))))?;
+    if message.is_legacy && !matches!(command.name, "hello" | "isMaster") {
+        return Err(unsupported("OP_QUERY for a command other than isMaster"));
+    }
+    let session = Session::parse(fields)?;
+    let is_transaction = session.as_ref().is_some_and(|session| session.is_transaction);
+    progress.command = command.name;
+    progress.recovery = match command.kind {
+        Kind::EndTransaction if command.name == "commitTransaction" => Recovery::Commit,
+        Kind::EndTransaction => Recovery::RetryWrite,
+        _ if is_transaction => Recovery::RetryTransaction,
+        Kind::Write if session.is_some() => Recovery::RetryWrite,
+        _ if command.name == "getMore" => Recovery::ResumeStream,
+        _ => Recovery::None,
+    };
+    let service = &server.service;
+    let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
+    if command.kind != Kind::Public {
+        fields.check_known(command.name, |field| {
+            field == name || GENERIC.contains(&field) || command.options.contains(&field)
+        })?;
+    }
+    if let Some((name, _)) =
+        message.sequences.iter().find(|(name, _)| command.options.first() != Some(name) || command.kind != Kind::Write)
+    {
+        return Err(unsupported(format_args!("the document sequence {}", cut(name))));
+    }
+    let mut context = context(server, client, (command, fields), principal, is_transaction)?;
+    match (&session, command.kind) {
+        (Some(session), Kind::Read | Kind::Write) if is_transaction => {
+            context.transaction = Some(server.transactions.enter(service, &context, session).await?);
+            progress.transaction.clone_from(&context.transaction);
+        }
+        (Some(session), Kind::Write) => context.idempotency_key = Ok(Some(session.key(&context.principal))),
+        (Some(_), Kind::EndTransaction) | (None, _) => {}
+        (Some(_), _) if is_transaction => {
+            return Err(fail(Cause::NOT_IN_TRANSACTION, format!("{} cannot run in a transaction", command.name)));
+        }
+        (Some(_), _) => return Err(fail(Cause::INVALID_OPTIONS, format!("{} is not a retryable write", command.name))),
+    }
+    let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
+    let result = (command.run)(&request).await;
+    if let Some(id) =
+        request.context.transaction.as_ref().filter(|_| !result.as_ref().is_ok_and(|reply| !reply.has_write_errors))
+    {
+        transactions::abandon(service, &request.context, id).await;
+    }
+    let is_late = |error: &_| request.context.has_timeout && Cause::of(error) == Cause::TIMEOUT;
+    result.map_err(|error| if is_late(&error) { recast(&error, Cause::MAX_TIME_EXPIRED) } else { error })
+}
+
+fn context(
+    server: &Server,
+    client: &Client,
+    (command, fields): (&Command, &Fields<'_>),
+    principal: Principal,
+    is_transaction: bool,
+) -> Result<Context> {
+    // For `getMore`, the limit is the time to wait for changes.
+    let limit = fields.count("maxTimeMS")?.filter(|ms| *ms > 0 && command.name != "getMore");
+    let timeout =
+        limit.map_or(server.service.config.request_timeout, |ms| Duration::from_millis(ms as u64).min(limits::TIMEOUT));
+    let call = Call {
+        principal: principal.name.clone(),
+        by: principal.by(),
+        deadline: Instant::now() + timeout,
+        forward: true,
+        id: String::new(),
+        address: Some(client.origin.address),
+        is_step: false,
+    };
+    let read_options =
+        if command.kind == Kind::Read && !is_transaction { read_options(fields)? } else { ReadOptions::default() };
+    Ok(Context {
+        principal,
+        call,
+        has_timeout: limit.is_some(),
+        transaction: None,
+        read_options: Ok(read_options),
+        idempotency_key: Ok(None),
+    })
+}
+
+/// A read is linearizable unless the client prefers a secondary.
+fn read_options(fields: &Fields<'_>) -> Result<ReadOptions> {
+    let concern = fields.nested("readConcern")?;
+    concern.check_known("readConcern", |name| matches!(name, "level" | "afterClusterTime"))?;
+    let level = concern.text("level")?;
+    if level == Some("snapshot") {
+        return Err(unsupported("the read concern snapshot outside a transaction"));
+    }
+    let mode = fields.nested("$readPreference")?.text("mode")?;
+    if !matches!(mode, Some("secondary" | "secondaryPreferred" | "nearest")) || level == Some("linearizable") {
+        return Ok(ReadOptions::default());
+    }
+    Ok(ReadOptions {
+        level: ReadLevel::Local,
+        min_index: concern.get("afterClusterTime").map(index_of).transpose()?,
+        max_lag: None,
+    })
+}

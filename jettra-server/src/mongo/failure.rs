@@ -1,0 +1,194 @@
+//! MongoDB's error codes and labels for the service's errors.
+
+use jettra_client::wire::ErrorCode;
+
+use super::encode::Writer;
+use crate::document::ValueModel;
+use crate::document::extended::Typed;
+use crate::document::model::CAUSE;
+use crate::error::Error;
+use crate::service::cursors::CURSOR_ID;
+
+/// One of MongoDB's error codes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cause {
+    /// The value of an error's detail [`CAUSE`] that selects it.
+    id: &'static str,
+    code: i32,
+    name: &'static str,
+}
+
+macro_rules! causes {
+    ($($constant:ident = $id:literal, $code:literal, $name:literal;)*) => {
+        impl Cause {
+            $(pub const $constant: Cause = Cause { id: $id, code: $code, name: $name };)*
+            const ALL: &[Cause] = &[$(Cause::$constant),*];
+        }
+    };
+}
+
+causes! {
+    INTERNAL = "internal", 1, "InternalError";
+    BAD_VALUE = "bad_value", 2, "BadValue";
+    FAILED_TO_PARSE = "failed_to_parse", 9, "FailedToParse";
+    UNAUTHORIZED = "unauthorized", 13, "Unauthorized";
+    TYPE_MISMATCH = "type_mismatch", 14, "TypeMismatch";
+    OVERFLOW = "overflow", 15, "Overflow";
+    AUTHENTICATION_FAILED = "authentication_failed", 18, "AuthenticationFailed";
+    INVALID_BSON = "invalid_bson", 22, "InvalidBSON";
+    NAMESPACE_NOT_FOUND = "namespace_not_found", 26, "NamespaceNotFound";
+    INDEX_NOT_FOUND = "index_not_found", 27, "IndexNotFound";
+    PATH_NOT_VIABLE = "path_not_viable", 28, "PathNotViable";
+    CONFLICTING_OPERATORS = "conflicting_operators", 40, "ConflictingUpdateOperators";
+    CURSOR_NOT_FOUND = "cursor_not_found", 43, "CursorNotFound";
+    NAMESPACE_EXISTS = "namespace_exists", 48, "NamespaceExists";
+    MAX_TIME_EXPIRED = "max_time_expired", 50, "MaxTimeMSExpired";
+    DOLLAR_FIELD = "dollar_field", 52, "DollarPrefixedFieldName";
+    INVALID_ID = "invalid_id", 53, "InvalidIdField";
+    NOT_SINGLE_VALUE = "not_single_value", 54, "NotSingleValueField";
+    COMMAND_NOT_FOUND = "command_not_found", 59, "CommandNotFound";
+    IMMUTABLE_FIELD = "immutable_field", 66, "ImmutableField";
+    CANNOT_CREATE_INDEX = "cannot_create_index", 67, "CannotCreateIndex";
+    INVALID_OPTIONS = "invalid_options", 72, "InvalidOptions";
+    INVALID_NAMESPACE = "invalid_namespace", 73, "InvalidNamespace";
+    INDEX_OPTIONS_CONFLICT = "index_options_conflict", 85, "IndexOptionsConflict";
+    INDEX_KEYS_CONFLICT = "index_keys_conflict", 86, "IndexKeySpecsConflict";
+    WRITE_CONFLICT = "write_conflict", 112, "WriteConflict";
+    NOT_SUPPORTED = "not_supported", 115, "CommandNotSupported";
+    VALIDATION_FAILED = "validation_failed", 121, "DocumentValidationFailure";
+    PARALLEL_ARRAYS = "parallel_arrays", 171, "CannotIndexParallelArrays";
+    NO_LEADER = "no_leader", 189, "PrimarySteppedDown";
+    TRANSACTION_TOO_OLD = "transaction_too_old", 225, "TransactionTooOld";
+    SNAPSHOT_TOO_OLD = "snapshot_too_old", 239, "SnapshotTooOld";
+    CONVERSION_FAILURE = "conversion_failure", 241, "ConversionFailure";
+    NO_SUCH_TRANSACTION = "no_such_transaction", 251, "NoSuchTransaction";
+    TRANSACTION_COMMITTED = "transaction_committed", 256, "TransactionCommitted";
+    INVALID_RESUME_TOKEN = "invalid_resume_token", 260, "InvalidResumeToken";
+    TIMEOUT = "timeout", 262, "ExceededTimeLimit";
+    NOT_IN_TRANSACTION = "not_in_transaction", 263, "OperationNotSupportedInTransaction";
+    STREAM_FATAL = "stream_fatal", 280, "ChangeStreamFatalError";
+    HISTORY_LOST = "history_lost", 286, "ChangeStreamHistoryLost";
+    MECHANISM_UNAVAILABLE = "mechanism_unavailable", 334, "MechanismUnavailable";
+    BUSY = "busy", 365, "TemporarilyUnavailable";
+    TOO_LARGE = "too_large", 10334, "BSONObjectTooLarge";
+    DUPLICATE_KEY = "duplicate_key", 11000, "DuplicateKey";
+    OUT_OF_DISK = "out_of_disk", 14031, "OutOfDiskSpace";
+    NO_RECOVERY_TOKEN = "no_recovery_token", 50940, "Location50940";
+}
+
+/// An error with one of MongoDB's codes.
+pub fn fail(cause: Cause, message: impl Into<String>) -> Error {
+    Error::bad_request(message).with(CAUSE, cause.id)
+}
+
+/// The error for an option or a feature that is out of scope.
+pub fn unsupported(what: impl std::fmt::Display) -> Error {
+    fail(Cause::NOT_SUPPORTED, format!("{what} is not supported by JettraDB"))
+}
+
+/// The same error under another code.
+pub fn recast(error: &Error, cause: Cause) -> Error {
+    fail(cause, error.message())
+}
+
+impl Cause {
+    pub fn of(error: &Error) -> Cause {
+        let has = |detail| error.detail(detail).is_some();
+        let named = error.detail(CAUSE).and_then(|id| Cause::ALL.iter().find(|cause| id == cause.id));
+        named.copied().unwrap_or(match error.code() {
+            ErrorCode::BadRequest => Cause::BAD_VALUE,
+            ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
+            ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,
+            ErrorCode::NotFound if has("txID") => Cause::NO_SUCH_TRANSACTION,
+            ErrorCode::NotFound if has(CURSOR_ID) => Cause::CURSOR_NOT_FOUND,
+            ErrorCode::NotFound => Cause::NAMESPACE_NOT_FOUND,
+            ErrorCode::Conflict if ["rev", "id", "ids"].into_iter().any(has) => Cause::DUPLICATE_KEY,
+            ErrorCode::Conflict if has("index") => Cause::INDEX_KEYS_CONFLICT,
+            ErrorCode::Conflict if has("featureLevel") => Cause::NOT_SUPPORTED,
+            ErrorCode::Conflict => Cause::WRITE_CONFLICT,
+            ErrorCode::ValidationFailed => Cause::VALIDATION_FAILED,
+            ErrorCode::TooLarge => Cause::TOO_LARGE,
+            ErrorCode::Compacted => Cause::SNAPSHOT_TOO_OLD,
+            ErrorCode::Busy => Cause::BUSY,
+            ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Unavailable => Cause::NO_LEADER,
+            ErrorCode::Timeout => Cause::TIMEOUT,
+            ErrorCode::StorageFull => Cause::OUT_OF_DISK,
+            _ => Cause::INTERNAL,
+        })
+    }
+
+    pub fn name(self) -> &'static str {
+        self.name
+    }
+
+    /// Whether the same command may succeed later or on another node.
+    fn is_temporary(self) -> bool {
+        matches!(self, Cause::BUSY | Cause::NO_LEADER | Cause::TIMEOUT)
+    }
+}
+
+/// What a driver may do after a command has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Recovery {
+    None,
+    RetryWrite,
+    /// The command was part of a transaction, which has been aborted.
+    RetryTransaction,
+    Commit,
+    ResumeStream,
+}
+
+impl Recovery {
+    fn labels(self, cause: Cause) -> &'static [&'static str] {
+        let is_aborted = matches!(cause, Cause::WRITE_CONFLICT | Cause::NO_SUCH_TRANSACTION | Cause::SNAPSHOT_TOO_OLD);
+        match self {
+            Recovery::RetryWrite if cause.is_temporary() => &["RetryableWriteError"],
+            Recovery::RetryTransaction if is_aborted || cause.is_temporary() => &["TransientTransactionError"],
+            Recovery::Commit if is_aborted => &["TransientTransactionError"],
+            Recovery::Commit if cause.is_temporary() => &["RetryableWriteError", "UnknownTransactionCommitResult"],
+            Recovery::Commit if matches!(cause, Cause::MAX_TIME_EXPIRED | Cause::INTERNAL) => {
+                &["UnknownTransactionCommitResult"]
+            }
+            Recovery::ResumeStream if cause.is_temporary() => &["ResumableChangeStreamError"],
+            _ => &[],
+        }
+    }
+}
+
+/// Writes the code and the message of an error into the open document.
+pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
+    let cause = Cause::of(error);
+    let detail = |name| error.detail(name).and_then(|value| value.as_str());
+    out.scalar("code", Typed::Int(cause.code));
+    out.string("codeName", cause.name);
+    if cause != Cause::DUPLICATE_KEY {
+        return out.string("errmsg", error.message());
+    }
+    // Applications and tools match the beginning of this message.
+    let (index, key) = (detail("index").unwrap_or("_id_"), detail("keyValue").unwrap_or(error.message()));
+    match error.detail("ids") {
+        Some(_) => out.string("errmsg", &format!("E11000 duplicate key error collection: {namespace}: {key}")),
+        None => out.string(
+            "errmsg",
+            &format!("E11000 duplicate key error collection: {namespace} index: {index} dup key: {key}"),
+        ),
+    }
+    for (name, json) in ["keyPattern", "keyValue"].into_iter().filter_map(|name| Some((name, detail(name)?))) {
+        // Only a `bson` database adds these, and its values can always be encoded.
+        out.json(name, json.as_bytes(), ValueModel::Bson).ok();
+    }
+}
+
+/// The reply to a command that has failed.
+pub fn reply(error: &Error, namespace: &str, recovery: Recovery) -> Writer {
+    let mut out = Writer::new();
+    out.scalar("ok", Typed::Double(0.0));
+    write_error(&mut out, error, namespace);
+    let labels = recovery.labels(Cause::of(error));
+    if !labels.is_empty() {
+        out.array("errorLabels");
+        labels.iter().enumerate().for_each(|(n, label)| out.string(n, label));
+        out.end();
+    }
+    out
+}

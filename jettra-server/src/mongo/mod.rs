@@ -1,0 +1,55 @@
+//! MongoDB's wire protocol: parses a command, calls the service, and renders the reply.
+//!
+//! Each node presents itself as a router, since it forwards writes and serves linearizable reads.
+//!
+//! - `server`, `connection`: the listener, and the messages of one connection
+//! - `frame`: OP_MSG and OP_QUERY
+//! - `decode`, `encode`: from BSON to the JSON of a value model, and back
+//! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
+//! - `sessions`: retryable writes and transactions; `failure`: error codes and labels
+
+mod commands;
+mod connection;
+mod decode;
+mod dispatch;
+mod encode;
+mod failure;
+mod fields;
+mod frame;
+mod request;
+mod server;
+mod sessions;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+
+#[cfg(test)]
+pub(crate) use commands::reference;
+pub use server::serve;
+
+/// Parses a message and converts its documents to JSON and back, as a fuzz target.
+///
+/// # Panics
+/// If a document does not survive the round trip.
+#[cfg(any(test, feature = "fuzzing"))]
+#[allow(clippy::expect_used)]
+pub fn round_trip(bytes: &[u8]) {
+    use crate::document::{ValueModel, json};
+
+    let Some((head, body)) = bytes.split_first_chunk() else { return };
+    let Ok(message) = frame::Header::parse(head).and_then(|header| frame::Message::parse(&header, body)) else {
+        return;
+    };
+    let _model = ValueModel::Bson.enter();
+    let to_json = |document| decode::to_json(bson::RawBsonRef::Document(document), decode::Target::Bson);
+    for document in message.sequences.iter().flat_map(|(_, documents)| documents).chain([&message.body]) {
+        // Compaction rejects duplicate field names.
+        let Some(text) = to_json(document).ok().filter(|text| json::compact_plain(text).is_ok()) else { continue };
+        assert_eq!(json::compact(&text).expect("valid Extended JSON"), text, "the text is in its stored form");
+        let mut writer = encode::Writer::new();
+        writer.members(&text, ValueModel::Bson).expect("a stored document can be encoded");
+        let encoded = writer.finish();
+        let decoded = bson::RawDocument::from_bytes(&encoded).expect("valid BSON");
+        assert_eq!(decode::to_json(bson::RawBsonRef::Document(decoded), decode::Target::Bson).ok(), Some(text));
+    }
+}

@@ -1,0 +1,117 @@
+//! A command as its handler sees it, and the handler's reply.
+
+use bson::{RawBsonRef, RawDocument};
+
+use super::connection::Client;
+use super::encode::Writer;
+use super::failure::{Cause, fail};
+use super::fields::{Fields, missing};
+use super::frame::{MAX_DOCUMENTS, Message};
+use super::server::Server;
+use super::sessions::Session;
+use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::error::{Error, Result};
+use crate::service::{Context, Namespace, Service, catalog};
+
+/// A command.
+pub struct Request<'a> {
+    pub server: &'a Server,
+    pub service: &'a Service,
+    pub client: &'a Client,
+    pub context: Context,
+    pub session: Option<&'a Session>,
+    pub fields: &'a Fields<'a>,
+    pub message: &'a Message<'a>,
+}
+
+impl<'a> Request<'a> {
+    pub fn database(&self) -> Result<DatabaseName> {
+        DatabaseName::parse(self.fields.text("$db")?.ok_or_else(|| missing("$db"))?)
+    }
+
+    /// The database, and the collection that is the value of the command's first field.
+    pub fn namespace(&self) -> Result<Namespace> {
+        Ok((self.database()?, collection(self.fields)?))
+    }
+
+    /// The value model for reading a database. A missing one is read as an empty `bson` database.
+    pub async fn model(&self, db: &DatabaseName) -> ValueModel {
+        self.service.model(&self.context, db).await.unwrap_or(ValueModel::Bson)
+    }
+
+    /// The value model of a database that the command may add to. A missing one is created as a `bson` database.
+    pub async fn ensure_database(&self, db: &DatabaseName) -> Result<ValueModel> {
+        catalog::ensure_database(self.service, &self.context, db, ValueModel::Bson).await
+    }
+
+    /// A non-empty list of documents, sent as an array or as a document sequence.
+    pub fn documents(&self, name: &str) -> Result<Vec<&'a RawDocument>> {
+        let mut sequences = self.message.sequences.iter().filter(|(known, _)| *known == name);
+        let documents = match (self.fields.array(name, MAX_DOCUMENTS)?, sequences.next(), sequences.next()) {
+            (None, Some((_, documents)), None) => documents.clone(),
+            (Some(values), None, _) => {
+                let documents = values.into_iter().map(RawBsonRef::as_document).collect::<Option<_>>();
+                documents.ok_or_else(|| fail(Cause::TYPE_MISMATCH, format!("{name} must contain only documents")))?
+            }
+            (None, None, _) => return Err(missing(name)),
+            _ => return Err(fail(Cause::FAILED_TO_PARSE, format!("{name} is given twice"))),
+        };
+        if documents.is_empty() { Err(Error::bad_request(format!("{name} must not be empty"))) } else { Ok(documents) }
+    }
+}
+
+/// The collection that is the value of a command's first field.
+pub fn collection(fields: &Fields<'_>) -> Result<CollectionName> {
+    match fields.first() {
+        Some((_, RawBsonRef::String(name))) => CollectionName::parse(name),
+        _ => Err(Error::invalid_name("the command requires the name of a collection")),
+    }
+}
+
+/// The result of a command that has succeeded, without the field `ok`.
+pub struct Reply {
+    pub body: Writer,
+    /// The log index of a write, which this node may not have applied yet.
+    pub index: u64,
+    /// Whether some statements have failed, which aborts a transaction.
+    pub has_write_errors: bool,
+}
+
+impl Reply {
+    pub fn empty() -> Reply {
+        Reply { body: Writer::new(), index: 0, has_write_errors: false }
+    }
+
+    /// A reply with the fields of an object in Extended JSON.
+    pub fn of(fields: &serde_json::Value) -> Result<Reply> {
+        let mut reply = Reply::empty();
+        reply.body.members(fields.to_string().as_bytes(), ValueModel::Bson)?;
+        Ok(reply)
+    }
+
+    /// A batch of a cursor. `name` is `firstBatch` or `nextBatch`, and `extra` is a JSON object of further fields.
+    pub fn cursor(
+        namespace: &str,
+        id: Option<i64>,
+        (name, rows): (&str, &[impl AsRef<[u8]>]),
+        model: ValueModel,
+        extra: &[u8],
+    ) -> Result<Reply> {
+        let mut reply = Reply::empty();
+        let out = &mut reply.body;
+        out.document("cursor");
+        out.array(name);
+        rows.iter().enumerate().try_for_each(|(n, row)| out.json(n, row.as_ref(), model))?;
+        out.end();
+        out.members(extra, model)?;
+        out.scalar("id", crate::document::extended::Typed::Long(id.unwrap_or(0)));
+        out.string("ns", namespace);
+        out.end();
+        Ok(reply)
+    }
+
+    /// A cursor whose only batch has all of the rows.
+    pub fn rows(namespace: &str, rows: &[impl AsRef<[u8]>], model: ValueModel) -> Result<Reply> {
+        Reply::cursor(namespace, None, ("firstBatch", rows), model, b"{}")
+    }
+}

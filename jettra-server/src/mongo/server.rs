@@ -1,0 +1,88 @@
+//! The listener, and the state that its connections share.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::commands::ChangeStream;
+use super::connection;
+use super::sessions::Transactions;
+use crate::net::acceptor::Acceptor;
+use crate::service::Service;
+use crate::service::cursors::Registry;
+
+/// The interval at which the node looks for a leader.
+const TICK: Duration = Duration::from_millis(100);
+const EXPIRY_TICKS: u64 = 50;
+/// Room in a message for the command around its largest document.
+const COMMAND_BYTES: usize = 64 << 10;
+const MAX_DOCUMENT_BYTES: usize = 16 << 20;
+
+/// The protocol's state on one node.
+pub struct Server {
+    pub service: Arc<Service>,
+    pub transactions: Transactions,
+    pub streams: Registry<ChangeStream>,
+    pub started: Instant,
+    leader_seen: Mutex<Option<Instant>>,
+}
+
+impl Server {
+    pub fn max_document_bytes(&self) -> usize {
+        self.service.config.max_body_bytes.min(MAX_DOCUMENT_BYTES)
+    }
+
+    pub fn max_message_bytes(&self) -> usize {
+        self.max_document_bytes() + COMMAND_BYTES
+    }
+
+    /// Whether this node knows a leader, or knew one so recently that an election may still be running.
+    pub fn has_leader(&self) -> bool {
+        let mut seen = self.leader_seen.lock();
+        if self.service.cluster.running().is_some_and(|consensus| consensus.standing().1.is_some()) {
+            *seen = Some(Instant::now());
+        }
+        seen.is_some_and(|at| at.elapsed() < self.service.config.election_max)
+    }
+
+    async fn maintain(&self) {
+        let mut interval = tokio::time::interval(TICK);
+        interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        for tick in 0_u64.. {
+            interval.tick().await;
+            self.has_leader();
+            if tick.is_multiple_of(EXPIRY_TICKS) {
+                self.streams.expire(false);
+                self.transactions.expire();
+            }
+        }
+    }
+}
+
+/// Serves MongoDB's protocol until `stop`, then waits up to `grace` for the commands that are running.
+pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: CancellationToken, grace: Duration) {
+    let server = Arc::new(Server {
+        service,
+        transactions: Transactions::default(),
+        streams: Registry::default(),
+        started: Instant::now(),
+        leader_seen: Mutex::default(),
+    });
+    let mut connections = JoinSet::new();
+    let accept = async {
+        for id in 1.. {
+            let accepted = acceptor.next().await;
+            while connections.try_join_next().is_some() {}
+            connections.spawn(connection::serve(server.clone(), accepted, id, stop.child_token()));
+        }
+    };
+    let run = async { tokio::join!(accept, server.maintain(), server.service.auth.enable_verifiers()) };
+    stop.run_until_cancelled(run).await;
+    drop(acceptor);
+    if tokio::time::timeout(grace, async { while connections.join_next().await.is_some() {} }).await.is_err() {
+        tracing::warn!(?grace, "some MongoDB commands did not finish before shutdown");
+    }
+}

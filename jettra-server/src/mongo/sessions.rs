@@ -1,0 +1,133 @@
+//! Logical sessions: the idempotency keys of retryable writes, and the transactions that sessions run on this node.
+//!
+//! Drivers send all statements of a transaction to one node. Only a commit or an abort may reach another one, with the
+//! `recoveryToken` that names the transaction.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use bson::RawDocument;
+use parking_lot::Mutex;
+
+use super::failure::{Cause, fail};
+use super::fields::Fields;
+use crate::auth::Principal;
+use crate::error::{Error, Result};
+use crate::service::{Context, Service, transactions};
+use crate::state::RequestKey;
+use crate::transaction;
+
+/// The sessions whose last transaction a node remembers.
+const MAX_SESSIONS: usize = 50_000;
+
+/// The session fields of a command that has a transaction number.
+pub struct Session {
+    id: String,
+    number: u64,
+    /// Whether the number is that of a transaction. Otherwise it is that of a retryable write.
+    pub is_transaction: bool,
+    starts_transaction: bool,
+}
+
+/// A short name for an `lsid` document.
+pub fn session_id(lsid: &RawDocument) -> String {
+    blake3::hash(lsid.as_bytes()).to_hex()[..32].to_owned()
+}
+
+impl Session {
+    pub fn parse(fields: &Fields<'_>) -> Result<Option<Session>> {
+        let (autocommit, starts_transaction) = (fields.flag("autocommit")?, fields.is_set("startTransaction")?);
+        match (fields.document("lsid")?, fields.count("txnNumber")?, autocommit, starts_transaction) {
+            (_, None, None, false) => Ok(None),
+            (Some(lsid), Some(number), Some(false), _) | (Some(lsid), Some(number), None, false) => Ok(Some(Session {
+                id: session_id(lsid),
+                number: number as u64,
+                is_transaction: autocommit.is_some(),
+                starts_transaction,
+            })),
+            _ => Err(fail(
+                Cause::INVALID_OPTIONS,
+                "txnNumber requires lsid, and a transaction requires both and autocommit: false",
+            )),
+        }
+    }
+
+    /// The key of a retryable write. A new number tells that the client has the results of all earlier ones.
+    pub fn key(&self, principal: &Principal) -> RequestKey {
+        RequestKey::Session {
+            principal: principal.name.clone(),
+            session: self.id.clone(),
+            sequence: self.number + 1,
+            acked: self.number,
+        }
+    }
+}
+
+/// The last transaction of each session, by user and session.
+#[derive(Default)]
+pub struct Transactions(Mutex<HashMap<(String, String), Started>>);
+
+#[derive(Clone)]
+struct Started {
+    number: u64,
+    id: String,
+    at: Instant,
+}
+
+fn no_such_transaction(session: &Session) -> Error {
+    fail(Cause::NO_SUCH_TRANSACTION, format!("transaction {} is not open on this node: run it again", session.number))
+}
+
+impl Transactions {
+    fn last(&self, context: &Context, session: &str) -> Option<Started> {
+        self.0.lock().get(&(context.principal.name.clone(), session.to_owned())).cloned()
+    }
+
+    /// The service's id of the session's transaction, if it began on this node.
+    pub fn find(&self, context: &Context, session: &Session) -> Option<String> {
+        self.last(context, &session.id).filter(|last| last.number == session.number).map(|last| last.id)
+    }
+
+    /// The id of the transaction that a statement belongs to. Begins it if the statement is the first.
+    pub async fn enter(&self, service: &Arc<Service>, context: &Context, session: &Session) -> Result<String> {
+        if !session.starts_transaction {
+            return self.find(context, session).ok_or_else(|| no_such_transaction(session));
+        }
+        if let Some(last) = self.last(context, &session.id) {
+            if last.number >= session.number {
+                return Err(fail(
+                    Cause::TRANSACTION_TOO_OLD,
+                    format!("this session has already begun transaction {}", last.number),
+                ));
+            }
+            transactions::abandon(service, context, &last.id).await;
+        }
+        let id = transactions::begin(service, context).await?.id;
+        let mut all = self.0.lock();
+        if all.len() >= MAX_SESSIONS {
+            // A forgotten transaction can still be committed by its recovery token.
+            let mut ages: Vec<Instant> = all.values().map(|started| started.at).collect();
+            let (_, median, _) = ages.select_nth_unstable(MAX_SESSIONS / 2);
+            all.retain(|_, started| started.at > *median);
+        }
+        all.insert(
+            (context.principal.name.clone(), session.id.clone()),
+            Started { number: session.number, id: id.clone(), at: Instant::now() },
+        );
+        Ok(id)
+    }
+
+    /// Forgets a session, and rolls back its open transaction.
+    pub async fn end(&self, service: &Service, context: &Context, session: String) {
+        let last = self.0.lock().remove(&(context.principal.name.clone(), session));
+        if let Some(last) = last {
+            transactions::abandon(service, context, &last.id).await;
+        }
+    }
+
+    /// Forgets the transactions whose outcome the service no longer remembers.
+    pub fn expire(&self) {
+        self.0.lock().retain(|_, started| started.at.elapsed() < transaction::LONGEST + transaction::REMEMBERED);
+    }
+}
