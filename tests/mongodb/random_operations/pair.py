@@ -1,0 +1,164 @@
+"""Runs a command on JettraDB and on MongoDB, and makes the outcomes comparable."""
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+import pymongo
+from bson import Decimal128
+from bson_values import CODEC, show
+from pymongo.errors import OperationFailure
+
+from .commands import Data
+from .pipelines import SET_FIELD, UNORDERED_STAGES
+from .values import Document
+
+WRITES = ("insert", "update", "delete", "findAndModify")
+RESULT_FIELDS = ("n", "nModified", "upserted", "lastErrorObject", "value")
+
+
+@dataclass
+class Outcome:
+    """The text of a result, the codes of its errors, and after a write the text of the collection."""
+
+    result: str = ""
+    codes: tuple[int, ...] = ()
+    stored: str = ""
+    message: str = field(default="", compare=False)
+    documents: list[Document] = field(default_factory=list, compare=False)
+
+    def __str__(self) -> str:
+        errors = f"error {', '.join(map(str, self.codes))}: {self.message[:200]}" if self.codes else ""
+        return "; ".join(filter(None, [errors, self.result, self.stored and f"stored {self.stored}"]))
+
+
+@dataclass
+class Case:
+    command: Document
+    data: Data
+    ours: Outcome
+    theirs: Outcome
+
+    def symptom(self) -> str | None:
+        """How the outcomes differ, or None if they agree."""
+        if set(self.ours.codes) != set(self.theirs.codes):
+            ours, theirs = (f"error {max(one.codes)}" if one.codes else "success" for one in (self.ours, self.theirs))
+            return f"{ours} instead of {theirs}"
+        if self.ours == self.theirs:
+            return None
+        return "another result" if self.ours.stored == self.theirs.stored else "other stored documents"
+
+    def __str__(self) -> str:
+        data = "".join(f"\n  {name}: {show(part)}" for name, part in vars(self.data).items() if part)
+        return f"  {show(self.command)}{data}\n  JettraDB: {self.ours}\n  MongoDB:  {self.theirs}"
+
+
+def by_value(value: Any) -> Any:
+    """Replaces numbers by their value: `distinct` may return any one of several equal numbers."""
+    if isinstance(value, dict):
+        return {name: by_value(member) for name, member in value.items()}
+    if isinstance(value, list):
+        return [by_value(element) for element in value]
+    if isinstance(value, (int, float, Decimal128)) and not isinstance(value, bool):
+        return float(str(value)) + 0.0
+    return value
+
+
+def result_of(command: Document, reply: Document) -> Any:
+    """The part of a reply that must be equal, with unspecified orders made canonical."""
+    if "values" in reply:
+        return sorted(by_value(reply["values"]), key=show)
+    if "cursor" not in reply:
+        rejected = [error["index"] for error in reply.get("writeErrors", [])]
+        result = {name: reply[name] for name in RESULT_FIELDS if name in reply}
+        return {**result, "rejected": rejected} if rejected else result
+    rows = reply["cursor"]["firstBatch"]
+    for row in rows:
+        if isinstance(row.get(SET_FIELD), list):
+            row[SET_FIELD].sort(key=show)
+    if any(name in stage for stage in command.get("pipeline", []) for name in UNORDERED_STAGES):
+        rows.sort(key=show)
+    return rows
+
+
+class Server:
+    def __init__(self, uri: str, database: str) -> None:
+        self.db: Any = pymongo.MongoClient(uri, socketTimeoutMS=60_000).get_database(database, CODEC)
+        for name in ("c", "d"):
+            self.db.create_collection(name)
+
+    def create_indexes(self, indexes: list[Document]) -> None:
+        """Replaces the indexes of `c`, which is empty afterwards."""
+        self.load("c", [])
+        self.db.c.drop_indexes()
+        if indexes:
+            self.db.command("createIndexes", "c", indexes=[{**one, "name": f"i{n}"} for n, one in enumerate(indexes)])
+
+    def load(self, collection: str, documents: list[Document]) -> None:
+        """Replaces the documents, and leaves out those that violate a unique index."""
+        self.db[collection].delete_many({})
+        if documents:
+            self.db.command("insert", collection, documents=documents, ordered=False, codec_options=CODEC)
+
+    def run(self, command: Document) -> Outcome:
+        try:
+            reply = self.db.command(command, codec_options=CODEC)
+        except OperationFailure as error:
+            outcome = Outcome(codes=(error.code,), message=error.details["errmsg"])
+        else:
+            errors = reply.get("writeErrors", [])
+            codes, messages = tuple(one["code"] for one in errors), "; ".join(one["errmsg"] for one in errors)
+            outcome = Outcome(show(result_of(command, reply)), codes, message=messages)
+        if next(iter(command)) in WRITES:
+            outcome.documents = list(self.db.c.find().sort("_id"))
+            outcome.stored = show(outcome.documents)
+        return outcome
+
+
+class Reference(Server):
+    """MongoDB, made to scan in the order of `_id`. It enforces the indexes, but only JettraDB reads through them."""
+
+    def __init__(self, uri: str, database: str) -> None:
+        super().__init__(uri, database)
+        # The two query engines of MongoDB 7.0 have different codes for the same error.
+        self.db.client.admin.command("setParameter", internalQueryFrameworkControl="forceClassicEngine")
+        # The optimizer reorders stages and operands, which changes the error or which of two equal numbers is returned.
+        self.db.client.admin.command("configureFailPoint", "disablePipelineOptimization", mode="alwaysOn")
+
+    def create_indexes(self, indexes: list[Document]) -> None:
+        super().create_indexes([{**index, "hidden": True} for index in indexes])
+
+    def run(self, command: Document) -> Outcome:
+        name, hint = next(iter(command)), {"hint": "_id_"}
+        if name in ("update", "delete"):
+            command = {**command, f"{name}s": [{**statement, **hint} for statement in command[f"{name}s"]]}
+        elif name not in ("insert", "distinct"):
+            command = {**command, **hint}
+        return super().run(command)
+
+
+class Pair:
+    """Both servers, with the same data."""
+
+    def __init__(self, ours: Server, theirs: Server) -> None:
+        self.ours, self.theirs = ours, theirs
+        # The text of each part of the data, while both servers are known to hold it.
+        self.loaded: dict[str, str] = {}
+
+    def load(self, data: Data) -> None:
+        if self.loaded.get("indexes") != show(data.indexes):
+            self.loaded.pop("c", None)
+            for server in (self.ours, self.theirs):
+                server.create_indexes(data.indexes)
+        for name, documents in (("c", data.c), ("d", data.d)):
+            if self.loaded.get(name) != show(documents):
+                for server in (self.ours, self.theirs):
+                    server.load(name, documents)
+        self.loaded = {name: show(part) for name, part in vars(data).items()}
+
+    def run(self, command: Document, data: Data) -> Case:
+        self.load(data)
+        case = Case(command, data, self.ours.run(command), self.theirs.run(command))
+        if case.theirs.stored:
+            self.loaded["c"] = case.theirs.stored if case.ours.stored == case.theirs.stored else "unknown"
+        return case
