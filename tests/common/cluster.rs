@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::node::{Node, member_config};
+use super::node::{Node, free_ports, member_config};
 use super::wait::{SECOND, eventually};
 
 /// Limits the clusters that run at once, so that a small machine does not starve them.
@@ -32,9 +32,18 @@ impl Cluster {
 
     /// The same with further settings in every node's `config.json`.
     pub async fn start_with(size: usize, settings: Value) -> Self {
+        Self::start_each_with(size, || settings.clone()).await
+    }
+
+    /// A running cluster in which every node also serves MongoDB's wire protocol.
+    pub async fn with_mongo_ports(size: usize) -> Self {
+        Self::start_each_with(size, || json!({ "MongoPort": free_ports(1) })).await
+    }
+
+    async fn start_each_with(size: usize, settings: impl Fn() -> Value) -> Self {
         let mut cluster = Self::unregistered(|number| {
             let mut config = member_config(&format!("node{number}"), number == 1);
-            config.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
+            config.as_object_mut().unwrap().extend(settings().as_object().unwrap().clone());
             (number <= size).then_some(config)
         })
         .await;

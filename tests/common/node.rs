@@ -115,6 +115,16 @@ impl Node {
         node
     }
 
+    /// A running standalone node that also serves MongoDB's wire protocol.
+    pub async fn with_mongo_port() -> Self {
+        Self::standalone(json!({ "MongoPort": free_ports(1) })).await
+    }
+
+    /// The `host:port` of its MongoDB listener, if one is configured.
+    pub fn mongo_address(&self) -> Option<String> {
+        self.config["MongoPort"].as_u64().map(|port| format!("{}:{port}", self.host))
+    }
+
     /// Where clients reach it.
     pub fn url(&self) -> String {
         let scheme = if self.config["TlsCert"].is_string() { "https" } else { "http" };
@@ -257,6 +267,9 @@ impl Node {
                 // Someone took the port between our looking and the node's binding it.
                 self.port = free_ports(1);
                 self.configure("Port", self.port);
+                if self.mongo_address().is_some() {
+                    self.configure("MongoPort", free_ports(1));
+                }
                 self.launch();
             }
             assert!(Instant::now() < limit, "{} does not answer\n{}", self.id, self.log_tail(20));

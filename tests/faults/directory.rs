@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, RwLock};
 
+use base64::Engine as _;
+
 /// A node as clients see it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
@@ -9,6 +11,8 @@ pub struct Target {
     pub name: String,
     /// Where it is reached, over the clients' own way, which no fault cuts.
     pub url: String,
+    /// The `host:port` of its MongoDB listener, if it has one.
+    pub mongo_address: Option<String>,
 }
 
 /// Who is there at the moment, shared by all clients. A node that is down or cut off is still in it.
@@ -39,5 +43,13 @@ impl Directory {
 
     pub fn authorization(&self) -> Option<&str> {
         self.authorization.as_deref()
+    }
+
+    /// The user name and password, if the authorization is HTTP Basic.
+    pub fn credentials(&self) -> Option<(String, String)> {
+        let encoded = self.authorization()?.strip_prefix("Basic ")?;
+        let decoded = base64::engine::general_purpose::STANDARD.decode(encoded).expect("Base64");
+        let decoded = String::from_utf8(decoded).expect("UTF-8");
+        decoded.split_once(':').map(|(user, password)| (user.to_owned(), password.to_owned()))
     }
 }

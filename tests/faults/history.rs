@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use jettra_client::wire::Position;
 
+use crate::updates::Updates;
+
 /// A document, or a group of documents that are written together; its place in [`History::names`].
 pub type Key = u32;
 
@@ -181,6 +183,14 @@ impl fmt::Display for Name {
     }
 }
 
+/// The protocol over which a client talks to nodes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Protocol {
+    #[default]
+    Http,
+    Mongo,
+}
+
 /// A transaction: what it has read, what it has written, and what became of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transacted {
@@ -188,7 +198,10 @@ pub struct Transacted {
     pub tag: u64,
     pub start: u64,
     pub end: u64,
-    /// The revision of its beginning.
+    pub protocol: Protocol,
+    /// The database of all its reads and writes.
+    pub database: &'static str,
+    /// The revision of its beginning. MongoDB's protocol does not report it, so there this is a lower bound.
     pub since: u64,
     pub reads: Vec<Read>,
     /// Documents by id; `None`: deleted.
@@ -225,6 +238,8 @@ pub enum Read {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum End {
     Committed(u64),
+    /// Committed at a revision that the reply does not report.
+    Acknowledged,
     /// Surely nothing was written.
     #[default]
     Not,
@@ -269,6 +284,8 @@ pub struct History {
     pub repeats: Vec<Repeat>,
     pub transactions: Vec<Transacted>,
     pub scenarios: Vec<Scenario>,
+    /// `None` if the server is too old for these workloads and for MongoDB clients.
+    pub updates: Option<Updates>,
     pub feeds: Vec<Feed>,
     /// The revision after all writes: every watcher should have been told everything up to it. `None` where no write
     /// succeeded in the end.
@@ -286,6 +303,7 @@ impl History {
             repeats: Vec::new(),
             transactions: Vec::new(),
             scenarios: Vec::new(),
+            updates: None,
             feeds: Vec::new(),
             last: None,
             dishonest: Vec::new(),

@@ -25,6 +25,13 @@ pub fn program() -> PathBuf {
     program_from("FAULTS_PROGRAM").unwrap_or_else(common::program)
 }
 
+/// Whether the server to test has the MongoDB listener. Updates in the state machine came with the same release, and a
+/// new cluster starts at the highest feature level of its program.
+pub fn has_mongo_listener() -> bool {
+    let help = Command::new(program()).arg("--help").output().unwrap().stdout;
+    String::from_utf8_lossy(&help).contains("--mongo-port")
+}
+
 /// The program that an environment variable names, if it is set.
 pub fn program_from(variable: &str) -> Option<PathBuf> {
     let path = PathBuf::from(std::env::var_os(variable)?);
@@ -48,6 +55,7 @@ pub struct Machine {
     whereabouts: Arc<Whereabouts>,
     /// For clients, and for other nodes.
     urls: RwLock<(String, String)>,
+    mongo_address: Option<String>,
     http: Http,
     authorization: String,
 }
@@ -110,6 +118,7 @@ impl Machines {
                 dir: node.dir().to_owned(),
                 whereabouts: node.whereabouts(),
                 urls: RwLock::new((node.url(), node.peer_url())),
+                mongo_address: node.mongo_address(),
                 node: Mutex::new(node),
                 http: Http::new(Duration::from_secs(40)),
                 authorization: authorization.clone(),
@@ -137,7 +146,11 @@ impl Machines {
 
     /// Tells clients where the nodes are now.
     pub fn tell(&self) {
-        let targets = self.all.iter().map(|machine| Target { name: machine.name.clone(), url: machine.url() });
+        let targets = self.all.iter().map(|machine| Target {
+            name: machine.name.clone(),
+            url: machine.url(),
+            mongo_address: machine.mongo_address.clone(),
+        });
         self.directory.set(targets.collect());
     }
 

@@ -20,7 +20,7 @@
 //! - `run`: a cluster, clients, faults from a seed, and what must hold in the end
 //! - `report`: what a run says; `figures`: what many say together
 //! - `planted`: bugs on purpose, which must be found
-//! - `history`: what was asked and answered, and what watchers were told
+//! - `history`: what was asked and answered, and what watchers were told; `updates`: the same for counters and jobs
 //! - `clients`: who asks, one kind a file; `watchers`: who is told changes; `workload`: all of them at work
 //! - `ending`: what all nodes hold in the end
 //! - `checks`: what must hold of a history, one check a file
@@ -29,6 +29,8 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+#[path = "../common/mongo/mod.rs"]
+mod mongo;
 
 mod apart;
 mod availability;
@@ -55,6 +57,7 @@ mod seed;
 mod small;
 mod starvation;
 mod timeline;
+mod updates;
 mod watchers;
 mod workload;
 mod world;

@@ -13,13 +13,13 @@ use tokio::task::JoinSet;
 
 use crate::availability::Outages;
 use crate::checks::{self, check};
-use crate::clients::{backups, indexed};
-use crate::common::{LIMIT, Node, eventually};
+use crate::clients::{backups, indexed, prepare_updates};
+use crate::common::{LIMIT, Node, eventually, free_ports};
 use crate::ending::Final;
 use crate::environment::{Environment, fsync_delays};
 use crate::faults::{self, Aim, Fault};
 use crate::liveness;
-use crate::machines::Machines;
+use crate::machines::{Machines, has_mongo_listener};
 use crate::network::Network;
 use crate::places::Places;
 use crate::report::Verdict;
@@ -117,8 +117,12 @@ impl Run {
         let network = Network::of_packets(options.nodes, &seed);
         let settings = environment.settings(options.election);
         let mut places = Places::choose(environment, options.nodes, options.length, &seed);
+        let updates = has_mongo_listener();
         let prepare = |place, node: &mut Node| {
             places.prepare(place, node);
+            if updates {
+                node.configure("MongoPort", free_ports(1));
+            }
             if let Some(bug) = options.bug {
                 node.set_env("JETTRA_PLANTED_BUG", bug.name());
             }
@@ -126,6 +130,9 @@ impl Run {
         let machines = Machines::start(dir.path(), options.nodes, Some(&network), settings, prepare).await;
         load(&machines, if environment.is_paced() { LARGE_COUNT_PACED } else { LARGE_COUNT }).await;
         indexed::make(&machines.directory).await;
+        if updates {
+            prepare_updates(&machines.directory).await;
+        }
         let world = Arc::new(World::new(environment, machines, network, places, timeline.entry(0, "outage")));
         let mut monitors = JoinSet::new();
         monitors.spawn(world.availability.clone().watch());
@@ -134,7 +141,8 @@ impl Run {
         let possible = |kind: &dyn Fault| wanted(kind.name()) && kind.needs().iter().all(|need| world.has(*need));
         let kinds: Vec<_> = faults::all().into_iter().filter(|kind| possible(&**kind)).collect();
         assert!(!kinds.is_empty(), "none of these faults is possible here: {:?}", options.only);
-        let clients = Workload::start(&world.machines.directory, &seed.fork("workload"), environment.workload());
+        let workload = workload::Options { updates, ..environment.workload() };
+        let clients = Workload::start(&world.machines.directory, &seed.fork("workload"), workload);
         let verdict = Verdict {
             environment,
             seed: options.seed,
@@ -384,6 +392,7 @@ impl Run {
         if self.verdict.holds() {
             let unplayed = report.scenarios.iter().filter(|(_, played)| *played == 0);
             self.verdict.failures.extend(unplayed.map(|(kind, _)| format!("no {kind:?} scenario reached its end")));
+            self.verdict.failures.extend(report.idle_workloads().map(|name| format!("no {name} were acknowledged")));
         }
         self.verdict.report = Some(report);
     }

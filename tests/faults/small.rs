@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use crate::checks::check;
-use crate::clients::indexed;
-use crate::common::{Cluster, LIMIT, SECOND, eventually, member_config};
+use crate::clients::{indexed, prepare_updates};
+use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, member_config};
 use crate::directory::{Directory, Target};
 use crate::ending::Final;
 use crate::history::History;
@@ -18,7 +18,8 @@ use crate::workload::{Options, Running, Workload};
 /// What clients know of a cluster.
 fn directory(cluster: &Cluster) -> Directory {
     let directory = Directory::default();
-    directory.set(cluster.nodes.iter().map(|node| Target { name: node.id.clone(), url: node.url() }).collect());
+    let target = |node: &Node| Target { name: node.id.clone(), url: node.url(), mongo_address: node.mongo_address() };
+    directory.set(cluster.nodes.iter().map(target).collect());
     directory
 }
 
@@ -35,7 +36,8 @@ async fn go_on(running: &Running, more: u64) {
 async fn run(cluster: &mut Cluster, seed: u64, faults: impl AsyncFnOnce(&mut Cluster, &Running)) -> (History, Final) {
     let directory = directory(cluster);
     indexed::make(&directory).await;
-    let running = Workload::start(&directory, &Seed::new(seed), Options::default());
+    prepare_updates(&directory).await;
+    let running = Workload::start(&directory, &Seed::new(seed), Options { updates: true, ..Options::default() });
     faults(cluster, &running).await;
     let history = running.stop().await;
     let end = Final::gather(&directory, &history).await;
@@ -44,7 +46,7 @@ async fn run(cluster: &mut Cluster, seed: u64, faults: impl AsyncFnOnce(&mut Clu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_clients_saw_while_a_leader_was_killed_holds() {
-    let mut cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::with_mongo_ports(3).await;
     let (history, end) = run(&mut cluster, 1, async |cluster, running| {
         go_on(running, 1_000).await;
         let leader = cluster.leader().await;
@@ -57,7 +59,7 @@ async fn what_clients_saw_while_a_leader_was_killed_holds() {
     .await;
     let report = check(&history, &end);
     println!("{report}");
-    assert!(report.holds(), "{report}");
+    assert!(report.holds() && report.idle_workloads().next().is_none(), "{report}");
 }
 
 /// A cluster of three whose connections go through a network that can be disturbed.

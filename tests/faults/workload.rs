@@ -11,6 +11,7 @@ use crate::clients::{self, Book};
 use crate::directory::Directory;
 use crate::history::{Call, History, Key, Name, Repeat};
 use crate::seed::Seed;
+use crate::updates::Updates;
 use crate::watchers::Watchers;
 
 /// How much is to be done at once.
@@ -30,6 +31,8 @@ pub struct Options {
     pub transactions: usize,
     /// Whether indexes over arrays, restores and scheduled backups are exercised too.
     pub scenarios: bool,
+    /// Whether the counters, the job queue and the MongoDB clients run. They need [`clients::prepare_updates`].
+    pub updates: bool,
 }
 
 impl Default for Options {
@@ -42,6 +45,7 @@ impl Default for Options {
             pace: Duration::from_millis(40),
             transactions: 4,
             scenarios: false,
+            updates: false,
         }
     }
 }
@@ -201,12 +205,16 @@ impl Running {
         self.work.stop.store(true, Ordering::Relaxed);
         let (mut calls, mut repeats): (Vec<Call>, Vec<Repeat>) = (Vec::new(), Vec::new());
         let (mut transactions, mut scenarios) = (Vec::new(), Vec::new());
+        let mut updates = Updates::default();
         for client in self.clients {
             let book = client.await.expect("a client");
             calls.extend(book.calls);
             repeats.extend(book.repeats);
             transactions.extend(book.transactions);
             scenarios.extend(book.scenarios);
+            updates.increments.extend(book.increments);
+            updates.submissions.extend(book.submissions);
+            updates.claims.extend(book.claims);
         }
         calls.sort_by_key(|call| call.start);
         // A write that its client has given up may come behind the last one: then nodes that are asked one after the other
@@ -215,8 +223,24 @@ impl Running {
         let last = clients::last_write(&self.work).await;
         let feeds = self.watchers.stop(last).await;
         clients::find_receipts(&self.work, &mut transactions).await;
+        if self.work.options.updates {
+            updates.counters = clients::final_counters(&self.work).await;
+            updates.jobs = clients::final_jobs(&self.work).await;
+        }
+        let updates = self.work.options.updates.then_some(updates);
         let names = self.work.board.lock().unwrap().names.clone();
         let database = self.work.options.database.clone();
-        History { database, names, calls, repeats, transactions, scenarios, feeds, last, dishonest: Vec::new() }
+        History {
+            database,
+            names,
+            calls,
+            repeats,
+            transactions,
+            scenarios,
+            updates,
+            feeds,
+            last,
+            dishonest: Vec::new(),
+        }
     }
 }

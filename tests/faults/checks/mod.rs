@@ -1,6 +1,7 @@
 //! What must hold of a history: one check a file.
 
 mod agreement;
+mod counter;
 mod feed;
 mod groups;
 mod linearizable;
@@ -8,6 +9,7 @@ mod local;
 mod minimise;
 mod once;
 mod order;
+mod queue;
 mod scenarios;
 mod search;
 #[cfg(test)]
@@ -21,7 +23,8 @@ use std::fmt;
 use self::timeline::Timeline;
 
 use crate::ending::Final;
-use crate::history::{End, History, Outcome, Receipt, ScenarioKind};
+use crate::history::{End, History, Outcome, Protocol, Receipt, ScenarioKind};
+use crate::updates::Reply;
 
 /// Whether something holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,12 +51,19 @@ pub struct Report {
     pub unanswered: usize,
     /// How often each kind of scenario was played to its end.
     pub scenarios: [(ScenarioKind, usize); 3],
+    /// Acknowledged operations of each workload that needs a recent server; empty if those were left out.
+    pub acknowledged: Vec<(&'static str, usize)>,
 }
 
 impl Report {
     /// Whether everything holds: nothing is refuted, and nothing unknown.
     pub fn holds(&self) -> bool {
         self.checks.iter().all(|(_, verdict)| *verdict == Verdict::True)
+    }
+
+    /// The workloads that never succeeded, so that their checks prove nothing.
+    pub fn idle_workloads(&self) -> impl Iterator<Item = &'static str> {
+        self.acknowledged.iter().filter(|(_, count)| *count == 0).map(|(name, _)| *name)
     }
 }
 
@@ -69,6 +79,11 @@ impl fmt::Display for Report {
         let Report { transactions, committed, unanswered, .. } = self;
         writeln!(f, "{transactions} transactions, of which {committed} have written, {unanswered} without an answer")?;
         writeln!(f, "scenarios judged: {:?}", self.scenarios)?;
+        if self.acknowledged.is_empty() {
+            writeln!(f, "left out: counters, the job queue and MongoDB clients")?;
+        } else {
+            writeln!(f, "acknowledged: {:?}", self.acknowledged)?;
+        }
         for (name, verdict) in &self.checks {
             match verdict {
                 Verdict::True => writeln!(f, "  true     {name}")?,
@@ -86,7 +101,7 @@ pub fn check(history: &History, end: &Final) -> Report {
     let (linearizable, lease) = linearizable::linearizable(history);
     let count = |is: fn(&Outcome) -> bool| history.calls.iter().filter(|call| is(&call.outcome)).count();
     let committed = history.transactions.iter().filter(|done| matches!(done.receipt, Receipt::At(_)));
-    Report {
+    let mut report = Report {
         checks: vec![
             ("each document is linearizable", linearizable),
             ("reads by lease are linearizable while clocks are honest", lease),
@@ -114,5 +129,30 @@ pub fn check(history: &History, end: &Final) -> Report {
         unanswered: committed.filter(|done| done.outcome == End::Unknown).count(),
         scenarios: ScenarioKind::ALL
             .map(|kind| (kind, history.scenarios.iter().filter(|one| one.kind == kind).count())),
+        acknowledged: acknowledged(history),
+    };
+    if let Some(updates) = &history.updates {
+        report.checks.extend([
+            ("each increment over HTTP counts once", counter::exactly_once(updates, Protocol::Http)),
+            ("each retryable increment over MongoDB counts once", counter::exactly_once(updates, Protocol::Mongo)),
+            ("no job is claimed twice or lost", queue::exactly_once(updates)),
+        ]);
     }
+    report
+}
+
+fn acknowledged(history: &History) -> Vec<(&'static str, usize)> {
+    let Some(updates) = &history.updates else { return Vec::new() };
+    let increments = |protocol| {
+        let increments = updates.increments.iter().filter(|increment| increment.protocol == protocol);
+        increments.filter(|increment| matches!(increment.request.reply, Reply::Done(_))).count()
+    };
+    let claims = updates.claims.iter().filter(|claim| matches!(claim.reply, Reply::Done(Some(_))));
+    let commits = history.transactions.iter().filter(|done| done.outcome == End::Acknowledged);
+    vec![
+        ("HTTP increments", increments(Protocol::Http)),
+        ("MongoDB increments", increments(Protocol::Mongo)),
+        ("job claims", claims.count()),
+        ("MongoDB commits", commits.filter(|done| !done.writes.is_empty()).count()),
+    ]
 }

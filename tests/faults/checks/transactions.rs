@@ -1,8 +1,10 @@
 //! Transactions are as if one had come after the other, in the order of their revisions: each has read what those before it have
 //! left. Nothing is guessed: receipts tell which have happened, and where.
 
+use std::collections::BTreeSet;
+
 use super::Verdict;
-use crate::history::{ACCOUNTS, End, History, Read, Receipt, Rows, Transacted};
+use crate::history::{ACCOUNTS, End, History, Protocol, Read, Receipt, Rows, Transacted};
 
 /// Where a transaction's reads must be true. At one revision, the commit comes before those who begin there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,8 +15,14 @@ enum Moment {
 }
 
 pub fn serializable(history: &History) -> Verdict {
+    let databases: BTreeSet<&str> = history.transactions.iter().map(|done| done.database).collect();
+    let mut verdicts = databases.into_iter().map(|database| serializable_in(history, database));
+    verdicts.find(|verdict| *verdict != Verdict::True).unwrap_or(Verdict::True)
+}
+
+fn serializable_in(history: &History, database: &str) -> Verdict {
     let mut moments = Vec::new();
-    for done in &history.transactions {
+    for done in history.transactions.iter().filter(|done| done.database == database) {
         moments.push((done.since, Moment::Beginning, done));
         match (done.outcome, done.receipt) {
             (End::Committed(rev), _) if done.writes.is_empty() && rev != done.since => {
@@ -23,7 +31,9 @@ pub fn serializable(history: &History) -> Verdict {
             _ if done.writes.is_empty() => {}
             (_, Receipt::Unknown) => return Verdict::Unknown("no node told of the receipts in the end".to_owned()),
             (End::Not | End::Unknown, Receipt::Absent) => {}
-            (told, Receipt::At(rev)) if told == End::Unknown || told == End::Committed(rev) => {
+            (told, Receipt::At(rev))
+                if matches!(told, End::Unknown | End::Acknowledged) || told == End::Committed(rev) =>
+            {
                 moments.push((rev, Moment::Commit, done));
             }
             _ => return Verdict::False(format!("its client was not told what has happened: {done:?}")),
@@ -31,19 +41,35 @@ pub fn serializable(history: &History) -> Verdict {
     }
     moments.sort_by_key(|(rev, moment, _)| (*rev, *moment));
     let mut rows = Rows::new();
+    // Transactions for which `since` is only a lower bound, and whose snapshot must be a later state.
+    let mut unplaced: Vec<&Transacted> = Vec::new();
     for (rev, moment, done) in moments {
-        if !done.reads.iter().all(|read| agrees(read, &rows)) {
+        if !has_read(done, &rows) {
+            if moment == Moment::Beginning && done.protocol == Protocol::Mongo {
+                unplaced.push(done);
+                continue;
+            }
             return Verdict::False(format!("{moment:?} at revision {rev} of {done:?}\nthere was {rows:?}"));
         }
         if moment == Moment::Commit {
             carry_out(done, &mut rows);
+            unplaced.retain(|other| !has_read(other, &rows));
             let sum: i64 = rows.values().filter(|row| row.group == ACCOUNTS).map(|row| row.money).sum();
             if sum != 0 {
                 return Verdict::False(format!("the accounts add up to {sum} after {done:?}"));
             }
         }
     }
-    Verdict::True
+    match unplaced.first() {
+        Some(done) => {
+            Verdict::False(format!("no state from revision {} on explains the reads of {done:?}", done.since))
+        }
+        None => Verdict::True,
+    }
+}
+
+fn has_read(done: &Transacted, rows: &Rows) -> bool {
+    done.reads.iter().all(|read| agrees(read, rows))
 }
 
 fn agrees(read: &Read, rows: &Rows) -> bool {
@@ -127,6 +153,29 @@ mod tests {
         let lost = |by| Transacted { outcome: End::Not, receipt: Receipt::Absent, ..done(1, 7, &[("a", by)], &["b"]) };
         assert!(holds(&[&done(1, 5, &[], &["a"]), &lost(None)]));
         assert!(!holds(&[&done(1, 5, &[], &["a"]), &lost(Some(5))]));
+    }
+
+    fn over_mongo(done: Transacted) -> Transacted {
+        Transacted { protocol: Protocol::Mongo, outcome: End::Acknowledged, ..done }
+    }
+
+    #[test]
+    fn a_mongodb_transaction_reads_one_state_that_is_not_older_than_its_start() {
+        let (first, second) = (done(1, 3, &[], &["a", "b"]), done(3, 5, &[], &["a", "b"]));
+        let reader = |since, a, b| over_mongo(done(since, 9, &[("a", Some(a)), ("b", Some(b))], &[]));
+        assert!(holds(&[&first, &second, &reader(1, 3, 3), &reader(1, 5, 5)]));
+        assert!(!holds(&[&first, &second, &reader(1, 3, 5)]));
+        assert!(!holds(&[&first, &second, &reader(5, 3, 3)]));
+    }
+
+    #[test]
+    fn write_skew_and_a_lost_commit_are_found_over_mongodb() {
+        let first = over_mongo(done(1, 5, &[("b", None)], &["a"]));
+        let skewed = over_mongo(done(1, 7, &[("a", None)], &["b"]));
+        assert!(holds(&[&first, &over_mongo(done(1, 7, &[("a", Some(5))], &["b"]))]));
+        assert!(!holds(&[&first, &skewed]));
+        assert!(holds(&[&first, &Transacted { database: "other", ..skewed }]));
+        assert!(!holds(&[&Transacted { receipt: Receipt::Absent, ..first }]));
     }
 
     #[test]

@@ -3,9 +3,9 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::wire::{self, Http, Sent};
+use super::wire;
 use super::{Desk, plain};
-use crate::common::{Answer, LIMIT, eventually};
+use crate::common::Answer;
 use crate::directory::{Directory, Target};
 use crate::history::{Key, Name, Op, Outcome, Way};
 use crate::workload::Options;
@@ -16,18 +16,9 @@ pub const INDEX: &str = "by-id";
 
 /// Makes the index, before clients begin. Its second path is in each write, so that entries come and go.
 pub async fn make(directory: &Directory) {
-    let http = Http::new();
     let db = Options::default().database;
     let definition = json!({ "database": db, "collection": COLLECTION, "name": INDEX, "keys": [["_id", 1], ["v", 1]] });
-    eventually(LIMIT, "an index is made", async || {
-        let target = directory.targets().into_iter().next().ok_or("no node")?;
-        let request = http.request(directory, Method::POST, &format!("{}/api/index", target.url));
-        match wire::send(request.body(definition.to_string())).await {
-            Sent::Answer(answer) => answer.success(),
-            Sent::Never(why) | Sent::Lost(why) => Err(why),
-        }
-    })
-    .await;
+    wire::set_up(directory, "/api/index", &definition).await;
 }
 
 /// One read of a document by its entry, written down.

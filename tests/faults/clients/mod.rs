@@ -5,13 +5,17 @@
 
 mod arrays;
 pub mod backups;
+mod counter;
 mod groups;
 pub mod indexed;
 mod keyed;
 mod local;
+mod mongo;
 mod plain;
+mod queue;
 mod readers;
 mod restores;
+mod retry;
 mod scenario;
 mod session;
 mod transactions;
@@ -25,13 +29,16 @@ use reqwest::Method;
 use serde_json::json;
 use tokio::task::JoinHandle;
 
+pub use counter::final_counters;
 pub use groups::{MEMBERS, member_id};
+pub use queue::final_jobs;
 pub use transactions::find_receipts;
 pub use wire::{Http, LIMIT_TIME, Sent, body, document, send};
 
-use crate::directory::Target;
+use crate::directory::{Directory, Target};
 use crate::history::{Call, Fresh, Key, Name, Op, Outcome, Repeat, Scenario, Transacted, Way};
 use crate::seed::Seed;
+use crate::updates::{Claim, Increment, Submission};
 use crate::workload::Work;
 
 /// Somebody who makes calls.
@@ -56,6 +63,9 @@ pub struct Book {
     pub repeats: Vec<Repeat>,
     pub transactions: Vec<Transacted>,
     pub scenarios: Vec<Scenario>,
+    pub increments: Vec<Increment>,
+    pub submissions: Vec<Submission>,
+    pub claims: Vec<Claim>,
 }
 
 /// A call that has begun.
@@ -181,6 +191,14 @@ impl Desk {
     }
 }
 
+/// Creates the databases, indexes and credentials for the counters, the job queue and the MongoDB clients.
+pub async fn prepare_updates(directory: &Directory) {
+    queue::create_index(directory).await;
+    // Over HTTP, so that no MongoDB client creates this database with the `bson` model.
+    wire::set_up(directory, "/api/index", &transactions::index()).await;
+    mongo::prepare(directory).await;
+}
+
 /// Sets one client to work.
 fn spawn(work: &Arc<Work>, seed: &Seed, number: u32, mut client: impl Client) -> JoinHandle<Book> {
     let seed = seed.fork(&format!("client {number}"));
@@ -227,6 +245,19 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
         tasks.push(spawn(work, seed, next(), arrays::Arrays));
         tasks.push(spawn(work, seed, next(), restores::Restores::default()));
         tasks.push(spawn(work, seed, next(), backups::Backups::default()));
+    }
+    if work.options.updates {
+        for way in [Way::Keyed, Way::Session] {
+            tasks.push(spawn(work, seed, next(), counter::Counter::over_http(way)));
+            tasks.push(spawn(work, seed, next(), counter::Counter::over_mongo()));
+        }
+        for way in [Way::Keyed, Way::Keyed, Way::Session] {
+            tasks.push(spawn(work, seed, next(), queue::Worker::new(way)));
+        }
+        // Two conflict with each other in a `bson` database, and one with the HTTP clients in theirs.
+        for database in [mongo::DATABASE, mongo::DATABASE, transactions::DATABASE] {
+            tasks.push(spawn(work, seed, next(), transactions::MongoTransactions::new(database)));
+        }
     }
     tasks.push(local::start(work, seed));
     tasks

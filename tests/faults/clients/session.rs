@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
 use jettra_client::{Consistency, Error, JettraClient, ReadOptions, WriteOptions};
 use serde_json::json;
 
@@ -53,11 +52,7 @@ fn build(urls: &[&str], directory: &Directory) -> JettraClient {
         .attempt_timeout(Duration::from_millis(700))
         .deadline(Duration::from_secs(8));
     if let Some(header) = directory.authorization() {
-        let basic = header.strip_prefix("Basic ").map(|basic| {
-            let decoded = base64::engine::general_purpose::STANDARD.decode(basic).expect("Base64");
-            String::from_utf8(decoded).expect("UTF-8")
-        });
-        builder = match basic.as_ref().and_then(|basic| basic.split_once(':')) {
+        builder = match directory.credentials() {
             Some((user, password)) => builder.credentials(user, password),
             None => builder.token(header),
         };

@@ -1,6 +1,6 @@
 //! Requests, and what their answers mean.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http_body_util::{BodyExt as _, Empty};
 use hyper::client::conn::http1::SendRequest;
@@ -10,7 +10,7 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
-use crate::common::{Answer, Http as Plain};
+use crate::common::{self, Answer, Http as Plain, eventually};
 use crate::directory::Directory;
 use crate::history::{Content, Fresh, Name, Op, Outcome};
 
@@ -19,7 +19,9 @@ pub const LIMIT: &str = "timeout=3s";
 /// The same: so long may a node go on with a request that its client has given up.
 pub const LIMIT_TIME: Duration = Duration::from_secs(3);
 /// How long a client waits: a node that hangs is left.
-const PATIENCE: Duration = Duration::from_secs(5);
+pub const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a read is retried after the faults have ended.
+const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What became of a request.
 pub enum Sent {
@@ -64,6 +66,37 @@ pub async fn send(request: RequestBuilder) -> Sent {
         }
         Err(error) => Sent::Lost(root_cause(&error)),
     }
+}
+
+/// Repeats a POST to the first node until it succeeds. For use before the faults start.
+pub async fn set_up(directory: &Directory, path: &str, body: &Value) {
+    let http = Http::new();
+    eventually(common::LIMIT, &format!("POST {path} succeeds"), async || {
+        let target = directory.targets().into_iter().next().ok_or("no node")?;
+        let request = http.request(directory, Method::POST, &format!("{}{path}", target.url));
+        match send(request.body(body.to_string())).await {
+            Sent::Answer(answer) => answer.success(),
+            Sent::Never(why) | Sent::Lost(why) => Err(why),
+        }
+    })
+    .await;
+}
+
+/// Tries a linearizable GET on each node in turn until one responds with 200 or 404. For use after the faults have ended.
+pub async fn final_read(http: &Http, directory: &Directory, path: &str) -> Option<Answer> {
+    let end = Instant::now() + FINAL_READ_TIMEOUT;
+    while Instant::now() < end {
+        for target in directory.targets() {
+            let url = format!("{}{path}&{LIMIT}", target.url);
+            if let Sent::Answer(answer) = send(http.request(directory, Method::GET, &url)).await
+                && matches!(answer.status, 200 | 404)
+            {
+                return Some(answer);
+            }
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    None
 }
 
 fn root_cause(error: &dyn std::error::Error) -> String {
