@@ -190,3 +190,40 @@ async fn another_server_is_copied_by_its_address() {
     let (code, _, err) = run(node, &format!("import --from-url {} shpo", old.url())).await;
     assert!(code == 1 && err.contains("no database \"shpo\""), "{err}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bson_database_takes_typed_ids() {
+    let node = Node::standalone(json!({})).await;
+    assert!(!printed(&node, "show dbs").await.contains("Model"));
+    let listed = printed(&node, "create db shop --model bson; create db plain #comment\nshow dbs").await;
+    assert!(listed.lines().any(|line| line.contains("shop") && line.contains("bson")), "{listed}");
+    assert!(run(&node, "create db other --model xml").await.2.contains("expected json or bson"));
+
+    let (hex, oid) = ("65a000000000000000000001", r#"{"$oid":"65a000000000000000000001"}"#);
+    let write = format!(
+        "update c ObjectId('{hex}') {{n: 1}}; patch c {{$oid: '{hex}'}} {{n: 2}}; update c 5 {{}}; update c '\"5\"' {{}}"
+    );
+    printed(&node, &write).await;
+    assert_eq!(
+        printed(&node, "find c").await,
+        format!("{{\"_id\":5}}\n{{\"_id\":\"5\"}}\n{{\"_id\":{oid},\"n\":2}}\n(3 documents)\n")
+    );
+    assert!(printed(&node, &format!("get c {oid}")).await.contains("\"n\": 2"));
+    let deleted = printed(&node, &format!("delete c ObjectId(\"{hex}\"); delete c 5; find c")).await;
+    assert_eq!(deleted, format!("Deleted {oid}\nDeleted 5\n{{\"_id\":\"5\"}}\n(1 document)\n"));
+
+    printed(&node, "use plain; update c ObjectId('a') {}").await;
+    assert_eq!(node.get("/api/query?db=plain&col=c").await.ok(), json!([{"_id": "ObjectId('a')"}]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn find_and_modify_prints_a_document_and_a_bulk_write_its_counts() {
+    let node = Node::standalone(json!({})).await;
+    let bulk =
+        "db.c.bulkWrite([{insertOne: {document: {_id: 'a', message: 'hi'}}}, {deleteOne: {filter: {_id: 'b'}}}])";
+    assert_eq!(printed(&node, bulk).await, "1 inserted, 0 matched, 0 modified, 0 deleted, 0 upserted\n");
+    let update = "db.c.findOneAndUpdate({}, {$set: {message: 'bye'}}, {projection: {_id: 0}, returnDocument: 'after'})";
+    assert_eq!(printed(&node, update).await, "{\n  \"message\": \"bye\"\n}\n");
+    let deleted = printed(&node, "db.c.findOneAndDelete({}); db.c.findOneAndDelete({})").await;
+    assert_eq!(deleted, "{\n  \"_id\": \"a\",\n  \"message\": \"bye\"\n}\n(no document)\n");
+}

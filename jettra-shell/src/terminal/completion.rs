@@ -165,7 +165,7 @@ async fn ask(
 
 /// Adds the paths of a value's fields, behind `before`.
 fn name_fields(before: &str, value: &Value, depth: usize, fields: &mut Vec<String>) {
-    for (name, value) in value.as_object().into_iter().flatten() {
+    for (name, value) in value.as_object().into_iter().flatten().filter(|(name, _)| !name.starts_with('$')) {
         let path = format!("{before}{name}");
         if depth > 1 {
             name_fields(&format!("{path}."), value, depth - 1, fields);

@@ -1,21 +1,31 @@
 //! What may stand in filters, updates, pipelines and texts of query languages, for completion.
 
-/// Operators of filters.
-const FILTER: &str = "$all $and $elemMatch $eq $exists $expr $gt $gte $in $lt $lte $mod $ne $nin $nor $not $options $or \
-    $regex $size $type";
+/// Operators of filters and projections.
+const FILTER: &str = "$all $and $elemMatch $eq $exists $expr $gt $gte $in $lt $lte $mod $ne $nin $nor $not $options \
+    $or $regex $size $slice $type";
 /// Operators of updates.
-const UPDATE: &str =
-    "$addToSet $currentDate $each $inc $max $min $mul $pop $pull $push $rename $set $setOnInsert $unset";
+const UPDATE: &str = "$addToSet $bit $currentDate $each $inc $max $min $mul $pop $position $pull $pullAll $push \
+    $rename $set $setOnInsert $slice $sort $unset";
 /// Stages, accumulators and expressions of pipelines.
-const PIPELINE: &str = "$addFields $bucket $count $facet $group $limit $lookup $match $project $replaceRoot \
-    $replaceWith $sample $set $skip $sort $sortByCount $unset $unwind $addToSet $avg $first $last $max $min $push $stdDevPop \
-    $stdDevSamp $sum $abs $add $arrayElemAt $ceil $cmp $concat $concatArrays $cond $dateToString $dateTrunc \
-    $dayOfMonth $divide $filter $floor $getField $hour $ifNull $literal $map $minute $month $multiply $reduce \
-    $regexMatch $round $second $slice $split $strLenCP $substrCP $subtract $switch $toDouble $toInt $toLower \
-    $toString $toUpper $trim $trunc $year";
+const PIPELINE: &str = "$abs $add $addFields $addToSet $allElementsTrue $and $anyElementTrue $arrayElemAt $arrayToObject \
+    $avg $bottom $bottomN $bucket $ceil $cmp $concat $concatArrays $cond $convert $count $dateAdd \
+    $dateDiff $dateFromParts $dateFromString $dateSubtract $dateToParts $dateToString $dateTrunc \
+    $dayOfMonth $dayOfWeek $dayOfYear $divide $eq $facet $filter $first $firstN $floor $getField \
+    $group $gt $gte $hour $ifNull $in $indexOfArray $indexOfBytes $indexOfCP $isArray $isNumber \
+    $isoDayOfWeek $isoWeek $isoWeekYear $last $lastN $let $limit $literal $lookup $lt $lte $ltrim \
+    $map $match $max $maxN $mergeObjects $millisecond $min $minN $minute $mod $month $multiply $ne \
+    $not $objectToArray $or $project $push $range $reduce $regexFind $regexFindAll $regexMatch \
+    $replaceAll $replaceOne $replaceRoot $replaceWith $reverseArray $round $rtrim $sample $second \
+    $set $setDifference $setEquals $setField $setIntersection $setIsSubset $setUnion $size $skip \
+    $slice $sort $sortArray $sortByCount $split $stdDevPop $stdDevSamp $strLenBytes $strLenCP \
+    $strcasecmp $substr $substrBytes $substrCP $subtract $sum $switch $toBool $toDate $toDecimal \
+    $toDouble $toInt $toLong $toLower $toObjectId $toString $toUpper $top $topN $trim $trunc $type \
+    $unionWith $unset $unsetField $unwind $week $year $zip";
 /// Methods of collections in mongosh.
-pub const METHODS: &str = "aggregate( countDocuments( createIndex( deleteMany( deleteOne( distinct( drop( dropIndex( \
-    find( findOne( insertMany( insertOne( replaceOne( updateMany( updateOne(";
+pub const METHODS: &str = "aggregate( bulkWrite( count( countDocuments( createIndex( createIndexes( deleteMany( deleteOne( \
+    distinct( drop( dropIndex( estimatedDocumentCount( find( findOne( findOneAndDelete( \
+    findOneAndReplace( findOneAndUpdate( getIndexes( insert( insertMany( insertOne( remove( \
+    replaceOne( updateMany( updateOne(";
 /// Words of SQL and JQL.
 pub const KEYWORDS: &str = "AGGREGATE AND AS ASC AVG BETWEEN BY CASE CAST COALESCE COUNT CREATE DELETE DESC DISTINCT \
     DROP ELSE END EXPLAIN FIND FROM GROUP HAVING ILIKE IN INDEX INNER INSERT INTO IS JOIN LEFT LIKE LIMIT LOWER MAX MIN \
@@ -82,7 +92,7 @@ fn operators(command: &str, text: &str) -> Vec<&'static str> {
     let calls = |method: &str| text.starts_with("db") && text.contains(method);
     let more = match () {
         () if command.eq_ignore_ascii_case("aggregate") || calls(".aggregate(") => PIPELINE,
-        () if calls(".update") => UPDATE,
+        () if calls(".update") || calls(".findOneAndUpdate(") || calls(".bulkWrite(") => UPDATE,
         () => "",
     };
     let mut operators: Vec<&str> = FILTER.split_whitespace().chain(more.split_whitespace()).collect();
@@ -94,6 +104,28 @@ fn operators(command: &str, text: &str) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_method_and_operator_of_the_reference_is_completed() {
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/query-language.md");
+        let page = std::fs::read_to_string(page).unwrap();
+        let tables = [
+            ("methods", METHODS),
+            ("filters", FILTER),
+            ("projections", FILTER),
+            ("updates", UPDATE),
+            ("stages", PIPELINE),
+            ("accumulators", PIPELINE),
+            ("expressions", PIPELINE),
+        ];
+        for (table, words) in tables {
+            let (_, rest) = page.split_once(&format!("<!-- generated: {table} -->")).unwrap();
+            let rows = rest.split_once("<!-- end -->").unwrap().0.lines();
+            for name in rows.filter_map(|row| row.strip_prefix("| `")?.split('`').next()) {
+                assert!(words.split_whitespace().any(|word| word.trim_end_matches('(') == name), "add {name}");
+            }
+        }
+    }
 
     #[test]
     fn the_end_of_a_text_tells_what_is_wanted() {

@@ -18,6 +18,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id] = exactly(arguments, &COMMAND)?;
+    let id = &super::id::resolve(shell, id).await?;
     shell.client.delete_document(shell.database()?, collection, id).await?;
     Ok(Report::status(format!("Deleted {}", text::plain(id)), "deleted"))
 }

@@ -10,13 +10,14 @@ pub const COMMAND: Command = Command {
     name: "get",
     aliases: &[],
     usage: "get <col> <id>",
-    help: "show a document",
+    help: "show a document; in a bson database the id may be a number, ObjectId('…') or Extended JSON",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id] = exactly(arguments, &COMMAND)?;
+    let id = &super::id::resolve(shell, id).await?;
     let document = shell.client.get_document(shell.database()?, collection, id).await?;
     let missing =
         || Failure::NotFound(format!("{collection} has no document {id:?}; list them with: find {collection}"));

@@ -18,6 +18,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id, version] = exactly(arguments, &COMMAND)?;
+    let id = &super::id::resolve(shell, id).await?;
     shell.client.restore_version(shell.database()?, collection, id, version).await?;
     Ok(Report::status(format!("Restored {}", text::plain(id)), "restored"))
 }

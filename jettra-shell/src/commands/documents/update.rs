@@ -21,6 +21,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id, document] = exactly(arguments, &COMMAND)?;
+    let id = &super::id::resolve(shell, id).await?;
     let rev = shell.client.update(shell.database()?, collection, id, &*relaxed::json(document)).await?;
     let json = json!({"status": "ok", "rev": rev});
     Ok(Report::Message(format!("Saved {} {}", text::plain(id), written_at(rev)), json))

@@ -29,10 +29,21 @@ pub fn warning(query: &str) -> Option<&'static str> {
     let words: Vec<String> = query.split_whitespace().take(3).map(str::to_lowercase).collect();
     let verb = if words == ["insert", "or", "replace"] { "replace".to_owned() } else { first_word(query) };
     let mut actions = methods(query);
+    if actions.contains(&"bulkWrite") {
+        // Its operations are the names of members. The warning about deletes takes precedence.
+        let tokens = tokens(query, Language::JavaScript);
+        actions.extend(
+            tokens.windows(3).filter(|name| name[0].text == "{" && name[2].text == ":").map(|name| unquoted(&name[1])),
+        );
+        actions.retain(|action| action.ends_with("One") || action.ends_with("Many"));
+        actions.sort_unstable();
+    }
     actions.push(&verb);
     actions.into_iter().find_map(|action| match action {
-        "delete" | "drop" | "dropIndex" | "deleteMany" | "deleteOne" | "remove" => Some("This statement deletes data."),
-        "update" | "updateMany" | "updateOne" | "replaceOne" => {
+        "delete" | "drop" | "dropIndex" | "deleteMany" | "deleteOne" | "findOneAndDelete" | "remove" => {
+            Some("This statement deletes data.")
+        }
+        "update" | "updateMany" | "updateOne" | "replaceOne" | "findOneAndUpdate" | "findOneAndReplace" => {
             Some("This statement modifies the documents that it matches.")
         }
         "replace" => Some("This statement overwrites the documents that have the same ids."),
@@ -63,7 +74,7 @@ pub fn collections(query: &str) -> Vec<String> {
 fn receiver(tokens: &[Token<'_>]) -> Option<String> {
     let is_call = |call: &[Token<'_>]| call[1].text == "(" && call[0].text != "getCollection";
     let method = tokens.windows(2).position(is_call)?;
-    if tokens[method].text == "drop" || tokens[method].text.starts_with("insert") {
+    if matches!(tokens[method].text, "drop" | "bulkWrite") || tokens[method].text.starts_with("insert") {
         return None;
     }
     let parts =
@@ -105,6 +116,15 @@ fn unquoted<'a>(token: &Token<'a>) -> &'a str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_bulk_write_gets_the_warning_of_its_most_destructive_operation() {
+        let bulk = |operations: &str| warning(&format!("db.c.bulkWrite([{operations}])"));
+        assert_eq!(bulk("{insertOne: {document: {remove: 'deleteOne'}}}"), None);
+        assert_eq!(bulk("{updateOne: {}}"), warning("db.c.findOneAndReplace({}, {})"));
+        assert_eq!(bulk("{updateOne: {}}, {'deleteMany': {}}"), Some("This statement deletes data."));
+        assert_eq!(warning("db.c.findOneAndDelete({})"), Some("This statement deletes data."));
+    }
 
     #[test]
     fn only_queries_that_destroy_data_have_a_warning() {

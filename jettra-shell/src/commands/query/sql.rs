@@ -34,8 +34,14 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let output = output.map_err(|error| with_line_hint(Failure::in_text(error, query), query))?;
     let is_empty = matches!(output.as_str().trim(), "[]" | "null" | "0");
     shell.note_missing(&inspect::collections(query), is_empty).await;
+    let methods = inspect::methods(query);
+    // A projected document could pass for a summary.
+    if methods.iter().any(|method| method.starts_with("findOne")) {
+        return shown(&output, query);
+    }
     if let Some(answer) = output.answer() {
-        return Ok(Report::Message(said(&answer), json!(answer)));
+        let json = if methods.contains(&"bulkWrite") { output.parse()? } else { json!(answer) };
+        return Ok(Report::Message(said(&answer), json));
     }
     if let Ok(explanation) = output.parse::<Explanation>() {
         return Ok(explain::report(&explanation));

@@ -1,4 +1,6 @@
-//! `create db <name>`
+//! `create db <name> [--model json|bson]`
+
+use jettra_client::ValueModel;
 
 use crate::commands::command::{Argument, Command, checked_name, exactly};
 use crate::failure::Failure;
@@ -9,13 +11,18 @@ use crate::shell::Shell;
 pub const COMMAND: Command = Command {
     name: "create db",
     aliases: &["create database"],
-    usage: "create db <name>",
-    help: "create a database if it does not exist (a trailing 'engine <name>' is accepted and ignored)",
-    arguments: &[Argument::Any],
+    usage: "create db <name> [--model json|bson]",
+    help: "create a database if it does not exist; a bson database has MongoDB's types and ids (a trailing \
+           'engine <name>' is accepted and ignored)",
+    arguments: &[Argument::Any, Argument::OneOf(&["--model", "bson", "json"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (arguments, model) = match arguments {
+        [rest @ .., "--model", model] => (rest, Some(value_model(model)?)),
+        _ => (arguments, None),
+    };
     let name = match arguments {
         [name, word, _] if word.eq_ignore_ascii_case("engine") => {
             output::note("the engine name is ignored: all databases use the same storage engine");
@@ -23,6 +30,16 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         }
         _ => exactly::<1>(arguments, &COMMAND)?[0],
     };
-    shell.client.create_database(checked_name(name)?).await?;
+    let database = shell.client.database(checked_name(name)?);
+    match model {
+        Some(model) => database.create_with_model(model).await?,
+        None => database.create().await?,
+    }
     Ok(Report::status(format!("Created database {name}"), "created"))
+}
+
+fn value_model(name: &str) -> Result<ValueModel, Failure> {
+    let model =
+        [ValueModel::Json, ValueModel::Bson].into_iter().find(|model| model.as_str().eq_ignore_ascii_case(name));
+    model.ok_or_else(|| Failure::Message(format!("invalid value model {name:?}: expected json or bson")))
 }
