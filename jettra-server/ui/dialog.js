@@ -47,14 +47,14 @@ export async function confirm({ title, text, confirm: label = "Continue", danger
   return (await dialog.closed) === true;
 }
 
-// With `also`, the label of a second field that may stay empty, it gives both.
-export async function prompt({ title, text, label, value = "", also, confirm: name = "Save", check = () => null }) {
+// With `also`, the label of a second field that may stay empty, it gives both. `content` is shown below the fields.
+export async function prompt({ title, text, label, value = "", also, content = null, confirm: name = "Save", check = () => null }) {
   const wrong = h("p", { class: "field-error", id: `wrong-${count + 1}`, "aria-live": "polite" });
   const input = h("input", { type: "text", value, autocomplete: "off", spellcheck: "false", "aria-describedby": wrong.id });
   const second = h("input", { type: "text", autocomplete: "off", spellcheck: "false" });
   const form = h("form", { novalidate: true }, text ? h("p", null, text) : null,
     h("label", { class: "field" }, h("span", null, label), input),
-    also ? h("label", { class: "field" }, h("span", null, also), second) : null, wrong);
+    also ? h("label", { class: "field" }, h("span", null, also), second) : null, wrong, content);
   const dialog = openDialog({ title, content: form });
   const done = () => {
     const problem = check(input.value);

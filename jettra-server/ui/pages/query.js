@@ -11,7 +11,8 @@ import { fill, h, say, setText } from "../dom.js";
 import { counted, duration } from "../format.js";
 import { newIndex } from "./data/index-form.js";
 import { namesOf } from "./data/names.js";
-import { databases, href, LOCAL } from "./data/store.js";
+import { idOf } from "./data/ids.js";
+import { databases, href, isBson, LOCAL } from "./data/store.js";
 import { queryEditor } from "./query/editor.js";
 import { historyList, remember } from "./query/history.js";
 import { collectionsOf, kindOf, NAMES, placeOf, rangeOf } from "./query/language.js";
@@ -29,9 +30,9 @@ const EXAMPLES = [
   ["[{\"$group\": {\"_id\": \"$customer\", \"n\": {\"$sum\": 1}}}]", "aggregate the selected collection"],
 ];
 // Never one press of a key away.
-const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop|dropIndex|deleteMany|deleteOne|remove)\s*\(/i;
-const UPDATES = /^\s*(?:UPDATE|REPLACE|INSERT\s+OR\s+REPLACE)\b|\.\s*(?:updateMany|updateOne|replaceOne)\s*\(/i;
-const WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save)\w*\s*\(/i;
+const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop|dropIndex|deleteMany|deleteOne|findOneAndDelete|remove)\s*\(|\{\s*["']?delete(?:One|Many)["']?\s*:/i;
+const UPDATES = /^\s*(?:UPDATE|REPLACE|INSERT\s+OR\s+REPLACE)\b|\.\s*(?:updateMany|updateOne|replaceOne|findOneAndUpdate|findOneAndReplace)\s*\(|\{\s*["']?(?:updateMany|updateOne|replaceOne)["']?\s*:/i;
+const WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save|findOneAnd|bulkWrite)\w*\s*\(/i;
 // While the tab is open.
 const NOTHING = { text: "", db: null, col: null, sort: "", fields: "", tx: null };
 const kept = { ...NOTHING };
@@ -210,7 +211,7 @@ export function queryPage(main, { route }) {
       answer,
       more: (after, limit) => run(asked, { after, limit }),
       name: called[0] ?? "result",
-      link: (id) => (isDocuments ? href(database, called[0], id) : null),
+      link: (literal) => (isDocuments && (literal[0] === "\"" || isBson(database)) ? href(database, called[0], idOf(literal, isBson(database))) : null),
       took: duration(took),
       empty: asked.kind === "filter" && !/\w/.test(asked.text) ? "This collection is empty." : "No results.",
     }));

@@ -1,6 +1,7 @@
 //! The web UI in a real browser.
 
 mod admin;
+mod bson;
 mod cluster;
 mod data;
 mod import;

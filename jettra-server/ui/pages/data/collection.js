@@ -6,10 +6,11 @@ import { fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
 import { fileActions } from "./files.js";
 import { filterOf, passing } from "./filter.js";
+import { compareIds } from "./ids.js";
 import { itemsOf, seen } from "../../json.js";
 import { collectionActions } from "./places.js";
 import { cell, choices, jsonView, sizeOf, treeView, waiting } from "../../show.js";
-import { compareIds, count, href, LOCAL, readDocument, readDocuments, undo } from "./store.js";
+import { count, href, isBson, LOCAL, readDocument, readDocuments, undo } from "./store.js";
 
 const [COLUMNS, JSON_SHOWN] = [5, 1500];
 // So long a first page waits for the feed.
@@ -193,6 +194,8 @@ export function collectionView(place, context) {
   const empty = () => h("p", { class: "empty" }, page.filter && byWords ? "No matches. A word search covers only the fields found in the first and last documents of the collection." : page.filter || starts.length > 1 ? "No documents match." : "This collection is empty.");
 
   // --- following
+  const compare = (a, b) => compareIds(a, b, isBson(place.db));
+
   function take({ id, text, isGone, passes }) {
     const { docs } = page;
     const at = docs.findIndex((doc) => doc.id === id);
@@ -202,7 +205,7 @@ export function collectionView(place, context) {
     } else if (known) {
       if (known.text !== text || known.mark === "deleted") docs[at] = { id, text, mark: "changed", turn: known.turn + 1 };
     } else if (passes && belongs(id)) {
-      const after = docs.findIndex((doc) => compareIds(doc.id, id) > 0);
+      const after = docs.findIndex((doc) => compare(doc.id, id) > 0);
       docs.splice(after < 0 ? docs.length : after, 0, { id, text, mark: "new", turn: 0 });
       while (alive() > chosen.size) {
         docs.pop();
@@ -213,7 +216,7 @@ export function collectionView(place, context) {
 
   function belongs(id) {
     const end = page.docs.at(-1)?.id;
-    return compareIds(id, page.way.at(-1).after) > 0 && (page.isLast || (end !== undefined && compareIds(id, end) < 0));
+    return compare(id, page.way.at(-1).after) > 0 && (page.isLast || (end !== undefined && compare(id, end) < 0));
   }
 
   // One after the other: an earlier change must not come behind a later one.

@@ -4,9 +4,11 @@
 //   filterOf(text, place)     its JSON, or null for an empty box
 //   passing(place, filter, ids, signal)     those of the documents that pass
 
-import { api, ApiError } from "../../api.js";
+import { ApiError } from "../../api.js";
 import { fault } from "../../json.js";
+import { literalOf } from "./ids.js";
 import { pathsIn } from "./names.js";
+import { documentOf, isBson, readRows } from "./store.js";
 
 // So many conditions fit well into an address.
 const CONDITIONS = 120;
@@ -33,7 +35,8 @@ function conditions(path, word) {
 }
 
 export async function passing(place, filter, ids, signal) {
-  const query = { ...place, filter: `{"$and":[{"_id":{"$in":${JSON.stringify(ids)}}},${filter}]}`, fields: "_id", limit: ids.length };
-  const { data } = await api.request("GET", "/api/query", { query, signal });
-  return new Set(data.map((doc) => doc._id));
+  const literals = ids.map((id) => literalOf(id, isBson(place.db)));
+  const query = { ...place, filter: `{"$and":[{"_id":{"$in":[${literals.join(",")}]}},${filter}]}`, fields: "_id", limit: ids.length };
+  const { rows } = await readRows("GET", "/api/query", { query, signal });
+  return new Set(rows.map((row) => documentOf(row, place.db).id));
 }

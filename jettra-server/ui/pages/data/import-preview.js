@@ -84,7 +84,7 @@ function table(columns, documents, setType) {
   const heads = shown.map(({ name, type }) => {
     /** @type {HTMLSelectElement} */
     const select = h("select", { "aria-label": `Type of ${name}`, onchange: () => setType(name, select.value) },
-      TYPES.map(([value, label]) => h("option", { value, selected: value === type }, label)));
+      [...TYPES, ...(type === "date" ? [["date", "Date (ISO 8601)"]] : [])].map(([value, label]) => h("option", { value, selected: value === type }, label)));
     return h("th", { scope: "col" }, seen(name, MAX_CELL_LENGTH), select);
   });
   const rows = documents.map((one) => {

@@ -36,8 +36,8 @@ export async function pathsIn({ db, col }) {
     if (Array.isArray(value)) return value.slice(0, 5).forEach((item) => look(item, path, depth + 1));
     if (value === null || typeof value !== "object" || depth > DEEPEST) return;
     for (const [name, inner] of Object.entries(value)) {
-      // A name with a dot in it cannot be addressed.
-      if (name.includes(".") || paths.size >= MOST) continue;
+      // A name with a dot in it cannot be addressed, and one with $ in front is the wrapper of a BSON value.
+      if (name.includes(".") || name.startsWith("$") || paths.size >= MOST) continue;
       paths.add(path + name);
       look(inner, `${path}${name}.`, depth + 1);
     }

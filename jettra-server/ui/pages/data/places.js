@@ -6,7 +6,7 @@ import { copyButton, fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
 import { live } from "../../live.js";
 import { editRules } from "./rules.js";
-import { collections, count, databases, href, LOCAL } from "./store.js";
+import { collections, count, databases, href, isBson, LOCAL } from "./store.js";
 
 const EVERY_MS = 5000;
 // Counts are asked for one by one, so not for more collections of a database than these.
@@ -22,12 +22,12 @@ export function placesPart(context) {
   let place = {};
   let asked = 0;
 
-  const makeDatabase = ({ name }) => {
+  const makeDatabase = ({ name, model }) => {
     const toggle = h("button", { type: "button", class: "data-toggle", "aria-label": `Collections of ${name}`, onclick: () => {
       if (!open.delete(name)) open.add(name);
       refresh();
     } });
-    return h("li", null, h("div", { class: "data-place" }, toggle, h("a", { href: href(name) }, name)), h("ul"));
+    return h("li", null, h("div", { class: "data-place" }, toggle, h("a", { href: href(name) }, name), model ? h("span", { class: "chip" }, model) : null), h("ul"));
   };
   const current = (item, is) => item.querySelector("a").setAttribute("aria-current", is ? "page" : "false");
 
@@ -40,7 +40,7 @@ export function placesPart(context) {
       if (mine !== asked) return;
       context.known = found.map((db) => db.name);
       fill(outcome);
-      keyed(list, found.sort((a, b) => (a.name === SYSTEM) - (b.name === SYSTEM)), (db) => db.name, makeDatabase, (item, db) => {
+      keyed(list, found.sort((a, b) => (a.name === SYSTEM) - (b.name === SYSTEM)), (db) => `${db.name}/${db.model}`, makeDatabase, (item, db) => {
         item.querySelector("button").setAttribute("aria-expanded", String(open.has(db.name)));
         current(item, db.name === place.db && !place.col);
         const cols = (inside.get(db.name) ?? []).sort((a, b) => a.startsWith("_") - b.startsWith("_"));
@@ -82,9 +82,9 @@ export function databaseView(db, context) {
   if (db) {
     return known && !known.includes(db) ? panel(null, "This database does not exist.") : panel(db === SYSTEM ? h("span", { class: "chip" }, "read-only") : [
       button("New collection", () => newCollection(db, context), "primary"),
-      button("Rules", () => editRules(db, context)),
+      isBson(db) ? null : button("Rules", () => editRules(db, context)),
       button("Rename", () => rename(context, db, "/api/dbs/rename", {}, (name) => [name])),
-      button("Drop", () => drop(context, db, "all its collections", "/api/dbs", { name: db }, []))], "Choose a collection.");
+      button("Drop", () => drop(context, db, "all its collections", "/api/dbs", { name: db }, []))], isBson(db) ? "Choose a collection. This is a bson database: its documents are Extended JSON." : "Choose a collection.");
   }
   if (!known || known.some((name) => name !== SYSTEM)) return panel(null, "Choose a database or a collection.");
   const curl = `curl ${location.origin}/api/dbs -d '{"name":"shop"}'`;
@@ -118,7 +118,13 @@ async function ask(context, question, act, to, said) {
 }
 
 const made = (name) => `Created ${name}.`;
-const newDatabase = (context) => ask(context, { title: "New database", confirm: "Create" }, (name) => api.post("/api/dbs", { name }), (name) => [name], made);
+function newDatabase(context) {
+  const model = h("select", { id: "model" },
+    h("option", { value: "json" }, "json: JSON values and string ids"), h("option", { value: "bson" }, "bson: MongoDB's types and ids"));
+  const content = h("label", { class: "field" }, h("span", null, "Value model"), model);
+  return ask(context, { title: "New database", confirm: "Create", content },
+    (name) => api.post("/api/dbs", { name, model: model.value }), (name) => [name], made);
+}
 const newCollection = (database, context) => ask(context, { title: `New collection in ${database}`, confirm: "Create" },
   (collection) => api.post("/api/cols", { database, collection }), (name) => [database, name], made);
 const rename = (context, oldName, path, body, to) => ask(context, { title: `Rename ${oldName}`, label: "New name", value: oldName, confirm: "Rename" },

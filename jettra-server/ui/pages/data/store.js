@@ -2,7 +2,8 @@
 // `rev` what a write replaces, null: nothing.
 
 import { api, ApiError } from "../../api.js";
-import { itemsOf, plain, seen } from "../../json.js";
+import { itemsOf, seen } from "../../json.js";
+import { idOf } from "./ids.js";
 
 // Characters of a page after which it is cut: a page of large documents would fill the memory.
 const PAGE = 6 << 20;
@@ -10,13 +11,23 @@ const PAGE = 6 << 20;
 export const href = (...parts) => `#/${["data", ...parts].map(encodeURIComponent).join("/")}`;
 export const nameOf = (id) => seen(id, 40);
 export const LOCAL = { consistency: "local" };
-export const databases = (here) => api.get("/api/dbs", here);
+
+// The value model of each database, as last listed.
+let models = new Map();
+export const isBson = (db) => models.get(db) === "bson";
+
+export async function databases(here) {
+  const found = await api.get("/api/dbs", here);
+  models = new Map(found.map(({ name, model = "json" }) => [name, model]));
+  return found;
+}
+
 export const collections = (db, here) => api.get(`/api/dbs/${encodeURIComponent(db)}/cols`, here);
 export const count = async (place, here) => (await api.get("/api/count", { ...place, ...here })).count;
 
-function documentOf(text) {
+export function documentOf(text, db) {
   const id = itemsOf(text).items.find((item) => item.name === "_id");
-  return { id: id ? plain(text.slice(id.from, id.to)) : "", text };
+  return { id: id ? idOf(text.slice(id.from, id.to), isBson(db)) : "", text };
 }
 
 // The rows of an answer that is an array, each as its text; of a long answer those in front. `rows` is null where it is no
@@ -52,7 +63,8 @@ export async function readRows(method, path, options, most = PAGE) {
 
 export async function readDocuments(place, { after, limit, filter = null, signal }) {
   const { rows, isWhole } = await readRows("GET", "/api/query", { query: { ...place, filter, limit, after: after || null }, signal });
-  return { docs: rows.map(documentOf), isLast: isWhole && rows.length < limit };
+  if (rows.length > 0 && !models.has(place.db)) await databases(LOCAL);
+  return { docs: rows.map((row) => documentOf(row, place.db)), isLast: isWhole && rows.length < limit };
 }
 
 export async function readDocument(place, id) {
@@ -89,10 +101,4 @@ export async function undo(place, id, { bar }) {
   } catch (error) {
     bar.fail(error);
   }
-}
-
-export function compareIds(a, b) {
-  const [x, y] = [[...a], [...b]];
-  const i = x.findIndex((c, at) => c !== y[at]);
-  return i < 0 ? x.length - y.length : x[i].codePointAt(0) - (y[i]?.codePointAt(0) ?? -1);
 }

@@ -12,8 +12,8 @@ const LOGIC = list("$and $or $nor $expr");
 const STAGES = list("$match $project $addFields $set $unset $group $sort $limit $skip $unwind $lookup $count $sortByCount $facet $sample $replaceRoot $replaceWith $bucket");
 const ACCUMULATORS = list("$sum $avg $min $max $count $first $last $push $addToSet $stdDevPop $stdDevSamp");
 const EXPRESSIONS = list("$add $subtract $multiply $divide $mod $eq $ne $gt $gte $lt $lte $and $or $not $cond $ifNull $switch $literal $getField $concat $toLower $toUpper $substrCP $strLenCP $split $trim $regexMatch $size $arrayElemAt $in $filter $map $reduce $slice $concatArrays $type $toString $toInt $toDouble $dateTrunc $dateToString $year $month $dayOfMonth");
-const UPDATES = list("$set $unset $inc $mul $min $max $rename $push $pull $pullAll $addToSet $pop $currentDate $setOnInsert");
-const METHODS = list("find findOne countDocuments estimatedDocumentCount distinct aggregate insertOne insertMany updateOne updateMany replaceOne deleteOne deleteMany createIndex createIndexes getIndexes dropIndex");
+const UPDATES = list("$set $unset $inc $mul $min $max $rename $push $pull $pullAll $addToSet $pop $currentDate $setOnInsert $bit");
+const METHODS = list("find findOne countDocuments estimatedDocumentCount distinct aggregate insertOne insertMany updateOne updateMany replaceOne deleteOne deleteMany findOneAndUpdate findOneAndReplace findOneAndDelete bulkWrite createIndex createIndexes getIndexes dropIndex");
 const BEHIND = list("sort skip limit explain");
 const SQL = ["SELECT", "FROM", "WHERE", "AND", "OR", "NOT", "IN", "BETWEEN", "LIKE", "ILIKE", "IS NULL", "IS NOT NULL", "ORDER BY", "ASC", "DESC", "GROUP BY", "HAVING", "LIMIT", "OFFSET",
   "JOIN", "LEFT JOIN", "ON", "AS", "DISTINCT", "COUNT(*)", "COUNT(", "SUM(", "AVG(", "MIN(", "MAX(", "CASE", "WHEN", "THEN", "ELSE", "END", "COALESCE(", "LOWER(", "UPPER(", "LENGTH(", "ROUND(",
@@ -87,7 +87,7 @@ function namesIn(before, open, kind, paths) {
   const operators = (...names) => named(names.flat(), "operator");
   const isPipeline = kind === "pipeline" || /\baggregate\s*\(|\bPIPELINE\b/i.test(before);
   if (isPipeline && open.length === (kind === "shell" ? 3 : 2)) return named(STAGES, "stage");
-  if (/\.update\w*\s*\(/.test(before) && open.length === 2 && /,\s*$/.test(before.slice(open[0], open[1]))) return operators(UPDATES);
+  if (/\.(?:update\w*|findOneAndUpdate)\s*\(/.test(before) && open.length === 2 && /,\s*$/.test(before.slice(open[0], open[1]))) return operators(UPDATES);
   if (["", "$match", "$and", "$or", "$nor", "$elemMatch"].includes(owner)) return [...paths, ...operators(LOGIC)];
   if (owner === "$not") return operators(CONDITIONS);
   if (owner === "$expr") return operators(EXPRESSIONS);

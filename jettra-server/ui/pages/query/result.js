@@ -2,7 +2,7 @@
 //
 //   resultView({ answer, took, more, name, link, empty })    an element
 //       answer  { rows, next, isWhole } of run();   more(after, limit)  the same from there on
-//       name    of the file;   link(id)  the address of a document, or null;   empty  what is said of no rows
+//       name    of the file;   link(literal)  the address of the document with this _id, or null;   empty  what is said of no rows
 
 import { button, failure } from "../../dialog.js";
 import { fill, h, say, setText } from "../../dom.js";
@@ -121,7 +121,7 @@ function columnsOf(rows) {
 const isObject = (row) => row[0] === "{";
 const idOf = (row) => {
   const item = itemsOf(row).items.find(({ name }) => name === "_id");
-  return item?.kind === "string" ? plain(row.slice(item.from, item.to)) : null;
+  return item ? row.slice(item.from, item.to) : null;
 };
 
 function table(columns, link, first) {
@@ -135,7 +135,7 @@ function table(columns, link, first) {
     return h("tr", null, columns.map((name) => {
       const item = items.findLast((one) => one.name === name);
       const shown = cell(row, item);
-      const address = name === "_id" && item?.kind === "string" ? link(plain(row.slice(item.from, item.to))) : null;
+      const address = name === "_id" && item ? link(row.slice(item.from, item.to)) : null;
       return h("td", { class: `query-cell ${item?.kind === "number" ? "number" : ""}`, "data-label": seen(name, 40) }, address ? h("a", { href: address }, shown) : shown);
     }));
   };
@@ -148,7 +148,7 @@ function blocks(look, link) {
   return { list, element: list, make: (row) => {
     const id = isObject(row) ? idOf(row) : null;
     const address = id === null ? null : link(id);
-    return h("li", null, address ? h("a", { href: address, class: "mono" }, h("bdi", null, seen(id, 200))) : null,
+    return h("li", null, address ? h("a", { href: address, class: "mono" }, h("bdi", null, seen(plain(id), 200))) : null,
       look === "JSON" || !/^[{[]/.test(row) ? jsonView(row, JSON_SHOWN) : treeView(row));
   } };
 }
