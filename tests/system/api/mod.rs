@@ -1,5 +1,6 @@
 //! The HTTP API on healthy nodes.
 
+mod bson;
 mod budget;
 mod commands;
 mod connections;

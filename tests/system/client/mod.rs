@@ -4,3 +4,4 @@ mod calls;
 mod examples;
 mod queries;
 mod typed;
+mod writes;
