@@ -117,7 +117,10 @@ impl Node {
 
     /// A running standalone node that also serves MongoDB's wire protocol.
     pub async fn with_mongo_port() -> Self {
-        Self::standalone(json!({ "MongoPort": free_ports(1) })).await
+        let node = Self::standalone(json!({ "MongoPort": free_ports(1) })).await;
+        // A driver waits until `hello` succeeds, which needs a leader. The tests' client does not.
+        node.catch_up().await;
+        node
     }
 
     /// The `host:port` of its MongoDB listener, if one is configured.

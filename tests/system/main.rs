@@ -26,6 +26,7 @@ mod conventions;
 mod host;
 mod layers;
 mod manual;
+mod mongodb;
 mod security;
 mod storage;
 mod ui;

@@ -1,0 +1,63 @@
+//! SCRAM logins: wrong passwords, throttling and password changes.
+
+use bson::doc;
+use serde_json::json;
+
+use super::wire::{Connection, code};
+use super::{PASSWORD, add_user, connect, connect_as, node_with_password};
+use crate::common::Node;
+
+async fn can_read(connection: &mut Connection) -> bool {
+    connection.try_run("shop", doc! { "find": "items" }).await.is_ok_and(|reply| reply.is_ok())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_passwords_are_rejected_and_throttled() {
+    let node = node_with_password().await;
+    let mut established = connect_as(&node, "admin").await;
+    let mut messages = Vec::new();
+    for user in ["admin", "nobody"] {
+        let mut connection = connect(&node).await;
+        messages.push(connection.login(user, "guess").await.unwrap().error(code::AUTHENTICATION_FAILED));
+        assert!(!can_read(&mut connection).await);
+    }
+    assert_eq!(messages[0], messages[1], "the error must not reveal which users exist");
+
+    let mut guesses = 1;
+    while node.figure::<u64>(r#"jettra_logins_total{result="slowed"}"#).await.unwrap_or(0) == 0 {
+        let reply = connect(&node).await.login("admin", "guess").await.unwrap();
+        assert!(!reply.is_ok(), "{reply}");
+        guesses += 1;
+        assert!(guesses < 60, "guesses are not throttled");
+    }
+    assert!(guesses > 5, "throttled after {guesses} guesses");
+    assert!(can_read(&mut established).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_change_revokes_the_old_password_and_its_connections() {
+    let node = node_with_password().await;
+    add_user(&node, "eva", "reader", "*").await;
+    let mut before = connect_as(&node, "eva").await;
+    assert!(can_read(&mut before).await);
+
+    node.put("/api/users?id=eva", json!({ "password": "another password" })).await.ok();
+    assert!(!can_read(&mut before).await);
+    connect(&node).await.login("eva", PASSWORD).await.unwrap().error(code::AUTHENTICATION_FAILED);
+    let mut after = connect(&node).await;
+    after.login("eva", "another password").await.unwrap().ok();
+    assert!(can_read(&mut after).await);
+
+    node.delete("/api/users?id=eva").await.ok();
+    assert!(!can_read(&mut after).await);
+    connect(&node).await.login("eva", "another password").await.unwrap().error(code::AUTHENTICATION_FAILED);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_password_revokes_the_connections_of_protected_mode() {
+    let node = Node::with_mongo_port().await;
+    let mut local = connect(&node).await;
+    assert!(can_read(&mut local).await);
+    node.post("/api/change-password", json!({ "newPassword": PASSWORD })).await.ok();
+    assert!(!can_read(&mut local).await);
+}

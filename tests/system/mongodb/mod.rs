@@ -1,0 +1,61 @@
+//! MongoDB's wire protocol.
+//!
+//! - `framing`: valid and invalid messages
+//! - `login`: SCRAM, throttling and password changes
+//! - `access`: each command without a login, with each role, and on another user's database
+//! - `sessions`: retryable writes and transactions
+//! - `cursors`: snapshots and ownership
+
+#[path = "../../common/mongo/mod.rs"]
+mod wire;
+
+mod access;
+mod cursors;
+mod framing;
+mod login;
+mod sessions;
+
+use bson::{Document, doc};
+use serde_json::json;
+
+use crate::common::{LIMIT, Node, eventually};
+use wire::Connection;
+
+const PASSWORD: &str = "correct horse battery";
+
+async fn connect(node: &Node) -> Connection {
+    Connection::open(&node.mongo_address().unwrap()).await.unwrap()
+}
+
+async fn connect_as(node: &Node, user: &str) -> Connection {
+    let mut connection = connect(node).await;
+    connection.login(user, PASSWORD).await.unwrap().ok();
+    connection
+}
+
+/// A node whose administrator has a password and a SCRAM verifier. Its HTTP requests are the administrator's.
+async fn node_with_password() -> Node {
+    let mut node = Node::with_mongo_port().await;
+    node.post("/api/change-password", json!({ "newPassword": PASSWORD })).await.ok();
+    // The password may have been set before the cluster began to store verifiers. An HTTP login then adds one.
+    let token = eventually(LIMIT, "the administrator can log in with SCRAM", async || {
+        let login = node.post("/api/login", json!({ "username": "admin", "password": PASSWORD })).await.success()?;
+        let reply = connect(&node).await.login("admin", PASSWORD).await.unwrap();
+        if reply.is_ok() { Ok(login["token"].as_str().unwrap().to_owned()) } else { Err(reply.to_string()) }
+    })
+    .await;
+    node.authorize(token);
+    node
+}
+
+async fn add_user(node: &Node, name: &str, role: &str, database: &str) {
+    let user = json!({ "username": name, "password": PASSWORD, "role": role, "allowed_dbs": [database] });
+    node.post("/api/users", user).await.ok();
+}
+
+/// All documents of a small collection, in the order of their ids.
+async fn contents(connection: &mut Connection, db: &str, collection: &str) -> Vec<Document> {
+    let (cursor, documents) = connection.run(db, doc! { "find": collection, "sort": { "_id": 1 } }).await.batch();
+    assert_eq!(cursor, 0);
+    documents
+}
