@@ -112,6 +112,7 @@ impl Consensus {
         let (followers, candidates) =
             (Arc::new(Followers::default()), Arc::new(Candidates::new(settings.election_min)));
         let network = Network {
+            log: log.clone(),
             peers: peers.clone(),
             cluster: cluster.to_owned(),
             id,

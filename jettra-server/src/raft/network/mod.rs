@@ -1,5 +1,7 @@
 //! openraft's outgoing calls, over [`crate::peers`].
 
+mod pipeline;
+
 use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,6 +22,7 @@ use super::append_stream::AppendStream;
 use super::batch_limit::BatchLimit;
 use super::candidates::Candidates;
 use super::followers::{Follower, Followers};
+use super::log::LogStore;
 use super::log::{LogId, Member, Vote};
 use super::machine::{SnapshotData, SnapshotOf};
 use super::snapshot;
@@ -27,6 +30,10 @@ use super::snapshot_sender::SnapshotSender;
 use super::types::TypeConfig;
 use super::wire::Envelope;
 use crate::peers::{NOT_LET_IN, Peer, PeerError, Peers, Target};
+use futures_util::Stream;
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use openraft::raft::StreamAppendResult;
 
 type RpcError = RPCError<TypeConfig>;
 
@@ -44,6 +51,7 @@ pub(super) struct Network {
     pub followers: Arc<Followers>,
     pub candidates: Arc<Candidates>,
     pub snapshots: SnapshotSender,
+    pub log: LogStore,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -105,6 +113,26 @@ impl Connection {
         rpc_error(e)
     }
 
+    /// Records the response to a request that ends at `last`. `was_confirmed` says that the follower had acknowledged the
+    /// entry before it.
+    fn note(
+        &mut self,
+        response: &AppendEntriesResponse<TypeConfig>,
+        (vote, last): (Vote, Option<LogId>),
+        was_confirmed: bool,
+    ) {
+        if response.is_success() {
+            self.reported = last;
+            self.follower.note_match(*vote.leader_id(), last);
+        } else if response.is_conflict() && was_confirmed {
+            tracing::error!(
+                raft_id = self.head.to,
+                "a member has lost log entries that it had acknowledged; they are being replicated again"
+            );
+            self.follower.note_reversion();
+        }
+    }
+
     /// Sends `request`, which carries `bytes` of commands. Fails as soon as its entries are to be purged, which makes
     /// openraft purge them and send a snapshot.
     async fn send(
@@ -113,6 +141,12 @@ impl Connection {
         bytes: usize,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         let (peer, started) = (self.peer(), Instant::now());
+        let stream = self.stream.get_mut();
+        let exchange = async {
+            stream.reset_if_stale(&peer);
+            stream.submit(&peer, &self.head, &self.follower, request, bytes).await?;
+            stream.receive(&peer, &self.follower, 1, (Instant::now(), bytes)).await
+        };
         let first = request.entries.first().map(|entry| entry.log_id.index);
         let response = tokio::select! {
             biased;
@@ -120,7 +154,7 @@ impl Connection {
                 let e = std::io::Error::other("the follower is too far behind and needs a snapshot");
                 return Err(RPCError::Unreachable(Unreachable::new(&e)));
             }
-            response = self.stream.get_mut().exchange(&peer, &self.head, &self.follower, request, bytes) => response,
+            response = exchange => response,
         };
         let response = response.map_err(|e| self.failed(&peer, e))?;
         self.batch_limit.record(bytes, started.elapsed());
@@ -163,20 +197,19 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc.entries.truncate(count);
         let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
         let response = self.send(&rpc, bytes).await?;
-        if response.is_success() {
-            self.reported = last;
-            self.follower.note_match(leader, last);
-            if is_partial {
-                return Ok(AppendEntriesResponse::PartialSuccess(last));
-            }
-        } else if response.is_conflict() && prev <= confirmed {
-            tracing::error!(
-                raft_id = self.head.to,
-                "a member has lost log entries that it had acknowledged; they are being replicated again"
-            );
-            self.follower.note_reversion();
-        }
-        Ok(response)
+        self.note(&response, (rpc.vote, last), prev <= confirmed);
+        Ok(if is_partial && response.is_success() { AppendEntriesResponse::PartialSuccess(last) } else { response })
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    {
+        Box::pin(std::future::ready(Ok(pipeline::run(self, input, option))))
     }
 
     async fn vote(
