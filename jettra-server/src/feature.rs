@@ -17,7 +17,7 @@
 //! | 5 | rules that hold for a collection that is made anew or renamed, and go through a bounded amount for one command ([`RULES_HOLD`]); transactions that see a renamed collection ([`RENAMES`]); what is kept for repeats, bounded in bytes, cut in steps, and of a user, not of a name ([`REQUESTS`]); indexes that are dropped by their name alone, or by their paths alone ([`INDEX_NAMES`]); documents that are changed together where no others have come ([`SEARCHES`]); deletes that are bounded in bytes ([`DELETES`]) |
 //! | 6 | a new key for tokens ([`TOKEN_KEY`]) |
 //! | 7 | documents that come in bulk name their collection once, in the log and among the changes ([`BULK`]); what indexes, references and schemas make of one command is bounded in memory ([`FAN_OUT`]) |
-//! | 8 | commit validation over multikey indexes ([`MULTIKEY_CONFLICTS`]); verified restores ([`VERIFIED_RESTORES`]); a work budget for each command ([`APPLY_BUDGET`]); indexes for rules stored earlier ([`RULE_INDEXES`]); eviction of idle sessions first ([`SESSION_EVICTION`]); the count of replaced documents in a load ([`LOAD_COUNTS`]); date literals and plausible TTL dates ([`DATES`]); updates that `apply` evaluates ([`MODIFY`]); `bson` databases ([`BSON`]); SCRAM verifiers ([`SCRAM`]) |
+//! | 8 | commit validation over multikey indexes ([`MULTIKEY_CONFLICTS`]); verified restores ([`VERIFIED_RESTORES`]); a work budget for each command ([`APPLY_BUDGET`]); indexes for rules stored earlier ([`RULE_INDEXES`]); eviction of idle sessions first ([`SESSION_EVICTION`]); the count of replaced documents in a load ([`LOAD_COUNTS`]); date literals and plausible TTL dates ([`DATES`]); updates that `apply` evaluates ([`MODIFY`]); `bson` databases ([`BSON`]); SCRAM verifiers ([`SCRAM`]); batches of forwarded writes ([`FORWARD_BATCHES`]) |
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -26,6 +26,9 @@ pub const LEVEL: u64 = 8;
 
 /// From this level on, `apply` finds and changes a single document itself.
 pub const MODIFY: u64 = 8;
+
+/// From this level on, every member accepts the `forward-batch` call.
+pub const FORWARD_BATCHES: u64 = 8;
 
 /// From this level on, a database may have the `bson` value model.
 pub const BSON: u64 = 8;

@@ -29,6 +29,7 @@ pub use self::membership::join::JoinRequest;
 pub use self::routing::call::Call;
 pub use self::routing::cluster_call::{ClusterCall, ClusterRequest};
 pub use self::routing::consistency::Consistency;
+pub use self::routing::forward_batch::MAX_COMMANDS as MAX_FORWARDED_COMMANDS;
 pub use self::routing::messages::Forward;
 pub use self::status::events::EventQuery;
 pub use self::status::samples::Samples;

@@ -6,9 +6,11 @@ use std::time::Duration;
 use jettra_client::wire::ErrorCode;
 
 use super::call::Call;
+use super::forward_batch::{ForwardBatcher, MAX_COMMAND_BYTES};
 use super::messages::{Forward, Forwarded, Work};
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::limits;
 use crate::peers::PeerError;
 use crate::raft::{Consensus, Envelope, Member, NotLeader};
@@ -28,11 +30,12 @@ pub struct Forwarder {
     local: Arc<LocalNode>,
     /// Limits the log lines about sessions that the leader rejects.
     distrust: LogLimiter,
+    batcher: Arc<ForwardBatcher>,
 }
 
 impl Forwarder {
     pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
-        Arc::new(Forwarder { local: local.clone(), distrust: LogLimiter::default() })
+        Arc::new(Forwarder { local: local.clone(), distrust: LogLimiter::default(), batcher: Arc::default() })
     }
 
     /// Tries `here` until it is done; where this node does not lead, sends `work` to who does.
@@ -132,6 +135,8 @@ impl Forwarder {
         let peer = self.local.peers.member(id, &member.url);
         let limit = call.left();
         let path = if matches!(work, Work::ReadIndex(_)) { "/raft/rpc/read-index" } else { "/raft/rpc/forward" };
+        // The answer to `modify` may contain a whole document, which must not delay or crowd out the others.
+        let is_small = matches!(&work, Work::Command(command) if command.get().len() <= MAX_COMMAND_BYTES && !command.get().contains("\"returns\":"));
         let envelope = Envelope {
             cluster: consensus.cluster().to_owned(),
             from: consensus.id(),
@@ -144,6 +149,9 @@ impl Forwarder {
                 work,
             },
         };
+        if is_small && consensus.state().feature_level() >= feature::FORWARD_BATCHES {
+            return self.batcher.send(peer, envelope, limit).await;
+        }
         // A read's round is repeated anyway: it must not hang on a leader that has just gone.
         let limit = if path == "/raft/rpc/read-index" {
             limit.min(self.local.peers.round_trips.timeout(id, limits::LEADER_ROUND))

@@ -2,7 +2,7 @@
 //!
 //! - `call`: a request's principal and deadline; `permission`: checks that the principal is still authorized
 //! - `messages`, `cluster_call`: the work that a node sends to the leader
-//! - `forward`: runs work here if this node leads, and otherwise on the leader
+//! - `forward`: runs work here if this node leads, and otherwise on the leader; `forward_batch`: lets concurrent writes share a call
 //! - `consistency`: waits until a read is as fresh as requested
 //! - `write_fence`: delays other writes to a collection during a multi-document update
 //! - `write`: checks and proposes commands
@@ -11,6 +11,7 @@ pub mod call;
 pub mod cluster_call;
 pub mod consistency;
 pub mod forward;
+pub mod forward_batch;
 pub mod messages;
 pub mod permission;
 pub mod write;

@@ -125,6 +125,7 @@ const CALLS: &[Call] = &[
     call!("removed", Member, Little, joining::removed),
     call!("stop", Member, Little, joining::stop),
     call!("forward", Member, Request, work::forward),
+    call!("forward-batch", Member, Request, work::forward_batch),
     call!("read-index", Member, Little, work::forward),
     call!("relay", Member, Request, work::relay),
     call!("transaction", Member, Request, work::transaction),

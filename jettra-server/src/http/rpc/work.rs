@@ -6,6 +6,8 @@ use bytes::Bytes;
 
 use super::{Caller, between_members, json_bytes};
 use crate::cluster::Forward;
+use crate::cluster::MAX_FORWARDED_COMMANDS;
+use crate::error::Error;
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::proxy::{self, Relayed};
@@ -16,6 +18,18 @@ use crate::service::relay::{self, Collector};
 pub(super) async fn forward(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Forward>(app, caller.member()?, &body)?;
     json_bytes(&app.service.cluster.do_forwarded(call.body).await?)
+}
+
+/// `forward-batch`: several independent writes, each with its own result.
+pub(super) async fn forward_batch(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
+    let (_, call) = between_members::<Vec<Forward>>(app, caller.member()?, &body)?;
+    if call.body.len() > MAX_FORWARDED_COMMANDS {
+        return Err(Error::too_large(format!("a batch may forward at most {MAX_FORWARDED_COMMANDS} commands")));
+    }
+    json_bytes(
+        &futures_util::future::join_all(call.body.into_iter().map(|forward| app.service.cluster.do_forwarded(forward)))
+            .await,
+    )
 }
 
 /// `relay`: a request that a client sent to another node.
