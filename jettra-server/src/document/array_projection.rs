@@ -3,6 +3,7 @@
 use super::compose::{ArrayWriter, ObjectWriter};
 use super::filter::{ElementTest, Filter};
 use super::json::Fields;
+use super::model::is_bson;
 use super::path::Path;
 use super::place::{Place, quoted, unknown};
 use super::table::{self, Entry, entry};
@@ -109,10 +110,12 @@ impl ArrayProjection {
     fn write(&self, names: &[&str], json: &[u8], filter: &Filter, out: &mut Vec<u8>) -> Result<()> {
         match (value::kind(json), names) {
             (Kind::Object, [name, rest @ ..]) => {
-                let mut object = ObjectWriter::new(out);
+                let (mut object, mut last) = (ObjectWriter::new(out), None);
                 for field in Fields::of_object(json).into_iter().flatten().map_while(Result::ok) {
                     match &self.selection {
                         _ if !field.is_called(name) => object.raw_key(field.raw_key()).extend_from_slice(field.value),
+                        // MongoDB moves the field to the end.
+                        Selection::Passing(test) if is_bson() => last = first_passing(test, field.value)?,
                         Selection::Passing(test) => {
                             if let Some(element) = first_passing(test, field.value)? {
                                 write_array(std::iter::once(element), object.raw_key(field.raw_key()));
@@ -120,6 +123,9 @@ impl ArrayProjection {
                         }
                         _ => self.write(rest, field.value, filter, object.raw_key(field.raw_key()))?,
                     }
+                }
+                if let Some(element) = last {
+                    write_array(std::iter::once(element), object.key(name));
                 }
                 object.end();
             }

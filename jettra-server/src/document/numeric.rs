@@ -57,6 +57,12 @@ impl Numeric {
         if is_bson() { Some(Numeric::Double(value)) } else { Decimal::of_f64(value).map(Numeric::Exact) }
     }
 
+    /// A double as a decimal128, to 34 digits.
+    pub fn decimal_of(value: f64) -> Numeric {
+        let shortest = Context::<Decimal128>::default().reduce(decimal(&format!("{value:.33e}")));
+        Numeric::Decimal(shortest + Decimal128::ZERO)
+    }
+
     /// Whether it is an int32 or an int64.
     pub fn is_integer_type(self) -> bool {
         matches!(self, Numeric::Int(_) | Numeric::Long(_))
@@ -167,7 +173,7 @@ impl Numeric {
             Pair::Exact(a, b) => a.remainder(b)?.map(Numeric::Exact),
             Pair::Integers(a, b, are_ints) => a.checked_rem(b).map(|rest| Numeric::integer(rest, are_ints)),
             Pair::Doubles(a, b) => (b != 0.0).then(|| Numeric::Double(a % b)),
-            Pair::Decimals(a, b) => (!b.is_zero()).then(|| Numeric::Decimal(a % b)),
+            Pair::Decimals(a, b) => (!b.is_zero()).then(|| Numeric::Decimal(decimal_remainder(a, b))),
         })
     }
 
@@ -219,7 +225,18 @@ fn decimal(text: &str) -> Decimal128 {
     text.parse().unwrap_or(Decimal128::NAN)
 }
 
-/// A value that would need more than 34 digits stays as it is.
+/// The library gives up if the quotient has more than 34 digits.
+fn decimal_remainder(a: Decimal128, b: Decimal128) -> Decimal128 {
+    let rest = a % b;
+    if !rest.is_nan() || !a.is_finite() || !b.is_finite() {
+        return rest;
+    }
+    let divisor = b.coefficient();
+    let rest = (b.exponent()..a.exponent()).fold(a.coefficient() % divisor, |rest, _| rest * 10 % divisor);
+    decimal(&format!("{}{}E{}", if a.is_negative() { "-" } else { "" }, rest.abs(), b.exponent()))
+}
+
+/// A value that would need more than 34 digits is padded to 34.
 fn quantized(value: Decimal128, places: i32, how: Rounding) -> Decimal128 {
     let mut context = Context::<Decimal128>::default();
     context.set_rounding(match how {
@@ -230,5 +247,5 @@ fn quantized(value: Decimal128, places: i32, how: Rounding) -> Decimal128 {
         Rounding::ToZero => dec::Rounding::Down,
     });
     let rounded = context.quantize(value, decimal(&format!("1E{}", -places)));
-    if rounded.is_nan() { value } else { rounded }
+    if rounded.is_nan() { value + decimal("0E-6176") } else { rounded }
 }

@@ -64,6 +64,11 @@ impl Path {
         &*self.text == "_id"
     }
 
+    /// Whether its last name can be a position in an array.
+    pub(crate) fn ends_in_position(&self) -> bool {
+        self.names.last().is_some_and(|name| name.place.is_some())
+    }
+
     /// Its names, in order.
     pub fn names(&self) -> impl ExactSizeIterator<Item = &str> {
         self.names.iter().map(|name| &*name.text)

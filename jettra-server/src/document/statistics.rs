@@ -10,13 +10,15 @@ pub(crate) struct Sum {
     count: i64,
     whole: i64,
     others: Numeric,
+    /// Decimals are added apart from the other BSON numbers, as in MongoDB.
+    decimals: Option<Numeric>,
     /// The rounding error of a sum of doubles (Neumaier's compensated summation).
     error: f64,
 }
 
 impl Default for Sum {
     fn default() -> Self {
-        Sum { count: 0, whole: 0, others: Numeric::from(0), error: 0.0 }
+        Sum { count: 0, whole: 0, others: Numeric::from(0), decimals: None, error: 0.0 }
     }
 }
 
@@ -27,6 +29,10 @@ impl Sum {
             Some(whole) => self.whole = whole,
             None => {
                 let (old, value) = (self.others, Numeric::of(value)?);
+                if let Numeric::Decimal(_) = value {
+                    self.decimals = Some(self.decimals.unwrap_or(Numeric::Int(0)).add(value)?);
+                    return Ok(());
+                }
                 self.others = old.add(value)?;
                 if let Numeric::Double(sum) = self.others
                     && sum.is_finite()
@@ -40,9 +46,12 @@ impl Sum {
     }
 
     pub fn total(&self) -> Result<Numeric> {
-        match self.others {
-            Numeric::Double(sum) => Ok(Numeric::Double(sum + self.error)),
-            others => others.add(self.whole.into()),
+        match (self.others, self.decimals) {
+            (Numeric::Double(sum), Some(decimals)) => {
+                decimals.add(Numeric::decimal_of(sum).add(Numeric::decimal_of(self.error))?)
+            }
+            (Numeric::Double(sum), None) => Ok(Numeric::Double(sum + self.error)),
+            (others, decimals) => others.add(decimals.unwrap_or(self.whole.into())),
         }
     }
 

@@ -137,6 +137,12 @@ fn fields(value: &[u8]) -> Option<Fields<'_>> {
     Fields::of_object(value).ok().filter(|_| wrapped_kind(value).is_none())
 }
 
+/// Whether `part`, a value inside `document`, is the member of an object rather than the element of an array.
+pub(crate) fn is_member(document: &[u8], part: &[u8]) -> bool {
+    let offset = part.as_ptr().addr().wrapping_sub(document.as_ptr().addr());
+    document.get(offset.wrapping_sub(1)) == Some(&b':')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -122,7 +122,7 @@ async fn converse(
         }
         let header = Header::parse(&head).map_err(io::Error::other)?;
         let _asking = client.connection.asks(None);
-        let memory = match reserve(server, client, header.body_bytes).await {
+        let memory = match reserve(server, client, head.len() + header.body_bytes).await {
             Ok(memory) => memory,
             Err(error) => return reject(&mut stream, &header, error).await,
         };

@@ -3,11 +3,15 @@
 use jettra_client::wire::ErrorCode;
 
 use super::encode::Writer;
+use super::expression_codes;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::model::CAUSE;
 use crate::error::Error;
 use crate::service::cursors::CURSOR_ID;
+
+/// The name of a code that has only a number.
+const LOCATION: &str = "Location";
 
 /// One of MongoDB's error codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,7 +99,16 @@ impl Cause {
     pub fn of(error: &Error) -> Cause {
         let has = |detail| error.detail(detail).is_some();
         let named = error.detail(CAUSE).and_then(|id| Cause::ALL.iter().find(|cause| id == cause.id));
-        named.copied().unwrap_or(match error.code() {
+        let located = || {
+            error.detail(CAUSE)?.as_str().and_then(expression_codes::find).map(|code| {
+                Cause::ALL.iter().find(|cause| cause.code == code).copied().unwrap_or(Cause {
+                    id: "",
+                    code,
+                    name: LOCATION,
+                })
+            })
+        };
+        named.copied().or_else(located).unwrap_or(match error.code() {
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,
@@ -160,7 +173,10 @@ pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
     let cause = Cause::of(error);
     let detail = |name| error.detail(name).and_then(|value| value.as_str());
     out.scalar("code", Typed::Int(cause.code));
-    out.string("codeName", cause.name);
+    match cause.name {
+        LOCATION => out.string("codeName", &format!("{LOCATION}{}", cause.code)),
+        name => out.string("codeName", name),
+    }
     if cause != Cause::DUPLICATE_KEY {
         return out.string("errmsg", error.message());
     }

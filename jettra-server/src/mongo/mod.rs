@@ -6,13 +6,14 @@
 //! - `frame`: OP_MSG and OP_QUERY
 //! - `decode`, `encode`: from BSON to the JSON of a value model, and back
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
-//! - `sessions`: retryable writes and transactions; `failure`: error codes and labels
+//! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`: error codes and labels
 
 mod commands;
 mod connection;
 mod decode;
 mod dispatch;
 mod encode;
+mod expression_codes;
 mod failure;
 mod fields;
 mod frame;

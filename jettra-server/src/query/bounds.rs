@@ -54,7 +54,9 @@ pub(super) fn covers(test: &Test, path: &Path) -> bool {
             condition => Bounds::of(condition).is_some_and(|bounds| bounds.are_exact),
         }
     }
-    matches!(test, Test::At(at, condition) if at == path && is_exact(condition))
+    // An index has keys for the elements of an array at a position, but a filter does not look at them.
+    let has_extra_keys = is_bson() && path.ends_in_position();
+    !has_extra_keys && matches!(test, Test::At(at, condition) if at == path && is_exact(condition))
 }
 
 fn of_test(test: &Test, before: &str, path: &str, found: &mut dyn FnMut(Bounds)) {

@@ -4,15 +4,16 @@ A difference needs a `recognizes` test only if the generator can produce it.
 """
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from typing import Any
 
-from bson import Decimal128
+from bson import DatetimeMS, Decimal128
 from bson_values import show
 
-from .pair import Case
+from .pair import Case, Outcome
 from .values import Document
 
 
@@ -50,6 +51,59 @@ def has_lookalike_numbers(case: Case) -> bool:
     return len(case.data.c) <= 2 and bool(decimals & inexact)
 
 
+def is_accepted_despite(*phrases: str) -> Callable[[Case], bool]:
+    """MongoDB rejects the command with one of these phrases, and JettraDB does not."""
+    return lambda case: any(phrase in case.theirs.message for phrase in phrases)
+
+
+def has_another_code(case: Case) -> bool:
+    """Both servers reject a command with an expression, or an update of several fields, and store the same."""
+    text = show(case.command)
+    has_several_causes = any(word in text for word in ("aggregate", "$expr", "update"))
+    both_fail = bool(case.ours.codes) and bool(case.theirs.codes)
+    return has_several_causes and both_fail and case.ours.stored == case.theirs.stored
+
+
+def counts_an_unchanged_document(case: Case) -> bool:
+    """The results differ only in that MongoDB reports more modified documents."""
+    ours, theirs = (re.split(r"nModified: (\d+)", one.result) for one in (case.ours, case.theirs))
+    is_same_otherwise = ours[::2] == theirs[::2] and replace(case.ours, result=case.theirs.result) == case.theirs
+    return len(ours) == 3 and is_same_otherwise and int(ours[1]) < int(theirs[1])
+
+
+def lacks_only_the_zone_letter(case: Case) -> bool:
+    ours, theirs = (str(one).replace('Z"', '"') for one in (case.ours, case.theirs))
+    return "$dateToString" in show(case.command) and ours == theirs
+
+
+def has_a_late_year(case: Case) -> bool:
+    return any(phrase in case.ours.message for phrase in ("years 0 to 9999", 'not {"$date":{"$numberLong"'))
+
+
+def picks_another_equal_number(case: Case) -> bool:
+    """An operator that selects among values has returned the same numbers in other types."""
+
+    def by_value(outcome: Outcome) -> str:
+        text = re.sub(r"(?:Int64|Decimal128)\('?([^')]*)'?\)", r"\1", str(outcome))
+        return re.sub(r"(?<![\w'])-?\d+(\.\d+)?([eE][-+]?\d+)?\b", lambda number: repr(float(number[0]) + 0.0), text)
+
+    selects = re.search(r"\$(min|max)N?: (\[|\{input)|\$set[UID]", show(case.command))
+    return bool(selects) and by_value(case.ours) == by_value(case.theirs)
+
+
+def fails_in_a_skipped_operand(case: Case) -> bool:
+    """MongoDB's `$zip` stops at the first null input."""
+    return "$zip" in show(case.command) and bool(case.ours.codes) and "null" in case.theirs.result + case.theirs.stored
+
+
+def evaluate(expression: Document) -> Document:
+    return {"aggregate": "c", "pipeline": [{"$project": {"v": expression}}], "cursor": {}}
+
+
+def update(change: Document) -> Document:
+    return {"update": "c", "updates": [{"q": {}, "u": change}]}
+
+
 DIFFERENCES = {
     "an update of several documents is atomic": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
@@ -60,5 +114,33 @@ DIFFERENCES = {
     "a string _id has at most 511 bytes": Difference(insert({"_id": "x" * 512})),
     "a double is compared with a decimal by its shortest decimal form": Difference(
         {"find": "c", "filter": {"n": Decimal128("0.1")}}, [{"_id": 1, "n": 0.1}], has_lookalike_numbers
+    ),
+    "parallel arrays may be accepted": Difference(
+        {"find": "c", "sort": {"a": 1, "b": 1}},
+        [{"_id": 1, "a": [1], "b": [1]}],
+        is_accepted_despite("parallel arrays"),
+    ),
+    "$rename through an array has no effect": Difference(
+        update({"$rename": {"a.b": "c"}}), [{"_id": 1, "a": [0]}], is_accepted_despite("to traverse the element")
+    ),
+    "dates in expressions end with the year 9999": Difference(
+        evaluate({"$year": "$a"}), [{"_id": 1, "a": DatetimeMS(1 << 48)}], has_a_late_year
+    ),
+    "an error may have another code": Difference(evaluate({"$split": ["a", 1]}), [{"_id": 1}], has_another_code),
+    "only changed documents count as modified": Difference(
+        update({"$push": {"a": {"$each": [1], "$slice": 0}}}), [{"_id": 1, "a": []}], counts_an_unchanged_document
+    ),
+    "a local time is not marked as UTC": Difference(
+        evaluate({"$dateToString": {"date": "$a", "timezone": "+01:00"}}),
+        [{"_id": 1, "a": DatetimeMS(0)}],
+        lacks_only_the_zone_letter,
+    ),
+    "another of several equal numbers may be selected": Difference(
+        evaluate({"$maxN": {"input": "$a", "n": 2}}),
+        [{"_id": 1, "a": [2.5, Decimal128("2.50")]}],
+        picks_another_equal_number,
+    ),
+    "$zip evaluates all inputs": Difference(
+        evaluate({"$zip": {"inputs": ["$a", {"$size": "$a"}]}}), [{"_id": 1}], fails_in_a_skipped_operand
     ),
 }

@@ -6,6 +6,7 @@ use std::cell::Cell;
 use super::{Call, Coercion, Node, Prepared, Value, is_true};
 use crate::document::compose::{self, ArrayWriter};
 use crate::document::json::push_string;
+use crate::document::model::caused_by;
 use crate::document::number::Number;
 use crate::document::numeric::Numeric;
 use crate::document::pattern::Pattern;
@@ -270,7 +271,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
     /// The same for an argument of a wrong type.
     pub fn wrong(&self, wanted: &str, found: Option<&[u8]>) -> Error {
         let found = found.map_or_else(|| "a missing value".to_owned(), quoted);
-        self.error(format_args!("takes {wanted}, not {found}"))
+        caused_by(self.error(format_args!("takes {wanted}, not {found}")), self.call.operator.name)
     }
 }
 

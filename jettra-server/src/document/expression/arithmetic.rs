@@ -6,6 +6,7 @@ use super::dates::in_range;
 use crate::document::date::Moment;
 use crate::document::date_literal;
 use crate::document::decimal::Rounding;
+use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::value::{self, Kind};
 use crate::error::Result;
@@ -35,13 +36,12 @@ pub(super) static OPERATORS: &[Operator] = &[
 ];
 
 /// A number, or a date string as milliseconds since 1970, and whether it is a date.
-fn term(args: Arguments<'_, '_>, n: usize) -> Result<Option<(Numeric, bool)>> {
-    let Some(value) = args.given(n)? else { return Ok(None) };
-    if value::kind(&value) == Kind::Number {
-        return Ok(Some((Numeric::of(&value)?, false)));
+fn term(args: Arguments<'_, '_>, value: &[u8]) -> Result<(Numeric, bool)> {
+    if value::kind(value) == Kind::Number {
+        return Ok((Numeric::of(value)?, false));
     }
-    let date = date_literal::instant(&value).ok_or_else(|| args.wrong("numbers or dates", Some(&value)))?;
-    Ok(Some((Numeric::long(date.ms()), true)))
+    let date = date_literal::instant(value).ok_or_else(|| args.wrong("numbers or dates", Some(value)))?;
+    Ok((Numeric::long(date.ms()), true))
 }
 
 /// The date that is `ms` after `date`, both in milliseconds.
@@ -53,7 +53,7 @@ fn later<'a>(args: Arguments<'a, '_>, date: Numeric, ms: Numeric) -> Result<Valu
 fn add<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let (mut total, mut date) = (Numeric::from(0), None);
     for n in 0..args.count() {
-        match term(args, n)? {
+        match args.given(n)?.map(|value| term(args, &value)).transpose()? {
             None => return null(),
             Some((value, false)) => total = total.add(value)?,
             Some(_) if date.is_some() => return Err(args.error("takes at most one date")),
@@ -64,11 +64,11 @@ fn add<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 }
 
 fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    match (term(args, 0)?, term(args, 1)?) {
-        (Some((_, false)), Some((_, true))) => Err(args.error("cannot subtract a date from a number")),
-        (Some((date, true)), Some((ms, false))) => later(args, date, ms.negated()),
-        (Some((a, _)), Some((b, _))) => number(a.subtract(b)?),
-        _ => null(),
+    let (Some(a), Some(b)) = (args.given(0)?, args.given(1)?) else { return null() };
+    match (term(args, &a)?, term(args, &b)?) {
+        ((_, false), (_, true)) => Err(caused_by(args.error("cannot subtract a date from a number"), "type_mismatch")),
+        ((date, true), (ms, false)) => later(args, date, ms.negated()),
+        ((a, _), (b, _)) => number(a.subtract(b)?),
     }
 }
 
@@ -86,8 +86,18 @@ fn both<'a>(
     args: Arguments<'a, '_>,
     work_out: impl Fn(Numeric, Numeric) -> Result<Option<Numeric>>,
 ) -> Result<Value<'a>> {
-    let (Some(a), Some(b)) = (args.number(0)?, args.number(1)?) else { return null() };
-    number(work_out(a, b)?.ok_or_else(|| args.error("cannot divide by 0"))?)
+    let (Some(a), Some(b)) = (args.given(0)?, args.given(1)?) else { return null() };
+    let operand = |json: &[u8]| match value::kind(json) {
+        Kind::Number => Numeric::of(json),
+        _ => Err(args.wrong("numbers", Some(json))),
+    };
+    let (a, b) = (operand(&a)?, operand(&b)?);
+    let cause = match (args.call.operator.name, a, b) {
+        ("$mod", Numeric::Decimal(_), _) | ("$mod", _, Numeric::Decimal(_)) => "decimal_modulo_zero",
+        ("$mod", ..) => "modulo_zero",
+        _ => "bad_value",
+    };
+    number(work_out(a, b)?.ok_or_else(|| caused_by(args.error("cannot divide by 0"), cause))?)
 }
 
 fn one<'a>(args: Arguments<'a, '_>, work_out: impl Fn(Numeric) -> Numeric) -> Result<Value<'a>> {

@@ -27,7 +27,7 @@ pub(super) fn cast(json: &[u8], target: &str) -> Option<Vec<u8>> {
         ("long", _) => Typed::Long(integer()?),
         ("double", Some(text)) => Typed::Double(text.parse().ok()?),
         ("double", None) => Typed::Double(number(json)?.to_f64()),
-        ("decimal", Some(text)) => Typed::Decimal(text.parse().ok()?),
+        ("decimal", Some(text)) if !text.is_empty() => Typed::Decimal(text.parse().ok()?),
         ("decimal", None) => return Some(Numeric::Decimal(number(json)?.to_decimal()).to_json()),
         ("date", Some(text)) => Typed::Date(Moment::parse_iso(text)?.ms()),
         ("date", None) if kind == Kind::Number && !matches!(Typed::parse(json), Some(Typed::Int(_))) => {
@@ -66,9 +66,27 @@ fn string(json: &[u8]) -> Option<String> {
         (_, Some(Typed::ObjectId(id))) => id.to_hex(),
         (_, Some(Typed::Date(ms))) => Moment::of_ms(ms)?.to_string(),
         (Kind::Number, _) if json.starts_with(b"{") => String::from_utf8_lossy(number_text(json)).into_owned(),
-        (Kind::Number | Kind::False | Kind::True, _) => {
-            String::from_utf8_lossy(json.strip_suffix(b".0").unwrap_or(json)).into_owned()
-        }
+        (_, Some(Typed::Double(value))) => double_text(value, 16),
+        (Kind::Number | Kind::False | Kind::True, _) => String::from_utf8_lossy(json).into_owned(),
         _ => return None,
     })
+}
+
+/// A number or a date as the string operators read it. A double keeps six digits.
+pub(super) fn coerced_text(json: &[u8]) -> Option<String> {
+    match (value::kind(json), Typed::parse(json)) {
+        (_, Some(Typed::Double(value))) if !value.is_finite() => Some(value.to_string().to_lowercase()),
+        (_, Some(Typed::Double(value))) => Some(double_text(format!("{value:.5e}").parse().ok()?, 6)),
+        (Kind::Number | Kind::Date, _) => string(json),
+        _ => None,
+    }
+}
+
+/// The shortest text of a finite double, with an exponent if that is below -4 or at least `limit`.
+fn double_text(value: f64, limit: i32) -> String {
+    let scientific = format!("{value:e}");
+    match scientific.split_once('e').and_then(|(digits, exponent)| Some((digits, exponent.parse::<i32>().ok()?))) {
+        Some((digits, exponent)) if !(-4..limit).contains(&exponent) => format!("{digits}e{exponent:+03}"),
+        _ => value.to_string(),
+    }
 }

@@ -6,6 +6,8 @@ use crate::document::compose::ObjectWriter;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::date_literal;
 use crate::document::decimal::Rounding;
+use crate::document::model::caused_by;
+use crate::document::model::is_bson;
 use crate::document::numeric::Numeric;
 use crate::document::value::{self, Kind};
 use crate::document::zone::Zone;
@@ -36,7 +38,9 @@ pub(super) static OPERATORS: &[Operator] = &[
     part("$dayOfWeek", "1 (Sunday) to 7", |args| part_of(args, |time| time.day_of_week() + 1)),
     part("$dayOfYear", "1 to 366", |args| part_of(args, Moment::day_of_year)),
     part("$week", "0 to 53; week 1 begins on the first Sunday", |args| part_of(args, Moment::sunday_week)),
-    part("$isoWeekYear", "The year of the ISO 8601 week", |args| part_of(args, |time| time.week().0)),
+    part("$isoWeekYear", "The year of the ISO 8601 week", |args| {
+        local(args)?.map_or_else(null, |time| number(Numeric::long(time.week().0)))
+    }),
     part("$isoWeek", "1 to 53", |args| part_of(args, |time| time.week().1)),
     part("$isoDayOfWeek", "1 (Monday) to 7", |args| part_of(args, Moment::iso_day_of_week)),
     part("$hour", "0 to 23", |args| part_of(args, |time| time.within(DAY, HOUR))),
@@ -57,11 +61,13 @@ pub(super) static OPERATORS: &[Operator] = &[
 /// The instant that a value denotes.
 pub(super) fn instant(args: Arguments<'_, '_>, value: &[u8]) -> Result<Moment> {
     let found = match value::kind(value) {
-        Kind::Number => Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms),
+        Kind::Number if !is_bson() => Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms),
         Kind::ObjectId | Kind::Timestamp => super::bson_casts::date_ms(value).and_then(Moment::of_ms),
         _ => date_literal::instant(value),
     };
-    found.ok_or_else(|| args.wrong("milliseconds since 1970 or an RFC 3339 date", Some(value)))
+    found.ok_or_else(|| {
+        args.wrong(if is_bson() { "dates" } else { "milliseconds since 1970 or an RFC 3339 date" }, Some(value))
+    })
 }
 
 /// Argument `n` as an instant; `None` if it is null or missing.
@@ -76,7 +82,7 @@ pub(super) fn zone(args: Arguments<'_, '_>, n: usize) -> Result<Option<Zone>> {
     }
     let Some(name) = args.given(n)? else { return Ok(None) };
     let unknown = || args.wrong("a time zone such as \"Europe/Berlin\" or \"+02:00\"", Some(&name));
-    Zone::parse(&value::text(&name)).ok_or_else(unknown).map(Some)
+    Zone::parse(&value::text(&name)).ok_or_else(|| caused_by(unknown(), "unknown_time_zone")).map(Some)
 }
 
 /// Fails if a computed date is out of range.

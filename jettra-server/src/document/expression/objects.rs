@@ -6,6 +6,7 @@ use super::arguments::{Arguments, MANY, Operator, Takes, Yields, array, list, na
 use super::{Value, summaries};
 use crate::document::compose::{MergedObject, ObjectWriter};
 use crate::document::json::push_string;
+use crate::document::model::is_bson;
 use crate::document::value::{self, Kind};
 use crate::error::Result;
 
@@ -51,6 +52,7 @@ fn member<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
         return Ok(value::member(args.scope.document, &name).map(Cow::Borrowed));
     }
     Ok(match args.value(1)? {
+        Some(input) if is_bson() && *input == *b"null" => Some(input),
         Some(Cow::Borrowed(input)) => value::member(input, &name).map(Cow::Borrowed),
         Some(Cow::Owned(input)) => value::member(&input, &name).map(|value| Cow::Owned(value.to_vec())),
         None => None,

@@ -7,8 +7,11 @@ use super::Value;
 use super::arguments::{
     Arguments, MANY, Operator, Takes, count, list, named, null, number, operator, owned, position, text, truth,
 };
+use super::bson_casts::coerced_text;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
+use crate::document::model::{caused_by, is_bson};
+use crate::document::value::{self, Kind};
 use crate::error::Result;
 
 const TRIM: &[&str] = &["input", "chars"];
@@ -16,8 +19,8 @@ const REPLACE: &[&str] = &["input", "find", "replacement"];
 
 pub(super) static OPERATORS: &[Operator] = &[
     list("$concat", 0, MANY, "Joins strings", joined),
-    list("$toLower", 1, 1, "Lowercase", |args| text(&args.text(0)?.unwrap_or_default().to_lowercase())),
-    list("$toUpper", 1, 1, "Uppercase", |args| text(&args.text(0)?.unwrap_or_default().to_uppercase())),
+    list("$toLower", 1, 1, "Lowercase", |args| text(&lowercase(&coerced(args, 0)?))),
+    list("$toUpper", 1, 1, "Uppercase", |args| text(&uppercase(&coerced(args, 0)?))),
     list("$strcasecmp", 2, 2, "-1, 0 or 1, ignoring case", compare_ignoring_case),
     list("$substrCP", 3, 3, "`[string, start, length]`, in characters", part),
     list(
@@ -43,6 +46,26 @@ pub(super) static OPERATORS: &[Operator] = &[
     operator("$regexFindAll", Takes::Pattern, "The array of all matches", find_all),
 ];
 
+/// A string argument in which null counts as empty. A `bson` database also accepts numbers and dates.
+fn coerced<'a>(args: Arguments<'a, '_>, n: usize) -> Result<Cow<'a, str>> {
+    if !is_bson() {
+        return Ok(args.text(n)?.unwrap_or_default());
+    }
+    Ok(match args.given(n)? {
+        None => Cow::Borrowed(""),
+        Some(json) if value::kind(&json) == Kind::String => value::text(&json).into_owned().into(),
+        Some(json) => coerced_text(&json).ok_or_else(|| args.wrong("strings", Some(&json)))?.into(),
+    })
+}
+
+fn uppercase(text: &str) -> String {
+    if is_bson() { text.to_ascii_uppercase() } else { text.to_uppercase() }
+}
+
+fn lowercase(text: &str) -> String {
+    if is_bson() { text.to_ascii_lowercase() } else { text.to_lowercase() }
+}
+
 fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     let mut all = String::new();
     for n in 0..args.count() {
@@ -55,7 +78,7 @@ fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 
 /// From a character on, so many.
 fn part<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let whole = args.text(0)?.unwrap_or_default();
+    let whole = coerced(args, 0)?;
     let (start, length) = (args.index(1, 0)?, args.index(2, 0)?);
     text(&whole.chars().skip(start).take(length).collect::<String>())
 }
@@ -73,16 +96,20 @@ fn split<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 }
 
 fn compare_ignoring_case<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let (a, b) = (args.text(0)?.unwrap_or_default(), args.text(1)?.unwrap_or_default());
-    number(a.to_uppercase().cmp(&b.to_uppercase()) as i64)
+    number(uppercase(&coerced(args, 0)?).cmp(&uppercase(&coerced(args, 1)?)) as i64)
 }
 
 fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let whole = args.text(0)?.unwrap_or_default();
+    let whole = coerced(args, 0)?;
     let start = args.index(1, 0)?.min(whole.len());
     let length = args.whole(2)?.ok_or_else(|| args.error("requires a length"))?;
     let end = usize::try_from(length).map_or(whole.len(), |length| start.saturating_add(length).min(whole.len()));
-    text(whole.get(start..end).ok_or_else(|| args.error("would split a UTF-8 character: use $substrCP"))?)
+    let cause = if whole.is_char_boundary(start) { "ends_inside_character" } else { "starts_inside_character" };
+    text(
+        whole
+            .get(start..end)
+            .ok_or_else(|| caused_by(args.error("would split a UTF-8 character: use $substrCP"), cause))?,
+    )
 }
 
 fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {

@@ -1,5 +1,7 @@
 use super::{BsonType, id};
+use crate::document::expression::Expression;
 use crate::document::json::compact;
+use crate::document::place::Place;
 use crate::document::update::Update;
 use crate::document::{DocumentId, Filter, ValueModel, order_key, value};
 
@@ -138,12 +140,15 @@ fn arithmetic_widens_types_as_mongodb_does() {
 }
 
 #[test]
-fn null_and_nan_match_as_in_mongodb() {
+fn null_nan_and_positions_match_as_in_mongodb() {
     let _model = ValueModel::Bson.enter();
     for (filter, document, expected) in [
         (r#"{"a.b":null}"#, r#"{"a":[{"b":1},{"c":1}]}"#, true),
         (r#"{"a.b":null}"#, r#"{"a":[]}"#, false),
         (r#"{"a.b":null}"#, r#"{"a":5}"#, true),
+        (r#"{"a.0":3}"#, r#"{"a":[[3,4]]}"#, false),
+        (r#"{"a.0":3}"#, r#"{"a":[{"0":[3,4]}]}"#, true),
+        (r#"{"a.0":[3,4]}"#, r#"{"a":[[3,4]]}"#, true),
         (r#"{"a":{"$lt":5}}"#, r#"{"a":{"$numberDouble":"NaN"}}"#, false),
         (r#"{"a":{"$gt":{"$minKey":1}}}"#, "{}", true),
         (r#"{"a":{"$type":"long"}}"#, r#"{"a":[1,3000000000]}"#, true),
@@ -151,5 +156,26 @@ fn null_and_nan_match_as_in_mongodb() {
     ] {
         let matches = Filter::parse(filter.as_bytes()).unwrap().matches(document.as_bytes()).unwrap();
         assert_eq!(matches, expected, "{filter} {document}");
+    }
+}
+
+#[test]
+fn expressions_give_mongodbs_values() {
+    let _model = ValueModel::Bson.enter();
+    for (expression, expected) in [
+        (r#"{"$sum":[2.5,{"$numberDecimal":"-1.5"}]}"#, r#"{"$numberDecimal":"1.0"}"#),
+        (r#"{"$sum":[0.1,{"$numberDecimal":"2.0"}]}"#, r#"{"$numberDecimal":"2.100000000000000005551115123125783"}"#),
+        (
+            r#"{"$mod":[1e300,{"$numberDecimal":"1234567890123456789012345678901234"}]}"#,
+            r#"{"$numberDecimal":"1025539267508167332546367158221336"}"#,
+        ),
+        (r#"{"$round":[{"$numberDecimal":"2.50"},40]}"#, r#"{"$numberDecimal":"2.500000000000000000000000000000000"}"#),
+        (r#"{"$toString":1e21}"#, r#""1e+21""#),
+        (r#"{"$toUpper":"aé"}"#, r#""Aé""#),
+        (r#"{"$toLower":1234567.0}"#, r#""1.23457e+06""#),
+        (r#"{"$getField":{"field":"a","input":null}}"#, "null"),
+    ] {
+        let parsed = Expression::parse(expression.as_bytes(), &Place::default()).unwrap();
+        assert_eq!(String::from_utf8_lossy(&parsed.evaluate(b"{}").unwrap().unwrap()), expected, "{expression}");
     }
 }

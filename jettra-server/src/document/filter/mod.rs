@@ -20,6 +20,7 @@ pub(crate) use parse::reference;
 pub(crate) use super::pattern::{Pattern, regex};
 pub(crate) use super::place::{Place, quoted};
 
+use std::cell::Cell;
 use std::cmp::Ordering;
 
 use super::decimal::Rounding;
@@ -261,19 +262,35 @@ impl Condition {
     }
 
     /// Whether the values at `path` are so.
-    fn holds_at(&self, path: &Path, document: &[u8]) -> Result<bool> {
+    fn holds_at<'a>(&self, path: &Path, document: &'a [u8]) -> Result<bool> {
         let is_missing = |has_no_value| if is_bson() { path.has_gap(document) } else { has_no_value };
-        self.holds(&mut |visit| path.any(document, visit), true, &is_missing)
+        let elements = Cell::new(true);
+        if !is_bson() || !path.ends_in_position() {
+            return self.holds(&mut |visit| path.any(document, visit), &elements, &is_missing);
+        }
+        // MongoDB does not look into an array that the path names by its position in another array.
+        let mut any = |visit: &mut dyn FnMut(&'a [u8]) -> bool| {
+            path.any(document, &mut |value| {
+                elements.set(value::is_member(document, value));
+                visit(value)
+            })
+        };
+        self.holds(&mut any, &elements, &is_missing)
     }
 
     /// Whether one value, such as an array's element, is so; or, where `elements` count, an element of it.
     fn holds_for(&self, value: &[u8], elements: bool) -> Result<bool> {
-        self.holds(&mut |visit| visit(value), elements, &|_| false)
+        self.holds(&mut |visit| visit(value), &Cell::new(elements), &|_| false)
     }
 
     /// Whether the values that `any` shows are so, or, where `elements` count, an element of them.
     /// `is_missing` says whether the field counts as missing, given that `any` showed no value.
-    fn holds<'a>(&self, any: &mut AnyOf<'_, 'a>, elements: bool, is_missing: &dyn Fn(bool) -> bool) -> Result<bool> {
+    fn holds<'a>(
+        &self,
+        any: &mut AnyOf<'_, 'a>,
+        elements: &Cell<bool>,
+        is_missing: &dyn Fn(bool) -> bool,
+    ) -> Result<bool> {
         Ok(match self {
             Condition::All(conditions) => {
                 for condition in conditions {
@@ -305,7 +322,7 @@ impl Condition {
             Condition::Date(date) if date.accepts_null() => {
                 none_or(any, elements, is_missing, |value| date.is_met_by(value))
             }
-            Condition::Regex(pattern) => one(any, |value| pattern.holds(value, elements))?,
+            Condition::Regex(pattern) => one(any, |value| pattern.holds(value, elements.get()))?,
             Condition::Element(test) => one(any, |value| {
                 for element in value::elements(value) {
                     if test.holds(element, false)? {
@@ -314,7 +331,7 @@ impl Condition {
                 }
                 Ok(false)
             })?,
-            simple => any(&mut |value| simple.is_met_by(value, elements)),
+            simple => any(&mut |value| simple.is_met_by(value, elements.get())),
         })
     }
 
@@ -386,14 +403,14 @@ fn one<'a>(any: &mut AnyOf<'_, 'a>, mut test: impl FnMut(&'a [u8]) -> Result<boo
 /// Whether no value is shown, or one that `test` finds right, or, where `elements` count, an element of it.
 fn none_or<'a>(
     any: &mut AnyOf<'_, 'a>,
-    elements: bool,
+    elements: &Cell<bool>,
     is_missing: &dyn Fn(bool) -> bool,
     test: impl Fn(&[u8]) -> bool,
 ) -> bool {
     let mut has_no_value = true;
     any(&mut |value| {
         has_no_value = false;
-        test(value) || (elements && value::elements(value).any(&test))
+        test(value) || (elements.get() && value::elements(value).any(&test))
     }) || is_missing(has_no_value)
 }
 

@@ -58,7 +58,7 @@ static FIELD: &[FieldOperator] = &[
     entry("$eq", "Equal to the value, which is data even if it contains `$` names", |_, op| {
         Ok(Condition::Equal(Operand(op.operand.into())))
     }),
-    entry("$ne", "Not equal to the value", |_, op| equal(op.operand, op.here).map(not)),
+    entry("$ne", "Not equal to the value", |_, op| equal(without_regex(op.operand, op.here)?, op.here).map(not)),
     entry("$gt", "Greater than the value, and of the same type", |_, op| compared(Comparison::Greater, op)),
     entry("$gte", "Greater or equal", |_, op| compared(Comparison::GreaterOrEqual, op)),
     entry("$lt", "Less", |_, op| compared(Comparison::Less, op)),
@@ -300,7 +300,15 @@ fn equal(json: &[u8], at: &Place) -> Result<Condition> {
     if has_date(json, at) { among(&[json], at) } else { literal(json, at).map(Condition::Equal) }
 }
 
-fn compared(comparison: Comparison, Use { operand: json, here: at, .. }: Use<'_>) -> Result<Condition> {
+fn without_regex<'a>(json: &'a [u8], at: &Place) -> Result<&'a [u8]> {
+    if is_bson() && value::kind(json) == Kind::Regex {
+        return Err(at.error(format!("a regular expression cannot be compared{}: use $regex or $not", at.said())));
+    }
+    Ok(json)
+}
+
+fn compared(comparison: Comparison, Use { operand, here: at, .. }: Use<'_>) -> Result<Condition> {
+    let json = without_regex(operand, at)?;
     if !has_date(json, at) {
         return Ok(Condition::Compare(comparison, literal(json, at)?));
     }

@@ -276,7 +276,7 @@ fn array(old: Option<&[u8]>) -> Result<&[u8]> {
     }
 }
 
-/// In a `json` database, a number that is the same afterwards stays as it was written.
+/// A number that has the same value and type afterwards stays as it was written.
 fn worked_out<'a>(old: &[u8], by: Numeric, operation: fn(Numeric, Numeric) -> Result<Numeric>) -> Result<Outcome<'a>> {
     if value::kind(old) != Kind::Number {
         return Err(caused_by(Error::bad_request(format!("{} is not a number", quoted(old))), "type_mismatch"));
@@ -287,7 +287,8 @@ fn worked_out<'a>(old: &[u8], by: Numeric, operation: fn(Numeric, Numeric) -> Re
         return Err(Error::bad_request(format!("the result for {} overflows an int64", quoted(old))));
     }
     let new = after.to_json();
-    Ok(if !is_bson() && value::equal(old, &new) { Outcome::Kept } else { Outcome::Set(Cow::Owned(new)) })
+    let is_same_type = std::mem::discriminant(&before) == std::mem::discriminant(&after);
+    Ok(if is_same_type && value::equal(old, &new) { Outcome::Kept } else { Outcome::Set(Cow::Owned(new)) })
 }
 
 /// An operand of `$bit`: an integer, which in a `bson` database must also have an integer type.

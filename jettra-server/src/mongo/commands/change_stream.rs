@@ -116,7 +116,9 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u
             "whenAvailable" => FullDocument::WhenAvailable,
             "required" => FullDocument::Required,
             _ => {
-                return Err(Error::bad_request("fullDocument must be default, updateLookup, whenAvailable or required"));
+                return Err(Error::bad_request(
+                    "fullDocument must be default, updateLookup, whenAvailable or required",
+                ));
             }
         },
         token: start(request, options, now)?,
