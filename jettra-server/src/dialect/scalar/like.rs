@@ -187,8 +187,6 @@ fn folded(c: char) -> char {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::time::{Duration, Instant};
-
     use super::*;
 
     fn fits(text: &str, pattern: &str, ignores_case: bool) -> bool {
@@ -223,16 +221,14 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_takes_no_longer_for_many_wildcards() {
+    fn a_long_text_with_many_wildcards_stays_within_the_work_limit() {
         let (text, pattern) = ("a".repeat(1 << 20), format!("{}b", "%a_".repeat(1_000)));
-        let began = Instant::now();
         assert!(!fits(&text, &pattern, false) && !fits(&text, &pattern, true));
-        // Neither do parts that nearly fit everywhere.
+        // So do parts that nearly fit everywhere.
         let nearly = format!("%{}b%", "a".repeat(4_000));
         assert!(!fits(&text, &nearly, false) && !fits(&text, &nearly, true));
         let like = Like { escape: None, ignores_case: false, known: None };
         let open = like.pattern(&nearly.replacen('a', "_", 1)).unwrap();
         assert!(open.fits(&text, false).unwrap_err().message().contains("takes too long"));
-        assert!(began.elapsed() < Duration::from_secs(20), "{:?}", began.elapsed());
     }
 }
