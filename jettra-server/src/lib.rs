@@ -17,7 +17,8 @@
 //! - `tls`, [`peers`], `raft`: certificates; node-to-node transport; consensus and its log
 //! - `cluster`, `auth`: membership, routing to the leader, status and periodic tasks; users and tokens
 //! - `service`: database operations and access control, independent of the protocol
-//! - `http`: parses HTTP requests, calls the service and renders responses
+//! - `net`: client connections and their limits
+//! - `http`, `mongo`: each parses the requests of one protocol, calls the service and renders responses
 //! - `offline`: tools for the data directory of a stopped node
 //! - [`node`]: opens storage, joins or creates a cluster, serves, and shuts down
 //! - `cli`: the command line ([`program`])

@@ -47,7 +47,6 @@ pub struct Config {
     /// The one port for clients, nodes, the UI and probes.
     pub port: u16,
     /// The port for MongoDB's wire protocol; `None` turns the protocol off.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub mongo_port: Option<u16>,
     /// Where everything is kept. Absolute once loaded by [`Config::load`].
     pub data_dir: PathBuf,

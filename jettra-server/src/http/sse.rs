@@ -78,6 +78,7 @@ mod tests {
             db: "shop".to_owned(),
             col: "users".to_owned(),
             change: kind,
+            detail: None,
             doc: doc.map(|doc| Bytes::from_static(doc.as_bytes())),
         };
         let id = || "a\"\n".to_owned();

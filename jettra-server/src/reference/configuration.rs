@@ -31,12 +31,16 @@ const SETTINGS: &[(&str, &str)] = &[
     ("backupKeep", "Number of scheduled backups to retain"),
     ("backupTo", "Bucket that receives copies of scheduled backups, as `s3://bucket/folder`"),
     ("backupUsers", "Public key for which full backups include the encrypted users"),
+    (
+        "scramVerifiers",
+        "1 stores [SCRAM verifiers](../operate/security.md#mongodb-clients); a node with `MongoPort` sets it at startup",
+    ),
 ];
 
 /// `value` in the unit that the name of its key or setting implies.
 fn with_unit(name: &str, value: u64) -> String {
     match name {
-        "Port" => value.to_string(),
+        "Port" | "MongoPort" => value.to_string(),
         _ if name.ends_with("Bytes") => bytes(value),
         _ if name.ends_with("Ms") => millis(value),
         _ => count(value),
@@ -86,9 +90,16 @@ fn the_page_lists_every_key_and_setting() {
     let rows = KEYS.iter().map(|key| key_row(key));
     check_region("configuration.md", "keys", &table(["Key, variable, flag", "Values", "Default", "Description"], rows));
 
-    // Unset backup settings are not serialized, so set them.
+    // Unset optional settings are not serialized, so set them.
     let (backup_to, backup_users) = ("set".to_owned(), "set".to_owned());
-    let all = Settings { backup_every_ms: 60_000, backup_keep: 1, backup_to, backup_users, ..Settings::default() };
+    let all = Settings {
+        backup_every_ms: 60_000,
+        backup_keep: 1,
+        backup_to,
+        backup_users,
+        scram_verifiers: 1,
+        ..Settings::default()
+    };
     let (all, defaults) = (all.to_map(), Settings::default().to_map());
     assert!(all.keys().eq(SETTINGS.iter().map(|(name, _)| name)), "describe every setting in SETTINGS: {all:?}");
     let rows = SETTINGS.iter().map(|&(name, description)| {

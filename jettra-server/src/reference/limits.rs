@@ -107,6 +107,14 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Time to read one event while others wait for that memory", Time(Private("service/watch/watcher.rs", "SLOW"))),
         ("Readers of `/api/cluster/stream` (web UI tabs) per node", Count(Reported("pageStreams"))),
     ]),
+    ("MongoDB protocol", &[
+        ("Open cursors per node, and likewise change streams", Count(size(limits::CURSORS))),
+        ("Idle time of a cursor", time(limits::CURSOR_IDLE)),
+        ("Memory for the rows that all cursors of a node have read ahead", Bytes(size(limits::CURSOR_BYTES))),
+        ("Documents in one message", Count(Private("mongo/frame.rs", "MAX_DOCUMENTS"))),
+        ("Size of a message before login", Bytes(Private("mongo/connection.rs", "SMALL_MESSAGE_BYTES"))),
+        ("Sessions whose last transaction a node remembers", Count(Private("mongo/sessions.rs", "MAX_SESSIONS"))),
+    ]),
     ("Import, export and backup", &[
         ("Concurrent imports per node", Count(Reported("imports"))),
         ("CSV columns", Count(Private("formats/table/mod.rs", "MAX_COLUMNS"))),

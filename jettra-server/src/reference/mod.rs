@@ -8,6 +8,7 @@ mod configuration;
 mod errors;
 mod limits;
 mod metrics;
+mod mongodb;
 
 use std::path::Path;
 

@@ -192,6 +192,7 @@ mod tests {
             db: "shop".to_owned(),
             col: "users".to_owned(),
             change: Change::Saved { id: n.to_string() },
+            detail: None,
             doc: Some(vec![b'x'; *size].into()),
         };
         Changes::Run { changes: sizes.iter().enumerate().map(changed).collect(), through: Position::after(1) }

@@ -1,7 +1,10 @@
 use bytes::Bytes;
 
 use super::*;
+use crate::document::IdentifiedDocument;
+use crate::document::ValueModel;
 use crate::document::{DatabaseName, Document, DocumentId, Filter, IndexDefinition, MergePatch, NodeName};
+use crate::state::ScramVerifier;
 use crate::state::model::{Audit, NewEvent, Settings, Staging, UserRole};
 use crate::storage::keys::CollectionId;
 use jettra_client::wire::{EventKind, Role, Status};
@@ -43,6 +46,16 @@ fn commands() -> Vec<Command> {
     };
     let definition = br#"{"name":"by n","keys":[["n",-1],["a.b",1]],"unique":true,"filter":{"n":{"$gt":1.50}}}"#;
     let definition = IndexDefinition::parse(definition).unwrap();
+    let modify = Modify {
+        db: db(),
+        col: "users".parse().unwrap(),
+        model: ValueModel::Json,
+        filter: r#"{"_id":"u1"}"#.into(),
+        access: Access::Id("u1".into()),
+        update: Some((r#"{"$inc":{"n":1}}"#.into(), "[]".into())),
+        upsert_id: Some(id("u1")),
+        returns: Some(Image::After),
+    };
     let mut commands = vec![
         Command { request: Some(key), op: Op::Write(write(save("u1"), Some(Condition::Absent))) },
         Command { request: Some(session), op: Op::Write(write(patch("u\"1"), Some(Condition::Rev(812)))) },
@@ -52,8 +65,8 @@ fn commands() -> Vec<Command> {
             Op::Write(write(Action::Delete { id: id("u1") }, None)),
             Op::Write(write(Action::RestoreVersion { id: id("u1"), version }, None)),
             Op::Batch(vec![write(save("u2"), None), write(Action::Delete { id: id("ü3") }, Some(Condition::Rev(4)))]),
-            Op::CreateDatabase { name: db(), engine: Some("JettraEngineStore".into()) },
-            Op::CreateDatabase { name: db(), engine: None },
+            Op::CreateDatabase { name: db(), engine: Some("JettraEngineStore".into()), model: ValueModel::Json },
+            Op::CreateDatabase { name: db(), engine: None, model: ValueModel::Json },
             Op::DeleteDatabase { name: db() },
             Op::RenameDatabase { from: db(), to: "store".parse().unwrap(), replaces: false },
             Op::CreateCollection { db: db(), name: "users".parse().unwrap() },
@@ -111,8 +124,14 @@ fn commands() -> Vec<Command> {
             Op::DigestCheck,
             Op::SetSettings(Settings { max_versions: 5, ..Settings::default() }.to_map()),
             Op::RaiseFeatureLevel { level: 1 },
-            Op::Amend { matched: 3, writes: vec![write(save("u2"), Some(Condition::Rev(4)))], search: None },
             Op::Amend {
+                returned: None,
+                matched: 3,
+                writes: vec![write(save("u2"), Some(Condition::Rev(4)))],
+                search: None,
+            },
+            Op::Amend {
+                returned: None,
                 matched: 3,
                 writes: vec![write(Action::Delete { id: id("u1") }, Some(Condition::Rev(4)))],
                 search: Some(Search::new(5, &Filter::parse(br#"{"n":{"$gt":1}}"#).unwrap())),
@@ -177,6 +196,40 @@ fn commands() -> Vec<Command> {
                     to: "users".parse().unwrap(),
                 },
                 fingerprint: "00ff".into(),
+            },
+            Op::CreateDatabase { name: db(), engine: None, model: ValueModel::Bson },
+            Op::Amend {
+                matched: 1,
+                writes: vec![write(
+                    Action::Rewrite(IdentifiedDocument { id: id("u1"), json: r#"{"_id":"u1"}"#.into() }),
+                    None,
+                )],
+                search: None,
+                returned: Some(r#"{"_id":"u1"}"#.into()),
+            },
+            Op::Modify(Box::new(modify.clone())),
+            Op::Modify(Box::new(Modify {
+                model: ValueModel::Bson,
+                access: Access::Index {
+                    index: 131_072,
+                    ranges: vec![("10".into(), None)],
+                    is_descending: true,
+                    is_multikey: false,
+                },
+                update: None,
+                upsert_id: None,
+                returns: None,
+                ..modify
+            })),
+            Op::SetVerifier {
+                name: "ann".into(),
+                password_hash: "x".into(),
+                verifier: ScramVerifier {
+                    salt: "c2FsdA==".into(),
+                    iterations: 15_000,
+                    stored_key: "AQ==".into(),
+                    server_key: "Ag==".into(),
+                },
             },
         ]
         .map(Command::new),

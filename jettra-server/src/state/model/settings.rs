@@ -235,7 +235,9 @@ mod tests {
 
     #[test]
     fn every_setting_has_bounds_that_its_default_keeps() {
-        let all = Settings { backup_every_ms: LEAST_BACKUP_MS, backup_keep: 1, ..Settings::default() }.to_map();
+        let all =
+            Settings { backup_every_ms: LEAST_BACKUP_MS, backup_keep: 1, scram_verifiers: 1, ..Settings::default() }
+                .to_map();
         let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();
         assert_eq!(all.keys().map(String::as_str).collect::<Vec<_>>(), names);
         assert_eq!(Settings::check(&all), Ok(()));

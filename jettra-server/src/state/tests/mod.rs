@@ -7,6 +7,7 @@ mod dates;
 mod indexes;
 mod journal;
 mod model;
+mod modify;
 mod properties;
 mod restore;
 mod rules;
@@ -19,7 +20,7 @@ use bytes::Bytes;
 
 use super::model::system;
 use super::*;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, MergePatch, NodeName};
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, MergePatch, NodeName, ValueModel};
 use crate::error::Error;
 use crate::feature;
 use crate::storage::Store;

@@ -83,7 +83,7 @@ fn command(model: &Model, step: &Step) -> Command {
             let mut writes: Vec<Write> = writes.iter().map(|write| command_write(model, write)).collect();
             if writes.len() == 1 { Op::Write(writes.remove(0)) } else { Op::Batch(writes) }
         }
-        Step::CreateDatabase(name) => Op::CreateDatabase { name: db(name), engine: None },
+        Step::CreateDatabase(name) => Op::CreateDatabase { name: db(name), engine: None, model: ValueModel::Json },
         Step::DeleteDatabase(name) => Op::DeleteDatabase { name: db(name) },
         Step::RenameDatabase(from, to) => Op::RenameDatabase { from: db(from), to: db(to), replaces: false },
         Step::CreateCollection(name, col) => Op::CreateCollection { db: db(name), name: collection(col) },

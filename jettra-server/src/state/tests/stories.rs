@@ -177,10 +177,17 @@ fn creating_deleting_and_renaming_follow_the_contract() {
     let mut replica = Replica::new();
     let created = |changed| Ok(Answer::Done { changed });
     let db = |name: &str| database(name);
-    assert_eq!(replica.run(Op::CreateDatabase { name: db("a"), engine: None }), created(true));
-    assert_eq!(replica.run(Op::CreateDatabase { name: db("a"), engine: None }), created(false));
+    assert_eq!(replica.run(Op::CreateDatabase { name: db("a"), engine: None, model: ValueModel::Json }), created(true));
     assert_eq!(
-        replica.run(Op::CreateDatabase { name: db("b"), engine: Some("JettraEngineStore".into()) }),
+        replica.run(Op::CreateDatabase { name: db("a"), engine: None, model: ValueModel::Json }),
+        created(false)
+    );
+    assert_eq!(
+        replica.run(Op::CreateDatabase {
+            name: db("b"),
+            engine: Some("JettraEngineStore".into()),
+            model: ValueModel::Json
+        }),
         created(true)
     );
     let code = |result: Result<Answer, Error>| result.unwrap_err().code();
@@ -192,7 +199,10 @@ fn creating_deleting_and_renaming_follow_the_contract() {
         code(replica.run(Op::RenameDatabase { from: db("x"), to: db("y"), replaces: false })),
         ErrorCode::NotFound
     );
-    assert_eq!(code(replica.run(Op::CreateDatabase { name: db("_a"), engine: None })), ErrorCode::InvalidName);
+    assert_eq!(
+        code(replica.run(Op::CreateDatabase { name: db("_a"), engine: None, model: ValueModel::Json })),
+        ErrorCode::InvalidName
+    );
     {
         let name = "_system";
         assert_eq!(code(replica.run(Op::DeleteDatabase { name: db(name) })), ErrorCode::InvalidName);
@@ -227,7 +237,10 @@ fn creating_deleting_and_renaming_follow_the_contract() {
     assert_eq!(reopened.state.list_databases(), replica.state.list_databases());
     let settings = Settings { max_databases: 2, max_collections: 7, ..Settings::default() };
     replica.run(Op::SetSettings(settings.to_map())).unwrap();
-    assert_eq!(code(replica.run(Op::CreateDatabase { name: db("z"), engine: None })), ErrorCode::TooLarge);
+    assert_eq!(
+        code(replica.run(Op::CreateDatabase { name: db("z"), engine: None, model: ValueModel::Json })),
+        ErrorCode::TooLarge
+    );
     replica.save("a", "c", "x", "{}");
     assert_eq!(code(replica.run(Op::Write(write("a", "d", save("x", "{}"))))), ErrorCode::TooLarge);
 }
@@ -349,6 +362,7 @@ fn documents_are_changed_together_where_a_search_finds_the_same_ones() {
     let mut replica = Replica::new();
     let rev = replica.save("shop", "orders", "a", r#"{"open":true}"#);
     let close = |filter: &str, since: u64| Op::Amend {
+        returned: None,
         matched: 1,
         writes: vec![write_if(Condition::Rev(rev), write("shop", "orders", save("a", r#"{"open":true}"#)))],
         search: Some(Search::new(since, &Filter::parse(filter.as_bytes()).unwrap().replicable(feature::LEVEL))),
