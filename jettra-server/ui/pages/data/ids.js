@@ -3,19 +3,23 @@
 
 import { fault, plain } from "../../json.js";
 
+/** @param {string} text */
 const isJson = (text) => text[0] === "{" || !fault(text, true);
 
+/** @param {string} literal @param {boolean} isBson */
 export function idOf(literal, isBson) {
   const text = plain(literal);
   return isBson && (text === "" || isJson(text)) ? literal : text;
 }
 
+/** @param {string} id @param {boolean} isBson */
 export const literalOf = (id, isBson) => (isBson && isJson(id) ? id : JSON.stringify(id));
 
+/** @param {string} a @param {string} b */
 function compareText(a, b) {
   const [x, y] = [[...a], [...b]];
   const i = x.findIndex((c, at) => c !== y[at]);
-  return i < 0 ? x.length - y.length : x[i].codePointAt(0) - (y[i]?.codePointAt(0) ?? -1);
+  return i < 0 ? x.length - y.length : (x[i].codePointAt(0) ?? 0) - (y[i]?.codePointAt(0) ?? -1);
 }
 
 // BSON's order of types, by the start of a literal. Other objects come after strings.
@@ -23,6 +27,7 @@ const TYPES = [/^\{"\$minKey"/, /^null/, /^(?:[-\d]|\{"\$number)/, /^"/, /^\{(?!
 const NUMBER = 2;
 
 // The order in which live changes are placed on a page; "" precedes every id. It is approximate for objects and binary data.
+/** @param {string} a @param {string} b @param {boolean} isBson */
 export function compareIds(a, b, isBson) {
   if (!isBson || a === "" || b === "") return compareText(a, b);
   const literals = [a, b].map((id) => literalOf(id, true));
