@@ -34,5 +34,5 @@ export function compareIds(a, b, isBson) {
   const [first, second] = literals.map((literal) => TYPES.findIndex((type) => type.test(literal)));
   if (first !== second) return first - second;
   const [x, y] = first === NUMBER ? literals.map((literal) => Number(literal.split("\"")[3] ?? literal)) : [0, 0];
-  return x - y || compareText(...literals.map(plain));
+  return x - y || compareText(plain(literals[0]), plain(literals[1]));
 }
