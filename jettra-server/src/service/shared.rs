@@ -1,6 +1,7 @@
 //! The state that all operations of a node share, and their common steps.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -91,6 +92,16 @@ impl Service {
         let consistency = context.read_options.clone().unwrap_or_default().consistency();
         Box::pin(self.cluster.ready_to_read(&context.call, consistency, None)).await.ok()?;
         self.cluster.state().ok()?.value_model(db)
+    }
+
+    /// Like [`Self::model`], but waits only briefly, so that a node that is far behind still forwards saves. `apply` rejects a
+    /// document that was prepared in the wrong model.
+    pub async fn model_for_save(&self, context: &Context, db: &DatabaseName) -> Option<ValueModel> {
+        const MAX_WAIT: Duration = Duration::from_millis(500);
+        match self.cluster.state().ok()?.value_model(db) {
+            None => Box::pin(tokio::time::timeout(MAX_WAIT, self.model(context, db))).await.ok()?,
+            known => known,
+        }
     }
 
     /// Reads the state on a blocking thread, because the read may go to disk.

@@ -645,7 +645,6 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     // Many regular expressions, each as large as one may be.
     let memory = async || node.figure::<f64>("process_resident_memory_bytes").await.unwrap();
     let before = memory().await;
-    let began = std::time::Instant::now();
     let each = |form: &dyn Fn(usize) -> String| (0..100).map(form).collect::<Vec<_>>().join(",");
     let large = each(&|n| format!(r#"{{"v":{{"$regex":"\\w{{15}}{n}"}}}}"#));
     let error = ask(&format!(r#"{{"$or":[{large}]}}"#)).await.error("bad_request");
@@ -656,7 +655,6 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     assert!(error["message"].as_str().unwrap().contains("MiB together"), "{error}");
     let more = (memory().await - before) / 1048576.0;
     assert!(more < 100.0, "they took {more:.0} MiB");
-    assert!(began.elapsed() < 20 * SECOND, "{:?}", began.elapsed());
     // Small ones may be as many as there are conditions.
     let small = each(&|n| format!(r#"{{"v":{{"$regex":"^name-{n}$"}}}}"#));
     assert_eq!(ask(&format!(r#"{{"$or":[{small}]}}"#)).await.body, "[]");

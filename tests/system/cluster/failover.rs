@@ -209,6 +209,7 @@ async fn a_write_that_the_next_leader_discards_is_answered_in_plain_words() {
         let value = text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
         value.ok_or_else(|| format!("no {name}: {text}"))
     };
+    old.post("/api/doc?db=proof&col=writes", "{}").await.ok();
     // Killed: frozen, they would still find the write when they go on.
     for node in &mut cluster.nodes {
         node.kill();

@@ -34,7 +34,7 @@ async fn next_backup(node: &Node, known: &[&str]) -> String {
 
 async fn bucket_holds(bucket: &Bucket, mut wanted: Vec<String>) {
     wanted.sort();
-    eventually(LIMIT, "the bucket holds the retained backups", async || {
+    eventually(2 * LIMIT, "the bucket holds the retained backups", async || {
         let names: Vec<String> = bucket.files().into_iter().map(|(name, _)| name).collect();
         if names == wanted { Ok(()) } else { Err(format!("{names:?}")) }
     })
@@ -134,7 +134,7 @@ async fn copies_are_found_in_any_listing_order_and_not_in_sub_folders() {
     others.iter().for_each(|other| bucket.put(other));
     bucket.put(&format!("shop/{old}"));
     node.put("/api/backup/schedule", r#"{"every":"1h","keep":1,"to":"s3://backups/shop"}"#).await.ok();
-    // A node reads the setting when it starts, and otherwise within half a minute.
+    // A node usually reads the setting when it starts. If it is still replaying its log then, it takes half a minute.
     node.restart().await;
     bucket_holds(&bucket, others.into_iter().chain([format!("shop/{file}")]).collect()).await;
 }

@@ -38,6 +38,12 @@ async fn model(app: &App, request: &Request) -> ValueModel {
     app.service.model(&request.context, &db).await.unwrap_or_default()
 }
 
+/// The same for a request that only saves documents.
+async fn model_for_save(app: &App, request: &Request) -> ValueModel {
+    let Ok(db) = request.query.database() else { return ValueModel::Json };
+    app.service.model_for_save(&request.context, &db).await.unwrap_or_default()
+}
+
 /// The parameter `id`.
 fn id(request: &Request, model: ValueModel) -> Result<DocumentId> {
     model.scope(|| DocumentId::of_text(request.query.required("id")?))
@@ -57,14 +63,14 @@ async fn write(app: &App, request: &Request, action: Action) -> Result<Written> 
 }
 
 async fn save(app: &Arc<App>, request: Request) -> Result<Response> {
-    let document = model(app, &request).await.scope(|| document(app, &request)?.with_own_id(fresh_id))?;
+    let document = model_for_save(app, &request).await.scope(|| document(app, &request)?.with_own_id(fresh_id))?;
     let written = write(app, &request, Action::Save(document)).await?;
     let saved = written.single()?;
     Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
 }
 
 async fn put(app: &Arc<App>, request: Request) -> Result<Response> {
-    let document = model(app, &request).await.scope(|| {
+    let document = model_for_save(app, &request).await.scope(|| {
         let (document, id) = (document(app, &request)?, request.query.required("id")?);
         // In a `json` database, a numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
         let numeric = |error| {
@@ -97,8 +103,9 @@ async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
 async fn bulk(app: &Arc<App>, request: Request) -> Result<Response> {
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let documents =
-        model(app, &request).await.scope(|| bulk_documents(&request.body, app.service.config.max_body_bytes))?;
+    let documents = model_for_save(app, &request)
+        .await
+        .scope(|| bulk_documents(&request.body, app.service.config.max_body_bytes))?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
     let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
     Ok(written.iter().fold(response, Response::written))

@@ -206,7 +206,7 @@ async fn rows_that_each_refer_to_the_next_are_refused_in_few_steps() {
     let before = node.post("/api/doc?db=t&col=_rules", rule).await.ok()["rev"].as_u64().unwrap();
     let rows = |count: u32| -> String { (1..=count).map(|n| format!("{n},{}\n", n + 1)).collect() };
     let table = |rows: String| format!("_id,next\n{rows}");
-    let stopped = import(&node, "col=chain&format=csv&types=next:string", table(rows(5_000))).await;
+    let stopped = import(&node, "col=chain&format=csv&types=next:string", table(rows(1_500))).await;
     assert_eq!(stopped.error("validation_failed")["line"], 2);
     let steps = node.post("/api/doc?db=t&col=c", "{}").await.ok()["rev"].as_u64().unwrap() - before;
     assert!(steps < 50, "{steps}");

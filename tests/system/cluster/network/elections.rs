@@ -49,6 +49,8 @@ async fn a_majority_elects_while_the_old_leader_still_reaches_one_of_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forwarded_write_is_given_up_once_its_silent_leader_is_replaced() {
     let (cluster, _network) = start(3, 0, json!({})).await;
+    write(&cluster.nodes[1], "first").await;
+    cluster.nodes[1].get("/api/doc?db=shop&col=orders&id=first").await.ok();
     cluster.nodes[0].pause();
     // The test's own client gives up long before this timeout.
     let unknown = cluster.nodes[1].post("/api/doc?db=shop&col=orders&timeout=600", "{}").await;
