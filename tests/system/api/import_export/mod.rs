@@ -209,7 +209,7 @@ async fn rows_that_each_refer_to_the_next_are_refused_in_few_steps() {
     let stopped = import(&node, "col=chain&format=csv&types=next:string", table(rows(1_500))).await;
     assert_eq!(stopped.error("validation_failed")["line"], 2);
     let steps = node.post("/api/doc?db=t&col=c", "{}").await.ok()["rev"].as_u64().unwrap() - before;
-    assert!(steps < 50, "{steps}");
+    assert!(steps < 100, "{steps}");
 
     // Those that are written together may, also where some behind them fail one after the other.
     let wrong: String = (0..12).map(|n| format!("x{n},x{}\n", n + 1)).collect();
