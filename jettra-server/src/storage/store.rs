@@ -234,6 +234,33 @@ impl Store {
         }
     }
 
+    /// The first pair between the bounds, in `order`.
+    ///
+    /// The engine skips deleted keys until it finds a pair, even far beyond one that the buffer holds. The search is therefore
+    /// first limited to the range of the nearest buffered writes.
+    pub fn first(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order) -> Result<Option<Pair>> {
+        const NEAREST: usize = 8;
+        if is_empty_range(from, to) {
+            return Ok(None);
+        }
+        let near = {
+            let buffer = self.buffer.read();
+            let end =
+                |batch: &Batch| ordered(batch.range(from, to), order).take(NEAREST).last().map(|(key, _)| key.to_vec());
+            let ends = [end(&buffer.fresh), buffer.frozen.as_deref().and_then(end)].into_iter().flatten();
+            if order == Order::Ascending { ends.min() } else { ends.max() }
+        };
+        let found = match (near.as_deref(), order) {
+            (None, _) => None,
+            (Some(end), Order::Ascending) => self.chunk(from, Bound::Included(end), order, ChunkLimit::ONE)?.pop(),
+            (Some(end), Order::Descending) => self.chunk(Bound::Included(end), to, order, ChunkLimit::ONE)?.pop(),
+        };
+        match found {
+            None => Ok(self.chunk(from, to, order, ChunkLimit::ONE)?.pop()),
+            found => Ok(found),
+        }
+    }
+
     /// Adds what buffer and engine hold between the bounds to `chunk`, as much as is `left`; of the buffer it looks at `step` writes. Returns how far it has looked,
     /// where there may be more, and whether it was the buffer that had so much.
     fn merge(

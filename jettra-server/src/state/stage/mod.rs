@@ -263,13 +263,13 @@ impl<'a> Stage<'a> {
             if is_empty_range(bounds().0, bounds().1) {
                 return Ok(None);
             }
-            let stored = self.store.chunk(bounds().0, bounds().1, order, ChunkLimit::ONE)?;
+            let stored = self.store.first(bounds().0, bounds().1, order)?;
             let written = |batch: &Batch| {
                 let mut range = batch.range(bounds().0, bounds().1);
                 let first = if order == Order::Ascending { range.next() } else { range.next_back() };
                 first.map(|(key, _)| key.to_vec())
             };
-            let candidates = [stored.first().map(|(key, _)| key.to_vec()), written(&self.run), written(&self.entry)];
+            let candidates = [stored.map(|(key, _)| key.to_vec()), written(&self.run), written(&self.entry)];
             let candidates = candidates.into_iter().flatten();
             let first = if order == Order::Ascending { candidates.min() } else { candidates.max() };
             let Some(key) = first else { return Ok(None) };
