@@ -45,7 +45,7 @@ enum Dir {
 pub(super) struct NodeSite {
     pub id: String,
     pub url: NodeUrl,
-    /// Its port for MongoDB's protocol, which is chosen anew at each start.
+    /// Its port for MongoDB's protocol, which is chosen at each start.
     pub mongo_port: u16,
     dir: PathBuf,
 }

@@ -184,7 +184,7 @@ fn reply(name: &str, id: Option<i64>, batch: (&str, &[Bytes]), token: Token) -> 
 fn history_lost() -> Error {
     fail(
         Cause::HISTORY_LOST,
-        "the document of this event is no longer kept: read the collection again, or raise the setting maxVersions",
+        "this version of the document has been compacted: read the collection again, or raise the setting maxVersions",
     )
 }
 

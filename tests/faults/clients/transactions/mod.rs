@@ -73,7 +73,7 @@ async fn run(desk: &mut Desk, transport: &mut impl Transport, done: Transacted) 
     is_complete
 }
 
-/// A transaction under way. What gives `None` could not be done, and then it is never committed.
+/// An open transaction. An operation that fails returns `None`, and the transaction is then never committed.
 struct Open<'a, T> {
     desk: &'a mut Desk,
     transport: &'a mut T,
