@@ -1,7 +1,6 @@
 //! The state that all operations of a node share, and their common steps.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -15,6 +14,7 @@ use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::config::Config;
+use crate::document::extended::id;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
@@ -94,14 +94,22 @@ impl Service {
         self.cluster.state().ok()?.value_model(db)
     }
 
-    /// Like [`Self::model`], but waits only briefly, so that a node that is far behind still forwards saves. `apply` rejects a
-    /// document that was prepared in the wrong model.
-    pub async fn model_for_save(&self, context: &Context, db: &DatabaseName) -> Option<ValueModel> {
-        const MAX_WAIT: Duration = Duration::from_millis(500);
-        match self.cluster.state().ok()?.value_model(db) {
-            None => Box::pin(tokio::time::timeout(MAX_WAIT, self.model(context, db))).await.ok()?,
-            known => known,
+    /// Like [`Self::model`], for a write to the documents that the client names by `ids`. It waits at most one election
+    /// timeout, so that a node that is far behind still forwards writes. `apply` rejects a write in the wrong model.
+    pub async fn model_for_write<'a>(
+        &self,
+        context: &Context,
+        db: &DatabaseName,
+        mut ids: impl Iterator<Item = &'a str>,
+    ) -> Option<ValueModel> {
+        if let Some(known) = self.cluster.state().ok()?.value_model(db) {
+            return Some(known);
         }
+        // Neither a transaction nor an id that looks like a key of a `bson` database would reveal the wrong model.
+        let must_know = context.transaction.is_some() || ids.any(id::is_key);
+        let left = context.call.left();
+        let limit = if must_know { left } else { self.config.election_min.min(left / 2) };
+        Box::pin(tokio::time::timeout(limit, self.model(context, db))).await.ok()?
     }
 
     /// Reads the state on a blocking thread, because the read may go to disk.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{Cluster, Http, LIMIT, Node, SECOND, eventually, send};
+use crate::common::{Cluster, Http, LIMIT, Node, SECOND, eventually, send, slow_fsync_library};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use reqwest::Method;
@@ -309,10 +309,7 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
     cluster.nodes[2].stop_gracefully().await;
     cluster.nodes[3].start().await;
     cluster.register(3).await;
-    // Enough for a snapshot that takes a hundred times as long as a write.
-    for _ in 0..16 {
-        cluster.nodes[0].post("/api/docs?db=shop&col=many", "{}\n".repeat(5_000)).await.ok();
-    }
+
     write_megabytes(&cluster.nodes[0], "first", 24).await;
     write_documents(&cluster.nodes[0], "first", 600).await;
     for place in [0, 1, 3] {
@@ -323,12 +320,22 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
         send(asked).await?.success()
     })
     .await;
+    // A slow disk keeps the snapshot from being installed. Forwarding a write does not touch the disk.
+    let fsync_ms = cluster.nodes[2].dir().join("fsync-ms");
+    cluster.nodes[2].set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
+    cluster.nodes[2].set_env("SLOW_FSYNC_FILE", fsync_ms.to_str().unwrap());
     let writes_meanwhile = async |node: &mut Node| {
         let before = snapshots(node);
+        std::fs::write(&fsync_ms, "200").unwrap();
         node.launch();
         let comes = async || if snapshots(node) > before { Ok(()) } else { Err(node.log_tail(5)) };
         eventually(LIMIT, "a snapshot comes", comes).await;
-        node.put("/api/doc?db=shop&col=marks&id=meanwhile&timeout=20", "{}").await.ok();
+        std::fs::write(&fsync_ms, "60000").unwrap();
+        let document = "/api/doc?db=shop&col=marks&id=meanwhile&timeout=20";
+        node.put(document, "{}").await.ok();
+        node.send(node.request("PATCH", document).body(r#"{"n":1}"#)).await.ok();
+        node.delete(document).await.ok();
+
         node.kill();
         assert_eq!(generation(node), 1, "the write has waited for the snapshot");
     };

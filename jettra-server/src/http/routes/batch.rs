@@ -54,7 +54,8 @@ async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
     }
     // One lookup of an unknown database brings this node up to date for all of them.
     if let Some(db) = unknown_database(app, &batch.operations) {
-        app.service.model(&request.context, &db).await;
+        let ids: Vec<&str> = batch.operations.iter().filter_map(|operation| operation.id.as_deref()).collect();
+        app.service.model_for_write(&request.context, &db, ids.into_iter()).await;
     }
     let writes = batch.operations.into_iter().enumerate().map(|(n, operation)| {
         let write = operation.write(app, &request.context.principal);

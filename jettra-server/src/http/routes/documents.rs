@@ -38,10 +38,10 @@ async fn model(app: &App, request: &Request) -> ValueModel {
     app.service.model(&request.context, &db).await.unwrap_or_default()
 }
 
-/// The same for a request that only saves documents.
-async fn model_for_save(app: &App, request: &Request) -> ValueModel {
+/// The same for a write.
+async fn model_for_write(app: &App, request: &Request) -> ValueModel {
     let Ok(db) = request.query.database() else { return ValueModel::Json };
-    app.service.model_for_save(&request.context, &db).await.unwrap_or_default()
+    app.service.model_for_write(&request.context, &db, request.query.get("id").into_iter()).await.unwrap_or_default()
 }
 
 /// The parameter `id`.
@@ -63,14 +63,14 @@ async fn write(app: &App, request: &Request, action: Action) -> Result<Written> 
 }
 
 async fn save(app: &Arc<App>, request: Request) -> Result<Response> {
-    let document = model_for_save(app, &request).await.scope(|| document(app, &request)?.with_own_id(fresh_id))?;
+    let document = model_for_write(app, &request).await.scope(|| document(app, &request)?.with_own_id(fresh_id))?;
     let written = write(app, &request, Action::Save(document)).await?;
     let saved = written.single()?;
     Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
 }
 
 async fn put(app: &Arc<App>, request: Request) -> Result<Response> {
-    let document = model_for_save(app, &request).await.scope(|| {
+    let document = model_for_write(app, &request).await.scope(|| {
         let (document, id) = (document(app, &request)?, request.query.required("id")?);
         // In a `json` database, a numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
         let numeric = |error| {
@@ -83,7 +83,7 @@ async fn put(app: &Arc<App>, request: Request) -> Result<Response> {
 }
 
 async fn patch(app: &Arc<App>, request: Request) -> Result<Response> {
-    let model = model(app, &request).await;
+    let model = model_for_write(app, &request).await;
     let id = id(&request, model)?;
     let patch = model.scope(|| MergePatch::parse(&request.body, &id))?;
     ok(&write(app, &request, Action::Update { id, patch }).await?)
@@ -95,7 +95,7 @@ fn ok(written: &Written) -> Result<Response> {
 }
 
 async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
-    let id = id(&request, model(app, &request).await)?;
+    let id = id(&request, model_for_write(app, &request).await)?;
     let written = write(app, &request, Action::Delete { id }).await?;
     Ok(Response::status_only("deleted")?.written(&written))
 }
@@ -103,7 +103,7 @@ async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
 async fn bulk(app: &Arc<App>, request: Request) -> Result<Response> {
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let documents = model_for_save(app, &request)
+    let documents = model_for_write(app, &request)
         .await
         .scope(|| bulk_documents(&request.body, app.service.config.max_body_bytes))?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
@@ -180,7 +180,8 @@ async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
     let db = DatabaseName::parse(&required(body.db, "db")?)?;
     let col = CollectionName::parse(&required(body.col, "col")?)?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let model = app.service.model(&request.context, &db).await.unwrap_or_default();
+    let model =
+        app.service.model_for_write(&request.context, &db, body.id.as_deref().into_iter()).await.unwrap_or_default();
     let action = Action::RestoreVersion {
         id: model.scope(|| DocumentId::of_text(&required(body.id, "id")?))?,
         version: required(body.version, "version")?.parse()?,

@@ -211,9 +211,13 @@ fn one(
     Ok(written)
 }
 
-/// Rejects a document that was prepared for the other value model, because the database was created meanwhile.
+/// Rejects a write that was prepared for the other value model, because its node did not know the database yet.
 fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<(), Error> {
-    let (id, Some(document)) = (write.action.id().as_str(), write.action.document()) else { return Ok(()) };
+    let id = write.action.id().as_str();
+    let Some(document) = write.action.document() else {
+        return if model.is_json() || id::is_key(id) { Ok(()) } else { Err(model.mismatch(write.db.as_str())) };
+    };
+
     if model.is_json() && (!id::is_key(id) || stage.core.feature_level < feature::BSON) {
         return Ok(());
     }

@@ -13,6 +13,7 @@ mod restore;
 mod rules;
 mod scrub;
 mod stories;
+mod value_models;
 
 use std::sync::Arc;
 
