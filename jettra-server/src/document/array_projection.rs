@@ -164,7 +164,7 @@ fn offset(start: i64, array: &[u8]) -> usize {
 
 fn first_passing<'a>(test: &ElementTest, array: &'a [u8]) -> Result<Option<&'a [u8]>> {
     for element in value::elements(array) {
-        if test.holds(element, false)? {
+        if test.matches(element)? {
             return Ok(Some(element));
         }
     }

@@ -152,6 +152,8 @@ impl Numeric {
     pub fn multiply(self, other: Numeric) -> Result<Numeric> {
         Ok(match self.with(other) {
             Pair::Exact(a, b) => Numeric::Exact(a.multiply(b)?),
+            // MongoDB rounds the factors of a product that overflows, not the product.
+            Pair::Integers(a, b, _) if i64::try_from(a * b).is_err() => Numeric::Double(a as f64 * b as f64),
             Pair::Integers(a, b, are_ints) => Numeric::integer(a * b, are_ints),
             Pair::Doubles(a, b) => Numeric::Double(a * b),
             Pair::Decimals(a, b) => Numeric::Decimal(a * b),

@@ -22,6 +22,14 @@ impl Default for Sum {
     }
 }
 
+/// What an int64 loses when it is converted to a double.
+fn conversion_error(number: Numeric) -> f64 {
+    match number {
+        Numeric::Long(value) => (i128::from(value) - value as f64 as i128) as f64,
+        _ => 0.0,
+    }
+}
+
 impl Sum {
     pub fn add(&mut self, value: &[u8]) -> Result<()> {
         self.count += 1;
@@ -39,6 +47,7 @@ impl Sum {
                 {
                     let (a, b) = (old.to_f64(), value.to_f64());
                     self.error += if a.abs() >= b.abs() { (a - sum) + b } else { (b - sum) + a };
+                    self.error += conversion_error(old) + conversion_error(value);
                 }
             }
         }

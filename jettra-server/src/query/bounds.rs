@@ -81,6 +81,8 @@ fn of_condition(condition: &Condition, at: &str, path: &str, found: &mut dyn FnM
                     found(Bounds { are_exact: false, ..joined });
                 }
             }
+            // A name that is a number may select from a nested array, for which the index has no key.
+            ElementTest::Object(_) if is_bson() && path.split('.').any(|name| name.parse::<usize>().is_ok()) => {}
             ElementTest::Object(test) => of_test(test, &format!("{at}."), path, &mut |bounds| {
                 // What one element lacks, another one may have, and then it alone has an entry.
                 if !bounds.take_missing() {

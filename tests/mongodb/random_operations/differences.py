@@ -48,6 +48,8 @@ def has_lookalike_numbers(case: Case) -> bool:
     values = list(scalars([case.command, case.data.c, case.data.d]))
     decimals = {value.to_decimal() for value in values if isinstance(value, Decimal128)}
     inexact = {Decimal(repr(value)) for value in values if isinstance(value, float) and Decimal(repr(value)) != value}
+        if "$toDouble" in show(case.command):
+        inexact |= {value for value in decimals if value.is_finite() and value != float(value)}
     return len(case.data.c) <= 2 and bool(decimals & inexact)
 
 
@@ -80,12 +82,15 @@ def has_a_late_year(case: Case) -> bool:
     return any(phrase in case.ours.message for phrase in ("years 0 to 9999", 'not {"$date":{"$numberLong"'))
 
 
+def by_value(outcome: Outcome) -> str:
+    """The text of an outcome without the types of its numbers."""
+    text = re.sub(r"(?:Int64|Decimal128)\('?([^')]*)'?\)", r"\1", str(outcome))
+    return re.sub(r"(?<![\w'])-?\d+(\.\d+)?([eE][-+]?\d+)?\b", lambda number: repr(float(number[0]) + 0.0), text)
+
+
 def picks_another_equal_number(case: Case) -> bool:
     """An operator that selects among values has returned the same numbers in other types."""
 
-    def by_value(outcome: Outcome) -> str:
-        text = re.sub(r"(?:Int64|Decimal128)\('?([^')]*)'?\)", r"\1", str(outcome))
-        return re.sub(r"(?<![\w'])-?\d+(\.\d+)?([eE][-+]?\d+)?\b", lambda number: repr(float(number[0]) + 0.0), text)
 
     selects = re.search(r"\$(min|max)N?: (\[|\{input)|\$set[UID]", show(case.command))
     return bool(selects) and by_value(case.ours) == by_value(case.theirs)
@@ -94,6 +99,22 @@ def picks_another_equal_number(case: Case) -> bool:
 def fails_in_a_skipped_operand(case: Case) -> bool:
     """MongoDB's `$zip` stops at the first null input."""
     return "$zip" in show(case.command) and bool(case.ours.codes) and "null" in case.theirs.result + case.theirs.stored
+
+
+def has_a_remainder_of_another_type(case: Case) -> bool:
+    return "$mod: [" in show(case.command) and by_value(case.ours) == by_value(case.theirs)
+
+
+def rounds_a_huge_decimal(case: Case) -> bool:
+    decimals = [value.to_decimal() for value in scalars([case.command, case.data.c]) if isinstance(value, Decimal128)]
+    is_huge = any(value.is_finite() and value.adjusted() >= 34 for value in decimals)
+    return is_huge and bool(re.search(r"\$ceil|\$floor", show(case.command))) and "NaN" in str(case.theirs)
+
+
+def reorders_an_unwound_field(case: Case) -> bool:
+    """The outcomes consist of the same words and values."""
+    ours, theirs = (sorted(re.findall(r"[^\s{},]+", str(one))) for one in (case.ours, case.theirs))
+    return "preserveNullAndEmptyArrays: true" in show(case.command) and ours == theirs
 
 
 def evaluate(expression: Document) -> Document:
@@ -139,6 +160,26 @@ DIFFERENCES = {
         evaluate({"$maxN": {"input": "$a", "n": 2}}),
         [{"_id": 1, "a": [2.5, Decimal128("2.50")]}],
         picks_another_equal_number,
+    ),
+        "an array filter may have an empty $all": Difference(
+        {"update": "c", "updates": [{"q": {}, "u": {"$set": {"a.$[e]": 1}}, "arrayFilters": [{"e": {"$all": []}}]}]},
+        [{"_id": 1, "a": [0]}],
+        is_accepted_despite("without a top-level field name in arrayFilters"),
+    ),
+    "the remainder of an integer and a double is a double": Difference(
+        evaluate({"$mod": ["$a", 1.0]}), [{"_id": 1, "a": 3}], has_a_remainder_of_another_type
+    ),
+    "a huge decimal can be rounded": Difference(
+        evaluate({"$ceil": "$a"}), [{"_id": 1, "a": Decimal128("1E+400")}], rounds_a_huge_decimal
+    ),
+    "a field that $unwind removed comes last when it is set again": Difference(
+        {
+            "aggregate": "c",
+            "pipeline": [{"$unwind": {"path": "$a", "preserveNullAndEmptyArrays": True}}, {"$set": {"a.z": 1}}],
+            "cursor": {},
+        },
+        [{"_id": 1, "a": [], "b": 1}],
+        reorders_an_unwound_field,
     ),
     "$zip evaluates all inputs": Difference(
         evaluate({"$zip": {"inputs": ["$a", {"$size": "$a"}]}}), [{"_id": 1}], fails_in_a_skipped_operand

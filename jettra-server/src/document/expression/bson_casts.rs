@@ -26,7 +26,7 @@ pub(super) fn cast(json: &[u8], target: &str) -> Option<Vec<u8>> {
         ("int", _) if kind != Kind::Date => Typed::Int(integer()?.try_into().ok()?),
         ("long", _) => Typed::Long(integer()?),
         ("double", Some(text)) => Typed::Double(text.parse().ok()?),
-        ("double", None) => Typed::Double(number(json)?.to_f64()),
+        ("double", None) => Typed::Double(double(number(json)?)?),
         ("decimal", Some(text)) if !text.is_empty() => Typed::Decimal(text.parse().ok()?),
         ("decimal", None) => return Some(Numeric::Decimal(number(json)?.to_decimal()).to_json()),
         ("date", Some(text)) => Typed::Date(Moment::parse_iso(text)?.ms()),
@@ -57,6 +57,15 @@ fn number(json: &[u8]) -> Option<Numeric> {
         Kind::False | Kind::True => Some(Numeric::Int((json == b"true").into())),
         Kind::Date => date_ms(json).map(Numeric::Long),
         _ => None,
+    }
+}
+
+/// `None` for a decimal that overflows or underflows a double.
+fn double(number: Numeric) -> Option<f64> {
+    let double = number.to_f64();
+    match number {
+        Numeric::Decimal(decimal) if decimal.is_finite() && !decimal.is_zero() && !double.is_normal() => None,
+        _ => Some(double),
     }
 }
 

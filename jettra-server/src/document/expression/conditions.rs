@@ -4,7 +4,8 @@ use std::cmp::Ordering;
 
 use super::Value;
 use super::arguments::{Arguments, MANY, Operator, Takes, Yields, list, number, operator, truth};
-use crate::document::value;
+use crate::document::model::is_bson;
+use crate::document::value::{self, Kind};
 use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[
@@ -29,10 +30,14 @@ fn conditional<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     args.value(if args.is_true(0)? { 1 } else { 2 })
 }
 
-/// What is missing comes before all values.
+/// A missing value comes before null. In a `bson` database it equals `undefined`.
 fn compared(args: Arguments<'_, '_>) -> Result<Ordering> {
     Ok(match (args.value(0)?, args.value(1)?) {
         (Some(a), Some(b)) => value::compare(&args.comparable(&a), &args.comparable(&b)),
+        (a, b) if is_bson() => {
+            let kind = |value: Value<'_>| value.map_or(Kind::Undefined, |value| value::kind(&value)) as u8;
+            kind(a).cmp(&kind(b))
+        }
         (a, b) => a.is_some().cmp(&b.is_some()),
     })
 }

@@ -23,6 +23,7 @@ pub(crate) use super::place::{Place, quoted};
 use std::cell::Cell;
 use std::cmp::Ordering;
 
+use super::compose::ObjectWriter;
 use super::decimal::Rounding;
 use super::expression::Expression;
 use super::extended::BsonType;
@@ -325,7 +326,7 @@ impl Condition {
             Condition::Regex(pattern) => one(any, |value| pattern.holds(value, elements.get()))?,
             Condition::Element(test) => one(any, |value| {
                 for element in value::elements(value) {
-                    if test.holds(element, false)? {
+                    if test.matches(element)? {
                         return Ok(true);
                     }
                 }
@@ -375,6 +376,22 @@ impl ElementTest {
         match self {
             ElementTest::Value(condition) => !condition.has(is_regex) && !condition.has_expression(),
             ElementTest::Object(test) => !test.has(is_regex) && !test.has_expression(),
+        }
+    }
+
+    /// Whether an element satisfies `$elemMatch`. MongoDB reads a nested array as an object whose names are the positions.
+    pub fn matches(&self, element: &[u8]) -> Result<bool> {
+        match self {
+            ElementTest::Object(test) if is_bson() && value::kind(element) == Kind::Array => {
+                let mut json = Vec::with_capacity(2 * element.len());
+                let mut object = ObjectWriter::new(&mut json);
+                for (position, value) in value::elements(element).enumerate() {
+                    object.key(&position.to_string()).extend_from_slice(value);
+                }
+                object.end();
+                test.holds(&json)
+            }
+            _ => self.holds(element, false),
         }
     }
 

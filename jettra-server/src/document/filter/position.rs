@@ -56,7 +56,7 @@ fn satisfies(element: &[u8], conditions: &[ElementCondition<'_>]) -> Result<bool
     for condition in conditions {
         let holds = match condition {
             (Some(path), condition) => value::kind(element) == Kind::Object && condition.holds_at(path, element)?,
-            (None, Condition::Element(test)) => test.holds(element, false)?,
+            (None, Condition::Element(test)) => test.matches(element)?,
             (None, condition) => condition.holds_for(element, false)?,
         };
         if !holds {
