@@ -66,6 +66,7 @@ async fn a_query_runs_whole_or_not_at_all() {
         ("DELETE FROM c WHERE n > 0\ncount > 1;", "found count"),
         ("DELETE FROM c WHERE n > 0 // 2; delete c a", "only at the start of a line"),
         ("DELETE FROM c\ndelete WHERE paid", "end the query with ';'"),
+        ("SELECT n FROM c JOIN c ADN n > 1\naudit -- an alias\nON TRUE", "ADN"),
         ("WITH old AS (SELECT 1)\nDELETE FROM c WHERE TRUE", "WITH is not"),
         ("EXPLAIN ANALYZE\nDELETE FROM c WHERE TRUE", "EXPLAIN"),
         ("explain db.c.deleteMany({}) // slow?", "explain is not"),

@@ -177,6 +177,11 @@ fn is_mid_query(mut rest: Pieces<'_>) -> Result<bool, NeedsMoreInput> {
     })
 }
 
+/// Whether a word starts a comment and cannot be a flag.
+fn is_plain_comment(word: &str) -> bool {
+    syntax::starts_comment(word) && (word == "--" || !word.starts_with("--"))
+}
+
 /// Whether a text starts with a query, or with a shell command and arguments that it could take. A line such as `count > 1` is
 /// part of a condition.
 fn starts_command(text: &str, is_final: bool) -> Result<bool, NeedsMoreInput> {
@@ -198,6 +203,8 @@ fn starts_command(text: &str, is_final: bool) -> Result<bool, NeedsMoreInput> {
         [] if command.required_arguments() > 0 => false,
         [] if words.len() == 1 && !first.is_any(&TRANSACTION_WORDS) => !is_mid_query(pieces)?,
         [] => true,
+        // A comment must not hide that the next word continues the query.
+        [next, ..] if is_plain_comment(next) && !first.is_any(&TRANSACTION_WORDS) && is_mid_query(pieces)? => false,
         [first, ..] if !command.takes_arguments() => syntax::starts_comment(first),
         [first, ..] if first.starts_with(['=', '<', '>', '!', '(', '+', '*', '%', '|', ',']) => false,
         ["-" | "/", ..] => command.name == "import",
