@@ -84,10 +84,11 @@ async fn writes_wait_for_a_file_of_the_log_and_go_on_with_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn where_no_file_comes_the_node_ends_says_what_to_do_and_has_lost_nothing() {
     let mut node = about_to_need_one(1).await;
+    // A compaction or an idle connection may free a descriptor at any time. Below this limit, none can be reused.
+    limit(&node, 3);
     let filling = writing(&node);
     eventually(LIMIT, "the log needs a file", async || is_waiting(&node).await).await;
-    // An idle connection that times out frees its descriptor. Below this limit, no freed descriptor can be reused.
-    limit(&node, 3);
+
     let write = tokio::spawn(crate::common::send(node.request("POST", "/api/doc?db=t&col=d&timeout=60").body("{}")));
     assert_eq!(node.ended(LIMIT).await.code(), Some(1));
     let log = node.log();
