@@ -48,7 +48,7 @@ def has_lookalike_numbers(case: Case) -> bool:
     values = list(scalars([case.command, case.data.c, case.data.d]))
     decimals = {value.to_decimal() for value in values if isinstance(value, Decimal128)}
     inexact = {Decimal(repr(value)) for value in values if isinstance(value, float) and Decimal(repr(value)) != value}
-        if "$toDouble" in show(case.command):
+    if "$toDouble" in show(case.command):
         inexact |= {value for value in decimals if value.is_finite() and value != float(value)}
     return len(case.data.c) <= 2 and bool(decimals & inexact)
 
@@ -90,8 +90,6 @@ def by_value(outcome: Outcome) -> str:
 
 def picks_another_equal_number(case: Case) -> bool:
     """An operator that selects among values has returned the same numbers in other types."""
-
-
     selects = re.search(r"\$(min|max)N?: (\[|\{input)|\$set[UID]", show(case.command))
     return bool(selects) and by_value(case.ours) == by_value(case.theirs)
 
@@ -161,7 +159,7 @@ DIFFERENCES = {
         [{"_id": 1, "a": [2.5, Decimal128("2.50")]}],
         picks_another_equal_number,
     ),
-        "an array filter may have an empty $all": Difference(
+    "an array filter may have an empty $all": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$set": {"a.$[e]": 1}}, "arrayFilters": [{"e": {"$all": []}}]}]},
         [{"_id": 1, "a": [0]}],
         is_accepted_despite("without a top-level field name in arrayFilters"),
