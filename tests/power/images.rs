@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::common::{Cluster, Node, member_config};
 use crate::cuts;
-use crate::told::{Clients, Story, known};
+use crate::told::{Clients, Story, known_during};
 use crate::trio::{compare, name, read};
 
 const SIZE: usize = 3;
@@ -124,13 +124,14 @@ async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
     let now = move || usize::try_from(began.elapsed().as_micros()).unwrap();
     let urls = cluster.nodes.iter().map(Node::url).collect();
     let clients = Clients::start(3, "i", urls, Arc::new(now), &story, &seed);
-    let mut begins = Vec::new();
+    let mut periods = Vec::new();
     for round in 0..ROUNDS {
         clients.go_on(60).await;
-        begins.push(now());
+        let begin = now();
         for place in 0..SIZE {
             mounts.copy(&name(place), &format!("copy{round}-{}", name(place))).unwrap();
         }
+        periods.push((begin, now()));
     }
     clients.go_on(20).await;
     for node in &mut cluster.nodes {
@@ -139,14 +140,14 @@ async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
     clients.stop().await;
 
     let story = std::mem::take(&mut *story.lock().unwrap());
-    for (round, begin) in begins.into_iter().enumerate() {
+    for (round, (begin, end)) in periods.into_iter().enumerate() {
         for place in 0..SIZE {
             let copy = format!("copy{round}-{}", name(place));
             let image = mounts.image(&copy);
             let home = mounts.mount(&image, &copy).unwrap();
             cluster.nodes[place].configure("DataDir", text(&home.join("data")));
         }
-        let known = known(&story, begin);
+        let known = known_during(&story, begin, end);
         assert!(!known.is_empty());
         compare(&mut cluster, &known).await.unwrap();
         // What was acknowledged after the copying is not in the copies: the comparison would see it.
