@@ -98,6 +98,15 @@ def sort_missing(case: Case) -> bool:
     return case.both_succeed() and len(case.data["c"]) > 1 and MISSING in case.sorted_values()
 
 
+def elem_match_nested_array(case: Case) -> bool:
+    def has_nested_array(value: Any) -> bool:
+        return isinstance(value, list) and any(isinstance(element, list) for element in value)
+
+    names = [name for test in case.operands("$elemMatch") if isinstance(test, dict) for name in test]
+    tests_fields = any(not name.startswith("$") or name in ("$and", "$or", "$nor") for name in names)
+    return tests_fields and case.both_succeed() and contains(case.data, has_nested_array)
+
+
 def sort_empty_array(case: Case) -> bool:
     return case.both_succeed() and len(case.data["c"]) > 1 and [] in case.sorted_values()
 
@@ -145,6 +154,9 @@ DIFFERENCES = {
     ),
     "null-in-array": Difference(null_in_array, find({"l.x": None}), documents({"l": [{"x": 1}, {"y": 2}]})),
     "nested-array-position": Difference(nested_array_position, find({"a.0": 3}), documents({"a": [[3, 4]]})),
+    "elem-match-nested-array": Difference(
+        elem_match_nested_array, find({"a": {"$elemMatch": {"x": {"$ne": 1}}}}), documents({"a": [[1]]})
+    ),
     "sort-empty-array": Difference(sort_empty_array, find({}, sort={"a": 1}), documents({"a": []}, {"a": 1})),
     "sort-missing": Difference(sort_missing, find({}, sort={"a": 1, "_id": 1}), documents({"a": None}, {})),
     "mod-fraction": Difference(mod_fraction, find({"a": {"$mod": [2, 0]}}), documents({"a": 2.5})),

@@ -109,6 +109,11 @@ def rounds_a_huge_decimal(case: Case) -> bool:
     return is_huge and bool(re.search(r"\$ceil|\$floor", show(case.command))) and "NaN" in str(case.theirs)
 
 
+def spells_a_subnormal_double(case: Case) -> bool:
+    ours, theirs = (re.sub(r"(?i)4\.94066(e-324)", r"5\1", str(one)) for one in (case.ours, case.theirs))
+    return ours == theirs
+
+
 def reorders_an_unwound_field(case: Case) -> bool:
     """The outcomes consist of the same words and values."""
     ours, theirs = (sorted(re.findall(r"[^\s{},]+", str(one))) for one in (case.ours, case.theirs))
@@ -166,6 +171,12 @@ DIFFERENCES = {
     ),
     "the remainder of an integer and a double is a double": Difference(
         evaluate({"$mod": ["$a", 1.0]}), [{"_id": 1, "a": 3}], has_a_remainder_of_another_type
+    ),
+    "the absolute value of the least int64 is a double": Difference(
+        evaluate({"$abs": "$a"}), [{"_id": 1, "a": -(1 << 63)}], is_accepted_despite("$abs of long long min")
+    ),
+    "a subnormal double has its shortest text": Difference(
+        evaluate({"$toLower": "$a"}), [{"_id": 1, "a": 5e-324}], spells_a_subnormal_double
     ),
     "a huge decimal can be rounded": Difference(
         evaluate({"$ceil": "$a"}), [{"_id": 1, "a": Decimal128("1E+400")}], rounds_a_huge_decimal
