@@ -229,8 +229,8 @@ async fn who_is_overtaken_by_what_is_kept_is_told_compacted() {
     socket.write_all(request.as_bytes()).unwrap();
     eventually(LIMIT, "it is a watcher", async || watchers(&node, 1).await).await;
 
-    // More than the connection holds, and then more revisions than are kept, before it takes anything: all at once,
-    // since it is cut off when it takes nothing for long.
+    // Write more than the connection buffers, then more revisions than are retained, before the client reads. Do it
+    // quickly, because the node disconnects a client that does not read.
     let text = "0123456789abcdef".repeat(1250);
     let documents: Vec<Value> = (0..400).map(|n| json!({ "_id": format!("{n:03}"), "text": text })).collect();
     node.post("/api/docs?db=shop&col=large", Value::from(documents)).await.ok();

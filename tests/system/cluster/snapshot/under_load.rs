@@ -112,7 +112,7 @@ async fn a_node_comes_back_by_snapshot_beside_writers() {
     assert!(memory < 64.0, "the leader's memory rose by {memory} MiB");
 }
 
-/// The same at full size, with figures: `cargo test --release -p jettra-server --test snapshot -- --ignored --nocapture`
+/// The same at full size, with figures: `.ci/long system-soak`
 /// on a machine that does nothing else.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "it measures, for minutes, and wants the machine to itself"]
