@@ -9,12 +9,12 @@ use axum::http::{HeaderValue, Method, Response};
 use jettra_client::wire::ErrorCode;
 use tracing::Instrument as _;
 
-use crate::auth::{Basis, FarEnd, Origin, Principal, check_host, check_one_host, check_page};
+use crate::auth::{Basis, Origin, Principal, check_host, check_one_host, check_page};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body;
-use crate::http::conn::ends::ends;
+use crate::http::conn::info::ConnectionInfo;
 use crate::http::meter::Meter;
 use crate::http::proxy::client as proxy;
 use crate::http::request::{Query, Request, RequestHead, call};
@@ -55,7 +55,7 @@ async fn enter(
     let mut known = false;
     // No route reads the body of a GET: it takes no memory while the request waits.
     let body = if route.method == Method::GET { axum::body::Body::empty() } else { body };
-    let connection = parts.extensions.get::<Arc<Connection>>().cloned();
+    let connection = ConnectionInfo::of(&parts).ok().map(|info| info.connection.clone());
     let entered = async {
         if route.access != Access::Public {
             app.service.cluster.wait_started(app.service.config.request_timeout).await;
@@ -172,14 +172,13 @@ pub(super) fn authority(parts: &Parts) -> Option<&str> {
 /// Where the request comes from. The name that this node was called by is looked at where somebody may be let in without
 /// credentials: until there is a password, and where the route `is_open` to this machine.
 pub(super) fn origin(app: &App, parts: &Parts, is_open: bool) -> Result<Origin> {
-    let far = parts.extensions.get::<Arc<FarEnd>>();
-    let far = far.ok_or_else(|| Error::internal("a request without a connection"))?;
-    let origin = Origin::of(far, &parts.headers).through(&app.service.config.trusted_proxies, &parts.headers);
+    let info = ConnectionInfo::of(parts)?;
+    let origin = Origin::of(&info.far_end, &parts.headers).through(&app.service.config.trusted_proxies, &parts.headers);
     if !is_open && !app.service.auth.is_protected_mode() {
         return Ok(origin);
     }
     let is_own = |name: &str| app.hosts.iter().any(|host| host == name) || app.service.cluster.was_reached_as(name);
-    Ok(origin.with_host(check_host(&parts.headers, authority(parts), ends(parts)?.local, is_own)))
+    Ok(origin.with_host(check_host(&parts.headers, authority(parts), info.ends.local, is_own)))
 }
 
 /// Whether the sender of a request to no route would be let in. Strangers are told nothing of the node.

@@ -1,6 +1,7 @@
 //! A request, parsed once at the edge.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
@@ -51,7 +52,7 @@ pub struct RequestHead {
 /// A query's parameters, decoded.
 #[derive(Debug, Default)]
 pub struct Query {
-    values: HashMap<String, String>,
+    values: BTreeMap<String, String>,
 }
 
 impl Query {
@@ -60,14 +61,17 @@ impl Query {
     /// # Errors
     /// `bad_request` for a parameter given twice or one that is not UTF-8.
     pub fn parse(text: &str) -> Result<Self> {
-        let mut values = HashMap::new();
+        let mut values = BTreeMap::new();
         for pair in text.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let name = decoded(name).ok_or_else(|| not_utf8("the name of a parameter"))?;
             let value = decoded(value).ok_or_else(|| not_utf8(&name))?;
-            if values.insert(name.clone(), value).is_some() {
-                return Err(Error::bad_request(format!("{} appears twice: send it once", shown(&name))));
-            }
+            match values.entry(name) {
+                Entry::Vacant(entry) => entry.insert(value),
+                Entry::Occupied(entry) => {
+                    return Err(Error::bad_request(format!("{} appears twice: send it once", shown(entry.key()))));
+                }
+            };
         }
         Ok(Query { values })
     }
@@ -278,9 +282,9 @@ impl Request {
     /// The fingerprint of the request: its method, path, parameters, preconditions and body. It is stored with the
     /// idempotency key, so its bytes must never change.
     fn hash(&self) -> String {
-        let mut parameters: Vec<_> =
+        let parameters: Vec<_> =
             self.query.values.iter().filter(|(k, _)| !["timeout", "forward", "here"].contains(&k.as_str())).collect();
-        parameters.sort();
+
         let mut hasher = Sha256::new();
         for part in [self.method.as_str(), &self.path, &format!("{parameters:?}")] {
             hasher.update((part.len() as u64).to_be_bytes());
@@ -299,10 +303,12 @@ impl Request {
     /// # Errors
     /// `bad_request` where it is not text, or given twice.
     pub fn header(&self, name: &str) -> Result<Option<&str>> {
-        if self.headers.get_all(name).iter().nth(1).is_some() {
+        let mut values = self.headers.get_all(name).iter();
+        let first = values.next();
+        if values.next().is_some() {
             return Err(Error::bad_request(format!("{name}: the header appears twice: send it once")));
         }
-        let value = self.headers.get(name).map(|v| v.to_str());
+        let value = first.map(|v| v.to_str());
         value.transpose().map_err(|_| Error::bad_request(format!("{name}: the header is not readable text")))
     }
 }
@@ -367,6 +373,9 @@ fn without_value(error: &serde_json::Error) -> String {
 
 /// Percent-encoded UTF-8, with `+` for blanks.
 fn decoded(text: &str) -> Option<String> {
+    if !text.contains(['+', '%']) {
+        return Some(text.to_owned());
+    }
     let text = text.replace('+', " ");
     let decoded = percent_encoding::percent_decode_str(&text).decode_utf8().ok()?;
     Some(decoded.into_owned())

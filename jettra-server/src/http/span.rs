@@ -13,7 +13,7 @@ use tracing::Span;
 use tracing::field::Empty;
 
 use crate::auth::Principal;
-use crate::http::conn::ends::ends;
+use crate::http::conn::info::ends;
 use crate::http::route::{Kind, Route};
 
 /// Where a request and its answer carry the id.

@@ -1,12 +1,12 @@
 //! Connections.
 //!
 //! - [`server`]: serves connections and shuts them down
-//! - [`ends`]: the addresses of a connection
+//! - [`info`]: what a request knows about its connection
 //! - [`tls`]: the TLS handshake
 //! - [`request_line`]: accepts query strings that are not percent-encoded
 //! - [`response_body`]: counts response bodies against the memory budget, and detects stalled HTTP/2 streams
 
-pub mod ends;
+pub mod info;
 pub mod request_line;
 pub mod response_body;
 pub mod server;

@@ -14,7 +14,7 @@ use tower::ServiceExt as _;
 
 use crate::auth::FarEnd;
 use crate::http::app::App;
-use crate::http::conn::ends::Ends;
+use crate::http::conn::info::{ConnectionInfo, Ends};
 use crate::http::conn::request_line::RequestLineFilter;
 use crate::http::conn::tls;
 use crate::http::router::router;
@@ -57,9 +57,13 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
             () = &mut overdue => break,
         };
         let router = router.clone();
-        // How fast this connection may call without a session, as another node that calls does twice.
-        let pace = Arc::new(Pace::new(32, Duration::from_millis(50), Duration::from_secs(1)));
-        let far = Arc::new(FarEnd::new(peer, local));
+        let info = Arc::new(ConnectionInfo {
+            connection: place.connection().clone(),
+            ends: Ends { peer, local },
+            far_end: Arc::new(FarEnd::new(peer, local)),
+            // A node needs two such calls to open a session.
+            pace: Pace::new(32, Duration::from_millis(50), Duration::from_secs(1)),
+        });
         let own = place.connection().clone();
         let (tls, wire) = (tls.server(), move |stream| Wire::new(stream, own, send_timeout));
         let own = place.connection().clone();
@@ -70,10 +74,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                     own.carries_streams();
                 }
                 own.is_of_old(request.version() == Version::HTTP_10);
-                request.extensions_mut().insert(own.clone());
-                request.extensions_mut().insert(Ends { peer, local });
-                request.extensions_mut().insert(pace.clone());
-                request.extensions_mut().insert(far.clone());
+                request.extensions_mut().insert(info.clone());
                 // Behind a request that makes another connection of this one, no other request begins.
                 let length = request.body().size_hint().exact().filter(|_| !request.headers().contains_key(UPGRADE));
                 let asking = own.asks(length);

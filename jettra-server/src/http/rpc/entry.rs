@@ -17,11 +17,11 @@ use super::{Audience, Bound, Call, Caller, Handler, unknown_call};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body;
-use crate::http::conn::ends::{Ends, ends};
+use crate::http::conn::info::{ConnectionInfo, Ends, ends};
 use crate::http::response::{self, HttpResponse, Response};
 use crate::limits;
 use crate::net::connection::{AuthLevel, Connection};
-use crate::peers::{Admitted, LINE, PEER_HEADER, Pace, Refused, SEALED, far_end_is_ours, not_let_in};
+use crate::peers::{Admitted, LINE, PEER_HEADER, Refused, SEALED, far_end_is_ours, not_let_in};
 use crate::raft::incoming;
 
 /// How long somebody without a session may take for a call.
@@ -157,7 +157,7 @@ async fn answer_call(
     };
     let call = Call::named(name).ok_or_else(|| unknown_call(name))?;
     let path = parts.uri.path().to_owned();
-    let connection = parts.extensions.get::<Arc<Connection>>().cloned();
+    let connection = ConnectionInfo::of(&parts).ok().map(|info| info.connection.clone());
     if let Handler::Receives(handler) = call.handler {
         let stream = body.into_data_stream();
         let head = SealedHead { header, path, connection, by: by.clone() };
@@ -224,9 +224,7 @@ fn unread(e: &axum::Error) -> Error {
 
 /// Answers who has no session: little is read, in little time, and at a pace of its own for each connection.
 async fn answer_stranger(app: &Arc<App>, name: &str, parts: &Parts, body: Body) -> Result<Reply> {
-    if let Some(pace) = parts.extensions.get::<Arc<Pace>>()
-        && !pace.take().await
-    {
+    if !ConnectionInfo::of(parts)?.pace.take().await {
         return Err(busy());
     }
     if parts.headers.contains_key(PEER_HEADER) {

@@ -1,0 +1,43 @@
+//! What a request knows about the connection that carried it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::http::request::Parts;
+
+use crate::auth::FarEnd;
+use crate::error::{Error, Result};
+use crate::net::connection::Connection;
+use crate::peers::Pace;
+
+/// The two ends of a request's connection.
+#[derive(Debug, Clone, Copy)]
+pub struct Ends {
+    /// The client's.
+    pub peer: SocketAddr,
+    /// Ours.
+    pub local: SocketAddr,
+}
+
+/// The state that the requests of one connection share. It is a single request extension, because each extension costs an
+/// allocation per request.
+pub struct ConnectionInfo {
+    pub connection: Arc<Connection>,
+    pub ends: Ends,
+    pub far_end: Arc<FarEnd>,
+    /// The rate limit for calls between nodes that have no session yet.
+    pub pace: Pace,
+}
+
+impl ConnectionInfo {
+    /// The connection of a request.
+    pub fn of(parts: &Parts) -> Result<&ConnectionInfo> {
+        let info = parts.extensions.get::<Arc<ConnectionInfo>>();
+        info.map(Arc::as_ref).ok_or_else(|| Error::internal("a request without a connection"))
+    }
+}
+
+/// The ends of the connection that a request came over.
+pub fn ends(parts: &Parts) -> Result<Ends> {
+    Ok(ConnectionInfo::of(parts)?.ends)
+}
