@@ -91,7 +91,7 @@ fn verify(file: &Path) -> Result<(), String> {
     let mut backup = Backup::open(file)?;
     backup.verify()?;
     let Manifest { documents, rev, .. } = backup.manifest;
-    crate::sys::stdio::say!("{} is intact: {documents} documents at revision {rev}", file.display());
+    crate::sys::stdio::say!("{} is intact: {} at revision {rev}", file.display(), document_count(documents));
     Ok(())
 }
 
@@ -200,10 +200,10 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;
     crate::sys::files::keep_all(&workshop).and_then(|()| move_in(&workshop, dir)).map_err(failed)?;
     crate::sys::stdio::say!(
-        "{} now contains a new cluster with one member: {} documents at revision {}\nnext: start the node with \
+        "{} now contains a new cluster with one member: {} at revision {}\nnext: start the node with \
          --data-dir {} and {}; to add nodes, also pass --distributed and register nodes with empty data directories",
         dir.display(),
-        backup.manifest.documents,
+        document_count(backup.manifest.documents),
         backup.manifest.rev,
         crate::sys::fatal::shell_word(&dir.display().to_string()),
         match (known, backup.manifest.users) {
@@ -215,4 +215,8 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
         }
     );
     Ok(())
+}
+
+fn document_count(count: u64) -> String {
+    format!("{count} document{}", if count == 1 { "" } else { "s" })
 }
