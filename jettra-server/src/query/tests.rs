@@ -297,6 +297,19 @@ fn a_negative_number_is_found_where_an_index_descends() {
 }
 
 #[test]
+fn an_index_does_not_hide_elem_match_results_in_nested_arrays() {
+    let _model = crate::document::ValueModel::Bson.enter();
+    let documents = [r#"{"a":[[1,7]]}"#, r#"{"a":[{"1":7}]}"#, r#"{"a":[[7,1]]}"#].map(str::to_owned);
+    let filter = Filter::parse(br#"{"a":{"$elemMatch":{"1":7}}}"#).unwrap();
+    for indexes in [&[][..], &[r#"{"field":"a.1"}"#]] {
+        let memory = Rc::new(Memory::new(&documents, indexes));
+        let (sort, budget) = (Sort::default(), Budget::new(|| Ok(())));
+        let found = find(memory.clone(), &Find::of(&filter, &sort), &budget).unwrap();
+        assert_eq!(memory.ids(found), ["000", "001"], "{indexes:?}");
+    }
+}
+
+#[test]
 fn what_fails_before_the_offset_is_told() {
     let memory = Rc::new(Memory::new(&vec!["{}".to_owned(); 30], &[]));
     let (filter, sort) = (Filter::all(), Sort::default());
