@@ -119,7 +119,7 @@ pub fn count(source: Rc<dyn Source>, filter: &Filter, hint: Option<&str>, budget
     for entry in run.entries(access, &access.ranges) {
         let entry = entry?;
         budget.step()?;
-        if (access.rest.is_all() && !access.index.is_multikey) || run.document(access, &entry)?.is_some() {
+        if (access.rest.is_all() && !access.index.is_multikey) || run.document(access, entry)?.is_some() {
             count += 1;
         }
     }
@@ -270,13 +270,13 @@ impl<'a> Run<'a> {
     }
 
     /// The document of an entry, if it passes; of several keys that are looked for it counts at the first.
-    fn document(&self, access: &IndexAccess, entry: &Entry) -> Result<Option<Found>> {
+    fn document(&self, access: &IndexAccess, entry: Entry) -> Result<Option<Found>> {
         let is_here = |key: Option<&Vec<u8>>| key.is_some_and(|key| entry.key == key[..]);
         if self.remembered.borrow().pending.get(&entry.id).is_some_and(|key| !is_here(key.as_ref())) {
             return Ok(None);
         }
         let Some(body) = self.source.document(&entry.id)? else { return Ok(None) };
-        let found = Found { id: entry.id.clone(), body };
+        let found = Found { id: entry.id, body };
         let passes = self.passes(&found, &access.rest)?;
         if !access.index.is_multikey {
             return Ok(passes.then_some(found));
@@ -291,7 +291,7 @@ impl<'a> Run<'a> {
         let mut wanted = keys.iter().filter(is_wanted);
         let first = wanted.next().filter(|_| passes);
         if wanted.nth(MAX_REREADS - 1).is_some() {
-            self.remembered.borrow_mut().insert(&entry.id, first.filter(|_| !is_here(first)));
+            self.remembered.borrow_mut().insert(&found.id, first.filter(|_| !is_here(first)));
         }
         Ok(is_here(first).then_some(found))
     }
@@ -391,7 +391,7 @@ impl<'a> Run<'a> {
                 Ok(Box::new(self.entries(&access, &access.ranges).filter_map(move |entry| {
                     let read = |entry: Entry| {
                         run.budget.step()?;
-                        run.document(&access, &entry)
+                        run.document(&access, entry)
                     };
                     entry.and_then(read).transpose()
                 })))
@@ -473,7 +473,7 @@ impl Groups<'_> {
                 self.hold_all(entry)?;
             } else if !is_alike && self.access.order == Order::Descending && self.is_next(&entry) {
                 self.turn_round(&entry);
-            } else if let Some(found) = self.run.document(&self.access, &entry)? {
+            } else if let Some(found) = self.run.document(&self.access, entry)? {
                 return Ok(Some(found));
             }
         }
@@ -504,7 +504,7 @@ impl Groups<'_> {
         let mut bytes = 0;
         while let Some(entry) = next {
             self.run.budget.step()?;
-            if let Some(found) = self.run.document(&self.access, &entry)? {
+            if let Some(found) = self.run.document(&self.access, entry)? {
                 let taken = found.body.len() + ITEM;
                 self.run.budget.take(taken, || "sorting documents with the same long value".to_owned())?;
                 bytes += taken;

@@ -60,6 +60,12 @@ pub fn current(collection: CollectionId, id: &str) -> Vec<u8> {
     join(CURRENT, &[&collection.0.to_be_bytes(), id.as_bytes()])
 }
 
+/// Whether `key` equals `current(collection, id)`, without building that key.
+pub fn is_current(key: &[u8], collection: CollectionId, id: &str) -> bool {
+    let rest = key.strip_prefix(&[CURRENT]).and_then(|key| key.strip_prefix(&collection.0.to_be_bytes()));
+    rest == Some(id.as_bytes())
+}
+
 /// What all current states of a collection start with.
 pub fn current_prefix(collection: CollectionId) -> Vec<u8> {
     join(CURRENT, &[&collection.0.to_be_bytes()])

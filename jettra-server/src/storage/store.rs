@@ -18,7 +18,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
-use super::batch::Batch;
+use super::batch::{Batch, Write};
 use super::scan::{Scan, as_slice};
 use super::{ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys};
 use crate::sys::supervise::DropGuard;
@@ -284,13 +284,12 @@ impl Store {
             let buffer = self.buffer.read();
             // Else something has left the buffer that the engine may not have had yet.
             if buffer.points == points {
-                let fresh = ordered(buffer.fresh.range(from, to), order).take(step);
-                let fresh: Vec<_> = fresh.map(|(key, write)| (key.to_vec(), write.clone())).collect();
+                let fresh = copy_writes(ordered(buffer.fresh.range(from, to), order).take(step));
                 break (stored, end, fresh, buffer.frozen.clone());
             }
         };
         // Behind these, a source may have more than it gave.
-        let ends = [fresh.last().filter(|_| fresh.len() >= step).map(|(key, _)| key.clone()), stored_end];
+        let ends = [fresh.last().filter(|_| fresh.len() >= step).map(|(key, _)| key.to_vec()), stored_end];
         let of_buffer = ends[0].clone();
         let ends = ends.into_iter().flatten();
         let reached = if order == Order::Ascending { ends.min() } else { ends.max() };
@@ -301,34 +300,35 @@ impl Store {
             (Some(end), Order::Descending) => key >= &end[..],
         };
 
-        let mut fresh = fresh.iter().map(|(key, write)| (&key[..], write)).peekable();
         let frozen = frozen.as_deref().into_iter().flat_map(|frozen| ordered(frozen.range(from, to), order));
         let mut frozen = frozen.peekable();
         // Most of a long scan: the buffer has nothing to say here, and what the engine gave is all.
-        if chunk.is_empty() && [fresh.peek(), frozen.peek()].into_iter().flatten().all(|(key, _)| !is_within(key)) {
+        let first_keys = [fresh.first().map(|(key, _)| &key[..]), frozen.peek().map(|(key, _)| *key)];
+        if chunk.is_empty() && !first_keys.into_iter().flatten().any(is_within) {
             *chunk = stored;
             return Ok((None, false));
         }
-        chunk.reserve(stored.len());
-        let mut stored = stored.into_iter().peekable();
+        chunk.reserve(left.pairs.min(stored.len() + fresh.len()));
+        let (mut stored, mut fresh) = (stored.into_iter().peekable(), fresh.into_iter());
+        let precedes = |key: &[u8], other: &[u8]| if order == Order::Ascending { key < other } else { key > other };
         while left.pairs > 0 && (left.bytes > 0 || chunk.is_empty()) {
-            let buffered = [fresh.peek(), frozen.peek()].into_iter().flatten().map(|(key, _)| *key);
-            let buffered = if order == Order::Ascending { buffered.min() } else { buffered.max() };
-            let is_next = |stored: &Pair| match (buffered, order) {
-                (None, _) => true,
-                (Some(key), Order::Ascending) => stored.0[..] < *key,
-                (Some(key), Order::Descending) => stored.0[..] > *key,
-            };
-            let (key, value) = match (stored.next_if(is_next), buffered) {
-                (Some((key, value)), _) => (key, Some(value)),
-                (None, None) => break,
-                (None, Some(key)) => {
-                    // What is newer hides what is older.
-                    let key = Bytes::copy_from_slice(key);
-                    let newest = fresh.next_if(|(at, _)| at[..] == key);
-                    let older = frozen.next_if(|(at, _)| at[..] == key);
+            let next_fresh = fresh.as_slice().first().map(|(key, _)| &key[..]);
+            let next_frozen =
+                frozen.peek().map(|(key, _)| *key).filter(|key| next_fresh.is_none_or(|other| precedes(key, other)));
+            let buffered = next_frozen.or(next_fresh);
+            let (key, value) = match stored.next_if(|(key, _)| buffered.is_none_or(|other| precedes(key, other))) {
+                Some((key, value)) => (key, Some(value)),
+                None => {
+                    let write = match next_frozen {
+                        Some(key) => {
+                            frozen.next().map(|(_, write)| (Bytes::copy_from_slice(key), write.value().cloned()))
+                        }
+                        None => fresh.next(),
+                    };
+                    let Some((key, value)) = write else { break };
+                    // The newest write hides older versions of its key.
+                    frozen.next_if(|(at, _)| at[..] == key);
                     stored.next_if(|(at, _)| *at == key);
-                    let value = newest.or(older).and_then(|(_, write)| write.value().cloned());
                     (key, value)
                 }
             };
@@ -369,6 +369,15 @@ impl Store {
     fn keep<T>(&self, done: Result<T>) -> Result<T> {
         done.map_err(|failure| self.failure.get_or_init(|| failure).clone())
     }
+}
+
+/// Copies buffered writes as keys and values; a delete has no value. The keys share one allocation.
+fn copy_writes<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>) -> Vec<(Bytes, Option<Bytes>)> {
+    let writes: Vec<_> = writes.collect();
+    let mut keys = Vec::with_capacity(writes.iter().map(|(key, _)| key.len()).sum());
+    writes.iter().for_each(|(key, _)| keys.extend_from_slice(key));
+    let mut keys = Bytes::from(keys);
+    writes.iter().map(|(key, write)| (keys.split_to(key.len()), write.value().cloned())).collect()
 }
 
 fn ordered<'a, T: 'a>(

@@ -6,7 +6,7 @@
 //! ```
 //! Numbers are big-endian. A superseded state keeps its bytes as they were.
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 
 use super::halt::Halt;
 
@@ -98,6 +98,11 @@ impl Envelope {
 
     /// Reads the stored form.
     pub fn decode(bytes: &Bytes) -> Result<Envelope, Halt> {
+        Envelope::decode_owned(bytes.clone())
+    }
+
+    /// Reads the stored form and reuses it for the body, which saves updating its reference count twice.
+    pub fn decode_owned(mut bytes: Bytes) -> Result<Envelope, Halt> {
         let broken = || Halt::damage("a document's envelope is invalid");
         if bytes.first() != Some(&FORMAT) {
             return Err(Halt::damage(format!(
@@ -113,7 +118,10 @@ impl Envelope {
         // The count's four bytes are the upper half of the eight that start there.
         let kept = Kept { count: (long(26)? >> 32) as u32, bytes: long(30)?, oldest: long(38)? };
         let content = match bytes[1] {
-            0 => Content::Live(bytes.slice(HEAD..)),
+            0 => {
+                bytes.advance(HEAD);
+                Content::Live(bytes)
+            }
             TOMBSTONE => Content::Tombstone { expires_ms: long(HEAD)? },
             flags => return Err(Halt::damage(format!("a document's envelope has the unknown flags {flags}"))),
         };

@@ -115,11 +115,6 @@ impl Lives {
         self.spans.first().is_some_and(|(_, gone)| *gone == 0)
     }
 
-    /// Whether the entry was there at a revision.
-    pub fn was_there(&self, rev: u64) -> bool {
-        self.spans.iter().any(|(since, gone)| *since <= rev && (*gone == 0 || rev < *gone))
-    }
-
     /// The stored form.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(2 + 16 * self.spans.len());
@@ -133,18 +128,30 @@ impl Lives {
 
     /// Reads the stored form.
     pub fn decode(bytes: &[u8]) -> Result<Lives, Halt> {
-        let broken = || Halt::damage("an index entry is invalid");
-        let (length, spans) = bytes.split_first_chunk().ok_or_else(broken)?;
-        let (spans, rest) = spans.as_chunks::<16>();
-        if spans.is_empty() || !rest.is_empty() {
-            return Err(broken());
-        }
-        let spans = spans.iter().map(|span| {
-            let both = u128::from_be_bytes(*span);
-            ((both >> 64) as u64, both as u64)
-        });
-        Ok(Lives { id_length: u16::from_be_bytes(*length), spans: spans.collect() })
+        let (id_length, spans) = split_lives(bytes)?;
+        Ok(Lives { id_length, spans: spans.collect() })
     }
+
+    /// The id length of a stored entry, if the entry existed at `rev`. Unlike [`Lives::decode`], it does not allocate.
+    pub fn id_length_at(bytes: &[u8], rev: u64) -> Result<Option<u16>, Halt> {
+        let (id_length, mut spans) = split_lives(bytes)?;
+        Ok(spans.any(|(since, gone)| since <= rev && (gone == 0 || rev < gone)).then_some(id_length))
+    }
+}
+
+/// The id length and the spans of a stored [`Lives`].
+fn split_lives(bytes: &[u8]) -> Result<(u16, impl Iterator<Item = (u64, u64)>), Halt> {
+    let broken = || Halt::damage("an index entry is invalid");
+    let (length, spans) = bytes.split_first_chunk().ok_or_else(broken)?;
+    let (spans, rest) = spans.as_chunks::<16>();
+    if spans.is_empty() || !rest.is_empty() {
+        return Err(broken());
+    }
+    let spans = spans.iter().map(|span| {
+        let both = u128::from_be_bytes(*span);
+        ((both >> 64) as u64, both as u64)
+    });
+    Ok((u16::from_be_bytes(*length), spans))
 }
 
 #[cfg(test)]
@@ -156,10 +163,12 @@ mod tests {
     fn an_entry_knows_when_it_was_there() {
         let lives = Lives { id_length: 3, spans: vec![(9, 0), (2, 5)] };
         assert_eq!(Lives::decode(&lives.encode()).unwrap(), lives);
-        let there: Vec<u64> = (0..12).filter(|rev| lives.was_there(*rev)).collect();
+        let there: Vec<u64> =
+            (0..12).filter(|rev| Lives::id_length_at(&lives.encode(), *rev).unwrap() == Some(3)).collect();
         assert_eq!(there, [2, 3, 4, 9, 10, 11]);
+
         for broken in [&[][..], &[0, 3], &[0; 20]] {
-            assert!(Lives::decode(broken).is_err());
+            assert!(Lives::decode(broken).is_err() && Lives::id_length_at(broken, 9).is_err());
         }
     }
 }

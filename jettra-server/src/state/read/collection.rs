@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 
 use super::documents::{Doc, DocScan, state_at};
 use super::near::Near;
@@ -103,7 +103,7 @@ impl CollectionView {
     pub fn document_with_rev(&self, id: &str) -> Result<Option<(u64, Bytes)>, Halt> {
         let Some(collection) = self.collection else { return Ok(None) };
         let Some(bytes) = self.near.borrow_mut().get(&self.store, collection, id)? else { return Ok(None) };
-        let newest = Envelope::decode(&bytes)?;
+        let newest = Envelope::decode_owned(bytes)?;
         let state = if newest.rev <= self.pin.rev() {
             Some(newest)
         } else {
@@ -139,15 +139,14 @@ impl CollectionView {
         let rev = self.pin.rev();
         Scan::new(Arc::clone(&self.store), bounds.0, bounds.1, order).filter_map(move |pair| {
             let read = || -> Result<Option<(Bytes, String)>, Halt> {
-                let (place, value) = pair?;
-                let lives = Lives::decode(&value)?;
-                if !lives.was_there(rev) {
-                    return Ok(None);
-                }
-                let id = keys::entry_id(&place, lives.id_length)
-                    .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
-                let key = place.slice(keys::ENTRY_KEY..place.len() - id.len());
-                Ok(Some((key, id.to_owned())))
+                let (mut key, value) = pair?;
+                let Some(id_length) = Lives::id_length_at(&value, rev)? else { return Ok(None) };
+                let id = keys::entry_id(&key, id_length)
+                    .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?
+                    .to_owned();
+                key.truncate(key.len() - id.len());
+                key.advance(keys::ENTRY_KEY);
+                Ok(Some((key, id)))
             };
             read().transpose()
         })

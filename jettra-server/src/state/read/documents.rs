@@ -191,7 +191,7 @@ impl DocScan {
         let read = || -> Result<Option<Doc>, Halt> {
             let (key, value) = pair?;
             let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document key is invalid"))?;
-            let newest = Envelope::decode(&value)?;
+            let newest = Envelope::decode_owned(value)?;
             let state = if newest.rev <= self.pin.rev() {
                 newest
             } else {

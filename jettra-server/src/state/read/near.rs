@@ -56,11 +56,14 @@ impl Near {
 
     /// What `store` holds of a document, now or when its neighbours were read.
     pub fn get(&mut self, store: &Store, collection: CollectionId, id: &str) -> Result<Option<Bytes>> {
-        let key = keys::current(collection, id);
         self.announced = self.announced.saturating_sub(1);
-        let is_next = self.read.get(self.used + 1).is_some_and(|(at, _)| at[..] == key);
-        let place = if is_next { Ok(self.used + 1) } else { self.read.binary_search_by(|(at, _)| at[..].cmp(&key)) };
-        match place {
+        let next = self.read.get(self.used + 1).filter(|(key, _)| keys::is_current(key, collection, id));
+        if let Some((_, value)) = next {
+            self.used += 1;
+            return Ok(Some(value.clone()));
+        }
+        let key = keys::current(collection, id);
+        match self.read.binary_search_by(|(at, _)| at[..].cmp(&key)) {
             Ok(place) => {
                 self.used += 1;
                 return Ok(Some(self.read[place].1.clone()));
