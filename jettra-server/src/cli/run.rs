@@ -170,7 +170,7 @@ fn exit_code(outcome: Result<(), node::StartError>) -> u8 {
     match outcome {
         Ok(()) => 0,
         Err(error) => {
-            stdio::complain(format_args!("jettra-server: {error}"));
+            stdio::final_error(format_args!("jettra-server: {error}"));
             error.exit_code()
         }
     }

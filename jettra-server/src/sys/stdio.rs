@@ -12,12 +12,16 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use tracing_subscriber::fmt::MakeWriter;
 
 /// Lines that may wait to be written.
 const LINES: usize = 8 << 10;
 /// Bytes that may wait to be written.
 const BYTES: usize = 4 << 20;
+
+/// Whether log lines are discarded. It is locked while one is queued, so that none follows [`final_error`].
+static IS_LOG_CLOSED: RwLock<bool> = RwLock::new(false);
 
 /// Standard error's queue.
 struct Queue {
@@ -87,6 +91,13 @@ pub fn complain(what: impl std::fmt::Display) {
     enqueue(format!("{what}\n").as_bytes());
 }
 
+/// Reports why the process exits, and discards later log lines. Threads that are still running would otherwise push the
+/// reason off the last line, where operators look for it.
+pub fn final_error(what: impl std::fmt::Display) {
+    *IS_LOG_CLOSED.write() = true;
+    complain(what);
+}
+
 /// Writes a result and a line's end to standard output. Blocks until it is taken.
 ///
 /// # Errors
@@ -132,7 +143,10 @@ pub struct Lines;
 
 impl Write for Lines {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        enqueue(line);
+        let is_closed = IS_LOG_CLOSED.read();
+        if !*is_closed {
+            enqueue(line);
+        }
         Ok(line.len())
     }
 
