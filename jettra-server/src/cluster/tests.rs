@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
+use crate::cluster::local::identity::Membership;
 use crate::raft::Settings;
 
 /// A node that belongs to nothing and has opened nothing.
@@ -53,4 +54,20 @@ async fn work_that_dies_ends_the_node_with_its_name_and_work_that_is_done_does_n
     let stopped = tokio::time::timeout(Duration::from_secs(20), stopped).await.unwrap().unwrap().clone();
     let Stop::Failed(why) = stopped else { panic!("{stopped:?}") };
     assert!(why.starts_with("the sampler panicked") && why.ends_with("no figures"), "{why}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_panic_in_raft_stops_the_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = alone(dir.path());
+    let membership = Membership { cluster_id: "test".to_owned(), raft_id: 1 };
+    node.adopt(membership, crate::feature::supported(), Some(crate::peers::Secret::random())).await.unwrap();
+    let consensus = node.open().await.unwrap();
+    let mut stop = node.stopped();
+    assert_eq!(*stop.borrow(), Stop::Running);
+
+    consensus.raft().external_request(|_| panic!("a violated invariant")).await.unwrap();
+    let stopped = stop.wait_for(|stop| *stop != Stop::Running);
+    let stopped = tokio::time::timeout(Duration::from_secs(20), stopped).await.unwrap().unwrap().clone();
+    assert!(matches!(&stopped, Stop::Failed(why) if why.contains("Raft has stopped")), "{stopped:?}");
 }

@@ -168,9 +168,17 @@ impl Maintenance {
         }
     }
 
+    /// Stops the node if Raft panics. It would otherwise keep reporting its last role while it serves nothing.
+    async fn halt_on_raft_panic(self: Arc<Self>, consensus: Arc<Consensus>) {
+        if let Some(fault) = consensus.wait_for_panic().await {
+            self.local.lifecycle.halt(&fault);
+        }
+    }
+
     /// Starts the work. It ends when the node stops.
     pub fn start(self: Arc<Self>, consensus: &Arc<Consensus>) {
         self.local.supervise("the log and store maintenance task", self.clone().run(consensus.clone()));
         self.local.supervise("the task that releases disk space", self.clone().keep_releasing_space(consensus.clone()));
+        self.local.supervise("the task that monitors Raft", self.clone().halt_on_raft_panic(consensus.clone()));
     }
 }

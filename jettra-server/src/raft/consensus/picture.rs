@@ -7,10 +7,11 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::Fatal;
 
 use super::Consensus;
 use crate::raft::log::Member;
-use crate::raft::types::StoredMembership;
+use crate::raft::types::{StoredMembership, TypeConfig};
 use crate::sys::fatal::FatalError;
 
 /// A leader is believed in for so long at least: a busy machine is silent for longer than an election time-out at times.
@@ -107,13 +108,25 @@ impl Consensus {
     }
 
     /// Why Raft has stopped: what failed below it where something has, since openraft's own words are for its makers.
-    pub(super) fn fault(&self, e: &impl std::fmt::Display) -> FatalError {
+    pub(super) fn fault(&self, e: &Fatal<TypeConfig>) -> FatalError {
         self.failure().or_else(|| self.log.unread()).unwrap_or_else(|| {
+            if matches!(e, Fatal::Stopped) {
+                return FatalError::other("the node is shutting down");
+            }
             // Whoever waits for Raft asks, and there may be thousands.
             static TOLD: Once = Once::new();
             TOLD.call_once(|| tracing::error!(error = %e, "Raft has stopped"));
             FatalError::other("Raft has stopped: see the node's log")
         })
+    }
+
+    /// Waits until Raft's task has ended, and returns the fault if it panicked. A panic leaves the metrics unchanged, so
+    /// [`Picture::halted`] does not show it.
+    pub async fn wait_for_panic(&self) -> Option<FatalError> {
+        let mut metrics = self.raft.server_metrics();
+        while metrics.changed().await.is_ok() {}
+        let cause = self.raft.with_raft_state(|_| ()).await.err()?;
+        matches!(cause, Fatal::Panicked).then(|| self.fault(&cause))
     }
 
     /// Raft's numbers now.
