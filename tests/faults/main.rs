@@ -24,7 +24,7 @@
 //! - `clients`: who asks, one kind a file; `watchers`: who is told changes; `workload`: all of them at work
 //! - `ending`: what all nodes hold in the end
 //! - `checks`: what must hold of a history, one check a file
-//! - `small`, `compose`: single scenarios; `measurements`: failover times
+//! - `small`, `compose`, `restarted_voter`: single scenarios; `measurements`: failover times
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 #[path = "../common/mod.rs"]
@@ -52,6 +52,7 @@ mod places;
 mod planted;
 mod report;
 mod resources;
+mod restarted_voter;
 mod run;
 mod seed;
 mod small;

@@ -8,27 +8,21 @@ use std::time::{Duration, Instant};
 use jettra_server::planted::Bug;
 
 use crate::run::{self, Options};
-use crate::{apart, setting};
+use crate::{apart, restarted_voter, setting};
 
 /// A bug is looked for in runs of this length, each from the next seed …
 const RUN: Duration = Duration::from_secs(60);
 /// … as many times as this.
 const RUNS: u64 = 10;
 
-/// What kill -9 forgives, since what was written is in the page cache: the test `power` finds these.
-const BELOW: [Bug; 1] = [Bug::UnsyncedEntry];
+/// Bugs that fault runs cannot show. The power tests find the first, and a test below finds the second.
+const FOUND_ELSEWHERE: [Bug; 2] = [Bug::UnsyncedEntry, Bug::VoteTooEarly];
 
 /// How a run is to be that shall find `bug`.
 fn options(bug: Bug, seed: u64) -> Options {
     let mut options = Options { seed, bug: Some(bug), length: RUN, ..Options::default() };
-    // Those that need something special get nothing else: as a scenario is written for a fault report.
-    match bug {
-        Bug::VoteTooEarly => {
-            options.only = vec!["forgetful voters".to_owned()];
-            options.election = Duration::from_secs(3);
-        }
-        Bug::ForgetAVote => options.election = Duration::from_millis(300),
-        _ => {}
+    if bug == Bug::ForgetAVote {
+        options.election = Duration::from_millis(300);
     }
     options
 }
@@ -40,7 +34,7 @@ fn options(bug: Bug, seed: u64) -> Options {
 fn soak_every_planted_bug_is_found() {
     apart::run("planted::soak_every_planted_bug_is_found", async || {
         let chosen = std::env::var("FAULTS_BUG").ok();
-        let bugs = Bug::ALL.into_iter().filter(|bug| !BELOW.contains(bug));
+        let bugs = Bug::ALL.into_iter().filter(|bug| !FOUND_ELSEWHERE.contains(bug));
         let bugs = bugs.filter(|bug| chosen.as_ref().is_none_or(|name| bug.name() == name));
         let mut missed = Vec::new();
         for bug in bugs {
@@ -54,6 +48,18 @@ fn soak_every_planted_bug_is_found() {
         }
         assert!(missed.is_empty(), "not found: {missed:?}");
     });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "a busy machine can hide the bug"]
+async fn soak_an_early_vote_is_found() {
+    let inject = |node: &mut crate::common::Node| node.set_env("JETTRA_PLANTED_BUG", Bug::VoteTooEarly.name());
+    for _ in 0..RUNS {
+        if restarted_voter::votes_early(inject).await {
+            return;
+        }
+    }
+    panic!("vote-too-early was not found in {RUNS} runs");
 }
 
 async fn find(bug: Bug) -> Option<(u64, String)> {
