@@ -105,7 +105,7 @@ def has_a_remainder_of_another_type(case: Case) -> bool:
 
 def rounds_a_huge_decimal(case: Case) -> bool:
     decimals = [value.to_decimal() for value in scalars([case.command, case.data.c]) if isinstance(value, Decimal128)]
-    is_huge = any(value.is_finite() and value.adjusted() >= 34 for value in decimals)
+    is_huge = any(value.is_infinite() or (value.is_finite() and value.adjusted() >= 34) for value in decimals)
     return is_huge and bool(re.search(r"\$ceil|\$floor", show(case.command))) and "NaN" in str(case.theirs)
 
 
@@ -118,6 +118,16 @@ def reorders_an_unwound_field(case: Case) -> bool:
     """The outcomes consist of the same words and values."""
     ours, theirs = (sorted(re.findall(r"[^\s{},]+", str(one))) for one in (case.ours, case.theirs))
     return "preserveNullAndEmptyArrays: true" in show(case.command) and ours == theirs
+
+
+def sorts_twice_by_one_array(case: Case) -> bool:
+    """Two sort keys begin with the same field, which is an array of several elements in some document."""
+    sorts = [case.command.get("sort"), *(stage.get("$sort") for stage in case.command.get("pipeline", []))]
+    roots = [[path.split(".")[0] for path in sort] for sort in sorts if sort]
+    repeated = {root for names in roots for root in names if names.count(root) > 1}
+    values = [document.get(root) for document in case.data.c for root in repeated]
+    both_succeed = not case.ours.codes and not case.theirs.codes
+    return both_succeed and any(isinstance(value, list) and len(value) > 1 for value in values)
 
 
 def evaluate(expression: Document) -> Document:
@@ -174,6 +184,16 @@ DIFFERENCES = {
     ),
     "the absolute value of the least int64 is a double": Difference(
         evaluate({"$abs": "$a"}), [{"_id": 1, "a": -(1 << 63)}], is_accepted_despite("$abs of long long min")
+    ),
+    "an int64 that is rounded out of range is a double": Difference(
+        evaluate({"$round": ["$a", -1]}),
+        [{"_id": 1, "a": -(1 << 63)}],
+        is_accepted_despite("invalid conversion from Decimal128 result in $round"),
+    ),
+    "sort keys may come from different elements of one array": Difference(
+        {"find": "c", "sort": {"a.x": -1, "a": 1, "_id": 1}},
+        [{"_id": 1, "a": [{"x": 1}]}, {"_id": 2, "a": [{}, {"x": 1}]}],
+        sorts_twice_by_one_array,
     ),
     "a subnormal double has its shortest text": Difference(
         evaluate({"$toLower": "$a"}), [{"_id": 1, "a": 5e-324}], spells_a_subnormal_double
