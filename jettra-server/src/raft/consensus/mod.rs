@@ -18,7 +18,6 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use openraft::SnapshotPolicy;
-use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::{Semaphore, watch};
 
 pub use self::picture::{Picture, Replication};
@@ -121,15 +120,15 @@ impl Consensus {
             snapshots: SnapshotSender { store: store.clone(), sending: sending.clone(), applied: applied.clone() },
         };
         let (failed_log, failed_store) = (log.clone(), store.clone());
-        let raft = Raft::new(id, config, network, LogStorage(log.clone()), machine).await.map_err(|e| {
-            failed_log
-                .fault()
-                .or_else(|| failed_store.fault())
-                .unwrap_or_else(|| FatalError::new(Kind::Damage, e.to_string()))
-        })?;
+        let fault = |cause: String| {
+            failed_log.fault().or_else(|| failed_store.fault()).unwrap_or_else(|| FatalError::new(Kind::Damage, cause))
+        };
+        let raft =
+            Raft::new(id, config, network, LogStorage(log.clone()), machine).await.map_err(|e| fault(e.to_string()))?;
         *start.lock() = Start::Over;
-        // A single voter has promised nothing to anyone.
-        let alone = raft.metrics().borrow_watched().membership_config.voter_ids().count() <= 1;
+        // A single voter has promised nothing to anyone. The metrics cannot tell: they are empty until Raft's task has run.
+        let voters = raft.with_raft_state(|state| state.membership_state.effective().voter_ids().count()).await;
+        let alone = voters.map_err(|e| fault(e.to_string()))? <= 1;
         let waits = had_state && !alone && !planted::has(Bug::VoteTooEarly);
         let quiet = if waits { settings.election_max } else { Duration::ZERO };
         let is_paused = store.state().members().iter().any(|m| m.raft_id == id && m.paused);
