@@ -282,6 +282,7 @@ impl Request {
     /// The fingerprint of the request: its method, path, parameters, preconditions and body. It is stored with the
     /// idempotency key, so its bytes must never change.
     fn hash(&self) -> String {
+        // The map yields the parameters sorted by name, which the fingerprint depends on.
         let parameters: Vec<_> =
             self.query.values.iter().filter(|(k, _)| !["timeout", "forward", "here"].contains(&k.as_str())).collect();
 
