@@ -127,14 +127,16 @@ impl Consensus {
             Raft::new(id, config, network, LogStorage(log.clone()), machine).await.map_err(|e| fault(e.to_string()))?;
         *start.lock() = Start::Over;
         // A single voter has promised nothing to anyone. The metrics cannot tell: they are empty until Raft's task has run.
-        let voters = raft.with_raft_state(|state| state.membership_state.effective().voter_ids().count()).await;
-        let alone = voters.map_err(|e| fault(e.to_string()))? <= 1;
+        let voters = raft.with_raft_state(|state| state.membership_state.effective().voter_ids().count());
+        let alone = match tokio::time::timeout(settings.election_max, voters).await {
+            Ok(voters) => voters.map_err(|e| fault(e.to_string()))? <= 1,
+            // Waiting before the first vote is always safe.
+            Err(_) => false,
+        };
         let waits = had_state && !alone && !planted::has(Bug::VoteTooEarly);
         let quiet = if waits { settings.election_max } else { Duration::ZERO };
         let is_paused = store.state().members().iter().any(|m| m.raft_id == id && m.paused);
-        if is_paused || !quiet.is_zero() {
-            raft.runtime_config().elect(false);
-        }
+        raft.runtime_config().elect(!is_paused && quiet.is_zero());
         let paused = Arc::new(AtomicBool::new(is_paused));
         if !quiet.is_zero() {
             let (raft, paused) = (raft.clone(), paused.clone());
@@ -298,6 +300,8 @@ fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
         heartbeat_interval: millis(2 * settings.heartbeat).min(millis(settings.election_min) - 1),
         election_timeout_min: millis(settings.election_min),
         election_timeout_max: millis(settings.election_max),
+        // `Consensus::open` enables elections once it knows that this node may start one.
+        enable_elect: false,
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
         // A leader without a majority pauses its heartbeats, or the followers it still reaches would never vote for
