@@ -20,6 +20,7 @@ use crate::raft::{LogStore, StateStore, Survey, mark_is_whole, mark_path, offlin
 use crate::storage::{self, EngineKind, Options};
 use crate::sys::checksummed;
 use crate::sys::fatal::{self, Kind};
+use crate::sys::plural::count_of;
 
 /// What to repair.
 #[derive(Debug, Clone, Args)]
@@ -172,7 +173,10 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
         report.damaged("log", damage, "nothing");
     } else {
         let last = survey.last_position().map_or_else(|| "no entry".to_owned(), |last| last.to_string());
-        report.whole("log", format!("{} records, from index {} to {last}", survey.records, survey.first_index()));
+        report.whole(
+            "log",
+            format!("{}, from index {} to {last}", count_of(survey.records, "record"), survey.first_index()),
+        );
     }
     report.promises_are_lost = identity_is_lost || !log_is_whole;
 
@@ -352,7 +356,8 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
                 None => {
                     let unmarked = crate::raft::unmark_damaged(state);
                     unmarked.map_err(|e| format!("{}: {e}", state.display()))?;
-                    let records = format!("{} documents, {} records", found.documents, found.records);
+                    let records =
+                        format!("{}, {}", count_of(found.documents, "document"), count_of(found.records, "record"));
                     report.whole("state", format!("{records}, up to index {applied}"));
                 }
             }

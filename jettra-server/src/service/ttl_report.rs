@@ -13,6 +13,7 @@ use crate::query::Pinned;
 use crate::query::source::Source;
 use crate::service::shared::Service;
 use crate::storage::Order;
+use crate::sys::plural::count_of;
 
 /// The longest scan for a report. A larger collection is reported in part.
 const MAX_SCAN: Duration = Duration::from_secs(10);
@@ -90,10 +91,10 @@ impl ExpiryReport {
             return Ok(());
         }
         Err(Error::conflict(format!(
-            "this index would immediately delete {} documents whose number is too small to be milliseconds since 1970: \
+            "this index would immediately delete {} whose number is too small to be milliseconds since 1970: \
              store milliseconds or RFC 3339 strings, or raise the cluster to feature level {} with POST \
              /api/cluster/upgrade, where such numbers never expire",
-            self.misread,
+            count_of(self.misread, "document"),
             feature::DATES
         )))
     }

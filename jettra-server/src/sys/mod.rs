@@ -9,6 +9,7 @@ pub mod files;
 pub mod host_metrics;
 pub mod log_limiter;
 pub mod permissions;
+pub(crate) mod plural;
 pub mod random;
 pub mod s3;
 pub mod signals;

@@ -21,6 +21,7 @@ use crate::cluster::status::view::observe;
 use crate::error::Result;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
+use crate::sys::plural::count_of;
 
 /// The interval between two checks, which is also how soon a missing backup is noticed.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -102,7 +103,7 @@ async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     let what = what(consensus);
     let made = cx.backups.write(consensus.state(), consensus.cluster().to_owned(), None, &what, now_ms).await?;
     let name = cx.local.name();
-    let message = format!("{name} created the backup {} of {} documents", made.file, made.documents);
+    let message = format!("{name} created the backup {} of {}", made.file, count_of(made.documents, "document"));
     let event = NewEvent::new(EventKind::Backup, message).node(name).with("file", made.file).with(BEGUN, now_ms);
     cx.events.record(event.with("bytes", made.bytes).with("documents", made.documents)).await;
     Ok(())

@@ -19,6 +19,7 @@ use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::query::JsonArray;
 use crate::service::statements::{self, StatementResult, WriteSummary};
 use crate::service::update_many::UpdateResult;
+use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] = &[route!(POST "/api/command", Access::Role(READ), Read, ["db", "tx?"], command)];
 
@@ -80,21 +81,21 @@ async fn command(app: &Arc<App>, request: Request) -> Result<Response> {
 fn render(summary: WriteSummary) -> (Value, Option<u64>) {
     match summary {
         WriteSummary::Inserted { ids, rev, index } => {
-            let message = if let [id] = &ids[..] { id.clone() } else { documents(ids.len() as u64) };
+            let message = if let [id] = &ids[..] { id.clone() } else { count_of(ids.len(), "document") };
             (json!({ "message": message, "count": ids.len(), "ids": ids, "rev": rev }), Some(index))
         }
         WriteSummary::Updated(result) => {
             let body = match &result.upserted {
                 Some(id) => json!({ "message": "1 document inserted", "count": 0, "modified": 0, "upserted": id }),
                 None => {
-                    let message = format!("{} updated", documents(result.matched));
+                    let message = format!("{} updated", count_of(result.matched, "document"));
                     json!({ "message": message, "count": result.matched, "modified": result.written })
                 }
             };
             with_rev(body, &result)
         }
         WriteSummary::Deleted(result) => {
-            let message = format!("{} deleted", documents(result.matched));
+            let message = format!("{} deleted", count_of(result.matched, "document"));
             with_rev(json!({ "message": message, "count": result.matched }), &result)
         }
         WriteSummary::Bulk(summary) => {
@@ -129,10 +130,6 @@ fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             (json!({ "message": format!("Collection {collection} dropped") }), Some(index))
         }
     }
-}
-
-fn documents(count: u64) -> String {
-    format!("{count} {}", if count == 1 { "document" } else { "documents" })
 }
 
 fn with_rev(mut body: Value, result: &UpdateResult) -> (Value, Option<u64>) {

@@ -13,6 +13,7 @@ use crate::cluster::identity::Identity;
 use crate::raft::Position;
 use crate::state::{Importer, State};
 use crate::storage::{Options, Store};
+use crate::sys::plural::count_of;
 
 /// Where a state is restored, in the data directory that it is for.
 const WORKSHOP: &str = ".restoring";
@@ -91,7 +92,7 @@ fn verify(file: &Path) -> Result<(), String> {
     let mut backup = Backup::open(file)?;
     backup.verify()?;
     let Manifest { documents, rev, .. } = backup.manifest;
-    crate::sys::stdio::say!("{} is intact: {} at revision {rev}", file.display(), document_count(documents));
+    crate::sys::stdio::say!("{} is intact: {} at revision {rev}", file.display(), count_of(documents, "document"));
     Ok(())
 }
 
@@ -203,20 +204,16 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
         "{} now contains a new cluster with one member: {} at revision {}\nnext: start the node with \
          --data-dir {} and {}; to add nodes, also pass --distributed and register nodes with empty data directories",
         dir.display(),
-        document_count(backup.manifest.documents),
+        count_of(backup.manifest.documents, "document"),
         backup.manifest.rev,
         crate::sys::fatal::shell_word(&dir.display().to_string()),
         match (known, backup.manifest.users) {
-            (Some(true), Some(count)) => format!("log in as before ({count} users were restored)"),
+            (Some(true), Some(count)) => format!("log in as before ({} restored)", count_of(count, "user")),
             (Some(false), _) => "set a password for admin (the backup has no administrator)".to_owned(),
             (None, Some(count)) =>
-                format!("set a password for admin (--users-key would restore the backup's {count} users)"),
+                format!("set a password for admin (--users-key would restore the backup's {})", count_of(count, "user")),
             (_, None) => "set a password for admin".to_owned(),
         }
     );
     Ok(())
-}
-
-fn document_count(count: u64) -> String {
-    format!("{count} document{}", if count == 1 { "" } else { "s" })
 }

@@ -10,6 +10,7 @@ use crate::raft::{Position, StateStore, Survey, offline};
 use crate::state::{Command, Op, State, Write};
 use crate::storage::Options;
 use crate::sys::fatal::{FatalError, Kind};
+use crate::sys::plural::count_of;
 
 /// Memory for reading a state, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
@@ -192,7 +193,7 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
             candidate.membership.raft_id.to_string(),
             or_nothing(candidate.last()),
             or_nothing(candidate.committed),
-            format!("{} documents, {others} other commands", documents.len()),
+            format!("{}, {}", count_of(documents.len(), "document"), count_of(others, "other command")),
             candidate.damage().map_or_else(|| "yes".to_owned(), |why| format!("NO: {why}")),
         ]);
     }
@@ -206,9 +207,9 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
             continue;
         }
         crate::sys::stdio::say!(
-            "{}: {} documents have writes in doubt, which --apply keeps:",
+            "{}: {} with writes in doubt, which --apply keeps:",
             candidate.identity.name,
-            documents.len()
+            count_of(documents.len(), "document")
         );
         documents
             .iter()

@@ -328,6 +328,7 @@ impl Loader {
     fn stop(&self, error: Error) -> Error {
         let (count, done) = match &self.trial {
             Some(_) => (0, "nothing was written".to_owned()),
+            None if self.report.count == 1 => (1, "1 document before it was imported".to_owned()),
             None => (self.report.count, format!("{} documents before it were imported", self.report.count)),
         };
         let message = format!("{} ({done})", error.message());
