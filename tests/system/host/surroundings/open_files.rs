@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use futures_util::future::join_all;
+use reqwest::Method;
 use serde_json::json;
 
-use crate::common::{Answer, LIMIT, Node, SECOND, eventually};
+use crate::common::{Answer, Http, LIMIT, Node, SECOND, eventually, send};
 
 /// Lowers or raises the limit of open files of a running node.
 fn limit(node: &Node, files: u64) {
@@ -28,15 +28,34 @@ fn bulk() -> String {
     (json!({ "text": "y".repeat(1980) }).to_string() + "\n").repeat(7000)
 }
 
-/// A node whose log has nearly filled a piece and that can open only so many further files.
-async fn about_to_need_one(further: usize) -> Node {
+/// A client whose only connection is already open.
+struct Connected {
+    http: Http,
+    url: String,
+}
+
+impl Connected {
+    async fn to(node: &Node) -> Self {
+        let (http, url) = (Http::new(2 * LIMIT), node.url());
+        send(http.request(Method::GET, &format!("{url}/api/count?db=t&col=c"))).await.unwrap().ok();
+        Connected { http, url }
+    }
+
+    /// Starts a write that waits for as long as it takes.
+    fn write(&self, body: String) -> tokio::task::JoinHandle<Result<Answer, String>> {
+        let url = format!("{}/api/docs?db=t&col=c&timeout=60", self.url);
+        tokio::spawn(send(self.http.request(Method::POST, &url).body(body)))
+    }
+}
+
+/// A node whose log has nearly filled a piece and that can open only so many further files, and two of its clients.
+async fn about_to_need_one(further: usize) -> (Node, [Connected; 2]) {
     let node = Node::standalone(json!({ "Host": "127.0.0.1", "LogRetainBytes": 1 << 30 })).await;
     for _ in 0..2 {
         node.post("/api/docs?db=t&col=c", bulk()).await.ok();
     }
-    // Connections for all that is asked later: where one more comes, another is let go, and the log would have its file.
-    let connected = join_all((0..4).map(|_| node.get("/api/count?db=t&col=c"))).await;
-    connected.iter().for_each(|answer| drop(answer.ok()));
+    // A later connection would not be accepted, or would replace another and free a descriptor for the log.
+    let clients = [Connected::to(&node).await, Connected::to(&node).await];
     // What the store opens for a moment would be free again later.
     let (mut before, mut same) = (0, 0);
     eventually(LIMIT, "it opens and closes no more files", async || {
@@ -47,13 +66,7 @@ async fn about_to_need_one(further: usize) -> Node {
     })
     .await;
     limit(&node, before);
-    node
-}
-
-/// Writes for as long as it takes.
-fn writing(node: &Node) -> tokio::task::JoinHandle<Result<Answer, String>> {
-    let request = node.request("POST", "/api/docs?db=t&col=c&timeout=60").body(bulk());
-    tokio::spawn(crate::common::send(request))
+    (node, clients)
 }
 
 async fn is_waiting(node: &Node) -> Result<(), String> {
@@ -64,11 +77,11 @@ async fn is_waiting(node: &Node) -> Result<(), String> {
 async fn writes_wait_for_a_file_of_the_log_and_go_on_with_it() {
     // None; and the one that is enough to make the file and not to see to it that it stays.
     for further in [0, 1] {
-        let mut node = about_to_need_one(further).await;
+        let (mut node, [first, second]) = about_to_need_one(further).await;
         // This one fills the piece, and may have to wait for the next one already.
-        let filling = writing(&node);
+        let filling = first.write(bulk());
         eventually(LIMIT, "the log needs a file", async || is_waiting(&node).await).await;
-        let mut write = writing(&node);
+        let mut write = second.write(bulk());
         assert!(tokio::time::timeout(SECOND, &mut write).await.is_err(), "there is no file for it");
         limit(&node, 4096);
         filling.await.unwrap().unwrap().ok();
@@ -83,13 +96,13 @@ async fn writes_wait_for_a_file_of_the_log_and_go_on_with_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn where_no_file_comes_the_node_ends_says_what_to_do_and_has_lost_nothing() {
-    let mut node = about_to_need_one(1).await;
+    let (mut node, [first, second]) = about_to_need_one(1).await;
     // A compaction or an idle connection may free a descriptor at any time. Below this limit, none can be reused.
     limit(&node, 3);
-    let filling = writing(&node);
+    let filling = first.write(bulk());
     eventually(LIMIT, "the log needs a file", async || is_waiting(&node).await).await;
 
-    let write = tokio::spawn(crate::common::send(node.request("POST", "/api/doc?db=t&col=d&timeout=60").body("{}")));
+    let write = second.write("{}\n".to_owned());
     assert_eq!(node.ended(LIMIT).await.code(), Some(1));
     let log = node.log();
     assert!(log.contains("LimitNOFILE=") && log.contains("acknowledged writes are safe"), "{}", node.log_tail(20));
