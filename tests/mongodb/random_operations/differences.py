@@ -22,6 +22,8 @@ class Difference:
     command: Document
     documents: list[Document] = field(default_factory=list)
     recognizes: Callable[[Case], bool] = lambda case: False
+    # Set if `recognizes` looks at the input rather than the outcomes. Only after reduction is that input the cause.
+    needs_reduction: bool = False
 
 
 def insert(document: Document) -> Document:
@@ -194,12 +196,13 @@ DIFFERENCES = {
         {"find": "c", "sort": {"a.x": -1, "a": 1, "_id": 1}},
         [{"_id": 1, "a": [{"x": 1}]}, {"_id": 2, "a": [{}, {"x": 1}]}],
         sorts_twice_by_one_array,
+        needs_reduction=True,
     ),
     "a subnormal double has its shortest text": Difference(
         evaluate({"$toLower": "$a"}), [{"_id": 1, "a": 5e-324}], spells_a_subnormal_double
     ),
     "a huge decimal can be rounded": Difference(
-        evaluate({"$ceil": "$a"}), [{"_id": 1, "a": Decimal128("1E+400")}], rounds_a_huge_decimal
+        evaluate({"$ceil": "$a"}), [{"_id": 1, "a": Decimal128("1E+400")}], rounds_a_huge_decimal, needs_reduction=True
     ),
     "a field that $unwind removed comes last when it is set again": Difference(
         {

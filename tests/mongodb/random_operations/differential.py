@@ -28,14 +28,15 @@ class Tally:
             self.permitted["same error" if case.theirs.codes else "same result"] += 1
             return
         # Reduction is slow, so a case that has all the features of a known kind counts as that kind.
-        if not self.count_as_known(symptom, case):
+        if not self.count_as_known(symptom, case, is_reduced=False):
             case = reduced(self.pair, case)
-            if not self.count_as_known(symptom, case):
+            if not self.count_as_known(symptom, case, is_reduced=True):
                 self.unlisted[symptom, features(case)] += 1
                 print(f"{symptom}: {' '.join(sorted(features(case)))}\n{case}\n", flush=True)
 
-    def count_as_known(self, symptom: str, case: Case) -> bool:
-        if listed := next((name for name, known in DIFFERENCES.items() if known.recognizes(case)), None):
+    def count_as_known(self, symptom: str, case: Case, is_reduced: bool) -> bool:
+        eligible = {name: known for name, known in DIFFERENCES.items() if is_reduced or not known.needs_reduction}
+        if listed := next((name for name, known in eligible.items() if known.recognizes(case)), None):
             self.permitted[f"documented: {listed}"] += 1
             return True
         present = features(case)
