@@ -139,7 +139,7 @@ pub fn write(
         manifest.since = state.remembers_since(pin).map_err(|e| e.to_string())?;
     }
     if db.is_none() && !key.is_empty() {
-        let (users, count) = State::users_for_backup(pin).map_err(|e| e.to_string())?;
+        let (users, count) = state.users_for_backup(pin).map_err(|e| e.to_string())?;
         zip.start_file(USERS, options.large_file(false)).map_err(zip_failed(path))?;
         zip.write_all(&users::seal(&users, key)?).map_err(&failed)?;
         manifest.users = Some(count);

@@ -1,11 +1,11 @@
-//! SCRAM logins: wrong passwords, throttling and password changes.
+//! SCRAM logins: wrong passwords, throttling, password changes and restores.
 
 use bson::doc;
 use serde_json::json;
 
 use super::wire::{Connection, code};
 use super::{PASSWORD, add_user, connect, connect_as, node_with_password};
-use crate::common::Node;
+use crate::common::{LIMIT, Node, eventually, run_to_end};
 
 async fn can_read(connection: &mut Connection) -> bool {
     connection.try_run("shop", doc! { "find": "items" }).await.is_ok_and(|reply| reply.is_ok())
@@ -60,4 +60,32 @@ async fn the_first_password_revokes_the_connections_of_protected_mode() {
     assert!(can_read(&mut local).await);
     node.post("/api/change-password", json!({ "newPassword": PASSWORD })).await.ok();
     assert!(!can_read(&mut local).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_who_are_restored_from_a_backup_can_log_in() {
+    let mut node = node_with_password().await;
+    add_user(&node, "eva", "reader", "*").await;
+    let dir = node.dir().to_owned();
+    let run = async |arguments: &[&str]| {
+        let output = run_to_end(&dir, arguments).await;
+        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    };
+    run(&["backup", "key", "users.key"]).await;
+    let public_key = std::fs::read_to_string(dir.join("users.key.pub")).unwrap();
+    node.put("/api/cluster/settings", json!({ "backupUsers": public_key.trim() })).await.ok();
+    node.configure("BackupDir", dir.join("backups").to_str().unwrap());
+    node.restart().await;
+    let file = format!("backups/{}", node.post("/api/backup", "").await.ok()["file"].as_str().unwrap());
+
+    node.kill();
+    node.wipe();
+    run(&["restore", &file, "--data-dir", "data", "--node-id", &node.id, "--users-key", "users.key"]).await;
+    node.start().await;
+    eventually(LIMIT, "the node is ready", async || match node.try_get("/readyz").await? {
+        response if response.status == 200 => Ok(()),
+        response => Err(response.body),
+    })
+    .await;
+    assert!(can_read(&mut connect_as(&node, "eva").await).await);
 }

@@ -11,7 +11,7 @@ use crate::feature;
 use crate::state::command::{By, NewUser};
 use crate::state::model::ScramVerifier;
 use crate::state::model::{
-    Answer, AnswerOrHalt, CHANGED, Envelope, Halt, Issued, TokenDoc, User, UserDoc, UserRole, system,
+    Answer, AnswerOrHalt, BackupUser, CHANGED, Envelope, Halt, Issued, TokenDoc, User, UserDoc, UserRole, system,
 };
 use crate::state::stage::{Queue, Stage};
 
@@ -118,9 +118,14 @@ pub(super) fn drop_unwanted_verifiers(stage: &mut Stage<'_>) -> Result<(), Halt>
 }
 
 /// Sets the users of a backup.
-pub(in crate::state) fn take_users(stage: &mut Stage<'_>, users: Vec<UserDoc>) -> Result<(), Halt> {
-    for UserDoc { name, role, password_hash, databases, .. } in users {
-        match set_user(stage, &NewUser { name, role, password_hash, databases }, false, None) {
+pub(in crate::state) fn take_users(stage: &mut Stage<'_>, users: Vec<BackupUser>) -> Result<(), Halt> {
+    for BackupUser { user: UserDoc { name, role, password_hash, databases, .. }, scram } in users {
+        let user = NewUser { name, role, password_hash, databases };
+        let result = set_user(stage, &user, false, None).and_then(|answer| match &scram {
+            Some(verifier) => set_verifier(stage, &user.name, &user.password_hash, verifier),
+            None => Ok(answer),
+        });
+        match result {
             Ok(_) => {}
             Err(AnswerOrHalt::Answer(error)) => return Err(Halt::Misuse { what: error.to_string() }),
             Err(AnswerOrHalt::Halt(halt)) => return Err(halt),

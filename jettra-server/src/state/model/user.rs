@@ -42,6 +42,15 @@ pub struct UserDoc {
     pub created: Option<u64>,
 }
 
+/// A user in a backup. Earlier releases ignore `scram`.
+#[derive(Serialize, Deserialize)]
+pub struct BackupUser {
+    #[serde(flatten)]
+    pub user: UserDoc,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scram: Option<ScramVerifier>,
+}
+
 /// A document of `_tokens`.
 #[derive(Serialize, Deserialize)]
 pub struct TokenDoc {

@@ -8,7 +8,7 @@ use jettra_client::wire::{ClusterEvent, EventKind};
 use super::snapshot::Export;
 use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
-use crate::state::model::{CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, parse_id, system};
+use crate::state::model::{BackupUser, CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, parse_id, system};
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
 
@@ -110,20 +110,26 @@ impl State {
         Ok(Some(since.max(changed)))
     }
 
-    /// The users as they were when `pin` was taken, as JSON, and how many there were.
+    /// The users as they were when `pin` was taken, with their SCRAM verifiers, as JSON, and how many there were.
     ///
     /// # Errors
-    /// What cannot be written as JSON.
-    pub fn users_for_backup(pin: &Pin) -> Result<(Vec<u8>, u64), serde_json::Error> {
-        let users = pin.view().core.users.iter().map(|(name, user)| UserDoc {
-            name: name.clone(),
-            role: user.role,
-            password_hash: user.password_hash.clone(),
-            databases: user.databases.clone(),
-            created: None,
-        });
-        let users: Vec<UserDoc> = users.collect();
-        Ok((serde_json::to_vec(&users)?, users.len() as u64))
+    /// What reading the state says.
+    pub fn users_for_backup(&self, pin: &Pin) -> Result<(Vec<u8>, u64), Halt> {
+        let mut users = Vec::new();
+        for (name, user) in pin.view().core.users.iter() {
+            // The verifier is the current one, which belongs to another password if that has changed since the pin.
+            let scram = self.scram_verifier(name)?.filter(|(now, _)| now.password_hash == user.password_hash);
+            let user = UserDoc {
+                name: name.clone(),
+                role: user.role,
+                password_hash: user.password_hash.clone(),
+                databases: user.databases.clone(),
+                created: None,
+            };
+            users.push(BackupUser { user, scram: scram.map(|(_, verifier)| verifier) });
+        }
+        let json = serde_json::to_vec(&users).map_err(|e| Halt::Misuse { what: e.to_string() })?;
+        Ok((json, users.len() as u64))
     }
 
     /// What each collection of users held when `pin` was taken.

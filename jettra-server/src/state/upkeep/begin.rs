@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::state::apply;
 use crate::state::machine::State;
-use crate::state::model::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserDoc, UserRole, system};
+use crate::state::model::{BackupUser, CLUSTER_DOC, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system};
 
 impl State {
     /// Takes the users of a backup, as it has them, in the place of those of the same names; says whether an administrator is among them.
@@ -15,8 +15,8 @@ impl State {
     /// # Errors
     /// As [`State::apply_within`]; what are no users.
     pub fn take_users(&self, users: &[u8]) -> Result<bool, Halt> {
-        let users: Vec<UserDoc> = system::parse(users, "the users of a backup")?;
-        let has_admin = users.iter().any(|user| user.role == UserRole::Admin);
+        let users: Vec<BackupUser> = system::parse(users, "the users of a backup")?;
+        let has_admin = users.iter().any(|saved| saved.user.role == UserRole::Admin);
         self.staged(|stage| {
             let (index, position) = (stage.meta.index.map_or(1, |applied| applied + 1), stage.meta.position.clone());
             stage.begin(index, &position)?;
