@@ -4,16 +4,38 @@ A difference needs a `recognizes` test only if the generator can produce it.
 """
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field, replace
-from decimal import Decimal
-from typing import Any
+from collections.abc import Callable
+from dataclasses import dataclass, field
 
-from bson import DatetimeMS, Decimal128
-from bson_values import show
+from bson import Code, DatetimeMS, Decimal128
 
-from .pair import Case, Outcome
+from .pair import Case
+from .recognizers import (
+    compares_both_kinds_of_code,
+    converts_no_code_or_timestamp,
+    counts_an_unchanged_document,
+    fails_before_a_constant,
+    fails_beside_a_null_operand,
+    fails_in_a_skipped_operand,
+    fails_on_an_unneeded_document,
+    has_a_late_year,
+    has_a_remainder_of_another_type,
+    has_a_zero_of_another_sign,
+    has_another_code,
+    has_lookalike_numbers,
+    is_accepted_despite,
+    is_atomic_failure,
+    lacks_only_the_zone_letter,
+    picks_another_equal_number,
+    reorders_a_removed_field,
+    rounds_a_huge_decimal,
+    rounds_a_sum_differently,
+    rounds_milliseconds_once,
+    sets_an_equal_id,
+    skips_an_invalid_constant,
+    sorts_twice_by_one_array,
+    spells_a_subnormal_double,
+)
 from .values import Document
 
 
@@ -28,108 +50,6 @@ class Difference:
 
 def insert(document: Document) -> Document:
     return {"insert": "c", "documents": [document]}
-
-
-def is_atomic_failure(case: Case) -> bool:
-    """Both servers reject an update of several documents, and JettraDB has changed none of them."""
-    is_multi = any(update.get("multi") for update in case.command.get("updates", []))
-    is_unchanged = set(map(show, case.ours.documents)) <= set(map(show, case.data.c))
-    return is_multi and bool(case.ours.codes) and case.ours.codes == case.theirs.codes and is_unchanged
-
-
-def scalars(value: Any) -> Iterator[Any]:
-    if isinstance(value, (dict, list)):
-        for child in value.values() if isinstance(value, dict) else value:
-            yield from scalars(child)
-    else:
-        yield value
-
-
-def has_lookalike_numbers(case: Case) -> bool:
-    """A reduced case has a double and a decimal that are equal only by the double's shortest decimal form."""
-    values = list(scalars([case.command, case.data.c, case.data.d]))
-    decimals = {value.to_decimal() for value in values if isinstance(value, Decimal128)}
-    inexact = {Decimal(repr(value)) for value in values if isinstance(value, float) and Decimal(repr(value)) != value}
-    if "$toDouble" in show(case.command):
-        inexact |= {value for value in decimals if value.is_finite() and value != float(value)}
-    return len(case.data.c) <= 2 and bool(decimals & inexact)
-
-
-def is_accepted_despite(*phrases: str) -> Callable[[Case], bool]:
-    """MongoDB rejects the command with one of these phrases, and JettraDB does not."""
-    return lambda case: any(phrase in case.theirs.message for phrase in phrases)
-
-
-def has_another_code(case: Case) -> bool:
-    """Both servers reject a command with an expression, or an update of several fields, and store the same."""
-    text = show(case.command)
-    has_several_causes = any(word in text for word in ("aggregate", "$expr", "update"))
-    both_fail = bool(case.ours.codes) and bool(case.theirs.codes)
-    return has_several_causes and both_fail and case.ours.stored == case.theirs.stored
-
-
-def counts_an_unchanged_document(case: Case) -> bool:
-    """The results differ only in that MongoDB reports more modified documents."""
-    ours, theirs = (re.split(r"nModified: (\d+)", one.result) for one in (case.ours, case.theirs))
-    is_same_otherwise = ours[::2] == theirs[::2] and replace(case.ours, result=case.theirs.result) == case.theirs
-    return len(ours) == 3 and is_same_otherwise and int(ours[1]) < int(theirs[1])
-
-
-def lacks_only_the_zone_letter(case: Case) -> bool:
-    ours, theirs = (str(one).replace('Z"', '"') for one in (case.ours, case.theirs))
-    return "$dateToString" in show(case.command) and ours == theirs
-
-
-def has_a_late_year(case: Case) -> bool:
-    return any(phrase in case.ours.message for phrase in ("years 0 to 9999", 'not {"$date":{"$numberLong"'))
-
-
-def by_value(outcome: Outcome) -> str:
-    """The text of an outcome without the types of its numbers."""
-    text = re.sub(r"(?:Int64|Decimal128)\('?([^')]*)'?\)", r"\1", str(outcome))
-    return re.sub(r"(?<![\w'])-?\d+(\.\d+)?([eE][-+]?\d+)?\b", lambda number: repr(float(number[0]) + 0.0), text)
-
-
-def picks_another_equal_number(case: Case) -> bool:
-    """An operator that selects among values has returned the same numbers in other types."""
-    selects = re.search(r"\$(min|max)N?: (\[|\{input)|\$set[UID]", show(case.command))
-    return bool(selects) and by_value(case.ours) == by_value(case.theirs)
-
-
-def fails_in_a_skipped_operand(case: Case) -> bool:
-    """MongoDB's `$zip` stops at the first null input."""
-    return "$zip" in show(case.command) and bool(case.ours.codes) and "null" in case.theirs.result + case.theirs.stored
-
-
-def has_a_remainder_of_another_type(case: Case) -> bool:
-    return "$mod: [" in show(case.command) and by_value(case.ours) == by_value(case.theirs)
-
-
-def rounds_a_huge_decimal(case: Case) -> bool:
-    decimals = [value.to_decimal() for value in scalars([case.command, case.data.c]) if isinstance(value, Decimal128)]
-    is_huge = any(value.is_infinite() or (value.is_finite() and value.adjusted() >= 34) for value in decimals)
-    return is_huge and bool(re.search(r"\$ceil|\$floor", show(case.command))) and "NaN" in str(case.theirs)
-
-
-def spells_a_subnormal_double(case: Case) -> bool:
-    ours, theirs = (re.sub(r"(?i)4\.94066(e-324)", r"5\1", str(one)) for one in (case.ours, case.theirs))
-    return ours == theirs
-
-
-def reorders_an_unwound_field(case: Case) -> bool:
-    """The outcomes consist of the same words and values."""
-    ours, theirs = (sorted(re.findall(r"[^\s{},]+", str(one))) for one in (case.ours, case.theirs))
-    return "preserveNullAndEmptyArrays: true" in show(case.command) and ours == theirs
-
-
-def sorts_twice_by_one_array(case: Case) -> bool:
-    """Two sort keys begin with the same field, which is an array of several elements in some document."""
-    sorts = [case.command.get("sort"), *(stage.get("$sort") for stage in case.command.get("pipeline", []))]
-    roots = [[path.split(".")[0] for path in sort] for sort in sorts if sort]
-    repeated = {root for names in roots for root in names if names.count(root) > 1}
-    values = [document.get(root) for document in case.data.c for root in repeated]
-    both_succeed = not case.ours.codes and not case.theirs.codes
-    return both_succeed and any(isinstance(value, list) and len(value) > 1 for value in values)
 
 
 def evaluate(expression: Document) -> Document:
@@ -204,14 +124,66 @@ DIFFERENCES = {
     "a huge decimal can be rounded": Difference(
         evaluate({"$ceil": "$a"}), [{"_id": 1, "a": Decimal128("1E+400")}], rounds_a_huge_decimal, needs_reduction=True
     ),
-    "a field that $unwind removed comes last when it is set again": Difference(
+    "a removed field comes last when it is set again": Difference(
         {
             "aggregate": "c",
             "pipeline": [{"$unwind": {"path": "$a", "preserveNullAndEmptyArrays": True}}, {"$set": {"a.z": 1}}],
             "cursor": {},
         },
         [{"_id": 1, "a": [], "b": 1}],
-        reorders_an_unwound_field,
+        reorders_a_removed_field,
+    ),
+    "other documents may be examined before a limit is reached": Difference(
+        {"count": "c", "query": {"$expr": {"$size": "$a"}}, "limit": 1},
+        [{"_id": 1, "a": [0]}, {"_id": 2}],
+        fails_on_an_unneeded_document,
+        needs_reduction=True,
+    ),
+    "an operator may check an operand although another is null": Difference(
+        evaluate({"$dateDiff": {"startDate": "$a", "endDate": "$b", "unit": "day"}}),
+        [{"_id": 1, "a": 1}],
+        fails_beside_a_null_operand,
+        needs_reduction=True,
+    ),
+    "$and and $or evaluate the operands before a constant": Difference(
+        {"find": "c", "filter": {"$expr": {"$or": [{"$size": "$a"}, {"$literal": 1}]}}},
+        [{"_id": 1}],
+        fails_before_a_constant,
+        needs_reduction=True,
+    ),
+    "an inexact sum may differ after 15 digits": Difference(
+        evaluate({"$sum": [1e21, "$a", 3]}), [{"_id": 1, "a": Decimal128("2.50")}], rounds_a_sum_differently
+    ),
+    "a product may be a zero of the other sign": Difference(
+        evaluate({"$multiply": ["$a", 0, 0.1]}), [{"_id": 1, "a": -1}], has_a_zero_of_another_sign
+    ),
+    "code with and without a scope is one type": Difference(
+        {"find": "c", "filter": {"a": {"$lte": Code("g()", {"x": 1})}}},
+        [{"_id": 1, "a": Code("f()")}],
+        compares_both_kinds_of_code,
+        needs_reduction=True,
+    ),
+    "string operators reject code and timestamps": Difference(
+        evaluate({"$toLower": "$a"}), [{"_id": 1, "a": Code("f()")}], converts_no_code_or_timestamp
+    ),
+    "an invalid constant fails only when it is evaluated": Difference(
+        {
+            "aggregate": "c",
+            "pipeline": [{"$match": {"a": 1}}, {"$project": {"v": {"$indexOfArray": [{"$literal": 1}, "$a"]}}}],
+            "cursor": {},
+        },
+        [{"_id": 1}],
+        skips_an_invalid_constant,
+        needs_reduction=True,
+    ),
+    "milliseconds are summed before they are rounded": Difference(
+        evaluate({"$add": ["$a", "$b", "$b"]}),
+        [{"_id": 1, "a": DatetimeMS(0), "b": Decimal128("1.5")}],
+        rounds_milliseconds_once,
+        needs_reduction=True,
+    ),
+    "_id may be set to an equal number of another type": Difference(
+        update({"$set": {"_id": 1.0}}), [{"_id": 1}], sets_an_equal_id, needs_reduction=True
     ),
     "$zip evaluates all inputs": Difference(
         evaluate({"$zip": {"inputs": ["$a", {"$size": "$a"}]}}), [{"_id": 1}], fails_in_a_skipped_operand

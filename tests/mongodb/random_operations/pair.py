@@ -15,6 +15,7 @@ from .values import Document
 
 WRITES = ("insert", "update", "delete", "findAndModify")
 RESULT_FIELDS = ("n", "nModified", "upserted", "lastErrorObject", "value")
+PARALLEL_ARRAYS = 171
 
 
 @dataclass
@@ -94,11 +95,13 @@ class Server:
         if indexes:
             self.db.command("createIndexes", "c", indexes=[{**one, "name": f"i{n}"} for n, one in enumerate(indexes)])
 
-    def load(self, collection: str, documents: list[Document]) -> None:
-        """Replaces the documents, and leaves out those that violate a unique index."""
+    def load(self, collection: str, documents: list[Document]) -> dict[int, int]:
+        """Replaces the documents. Returns the position and the error code of each one that an index rejects."""
         self.db[collection].delete_many({})
-        if documents:
-            self.db.command("insert", collection, documents=documents, ordered=False, codec_options=CODEC)
+        if not documents:
+            return {}
+        reply = self.db.command("insert", collection, documents=documents, ordered=False, codec_options=CODEC)
+        return {error["index"]: error["code"] for error in reply.get("writeErrors", [])}
 
     def run(self, command: Document) -> Outcome:
         try:
@@ -152,8 +155,9 @@ class Pair:
                 server.create_indexes(data.indexes)
         for name, documents in (("c", data.c), ("d", data.d)):
             if self.loaded.get(name) != show(documents):
-                for server in (self.ours, self.theirs):
-                    server.load(name, documents)
+                rejected = self.theirs.load(name, documents)
+                # JettraDB accepts some parallel arrays, so it would start with more documents.
+                self.ours.load(name, [one for n, one in enumerate(documents) if rejected.get(n) != PARALLEL_ARRAYS])
         self.loaded = {name: show(part) for name, part in vars(data).items()}
 
     def run(self, command: Document, data: Data) -> Case:
