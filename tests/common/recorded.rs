@@ -7,13 +7,18 @@ use std::process::Output;
 use serde_json::Value;
 
 /// The lines of a recording, without blank lines and comments.
-pub fn lines(commit: &str, file: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures").join(commit).join(file);
+pub fn lines(release: &str, file: &str) -> Vec<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures").join(release).join(file);
     let text = std::fs::read_to_string(&path).unwrap();
     let lines: Vec<String> =
         text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(Into::into).collect();
     assert!(!lines.is_empty(), "{} is empty", path.display());
     lines
+}
+
+/// The lines of a list of routes, flags or commands, from every release that has such lists.
+pub fn lines_of_all_releases(file: &str) -> Vec<String> {
+    ["a7c10c3", "0.2.0"].iter().flat_map(|release| lines(release, file)).collect()
 }
 
 /// The values of `${name}` in a recording.

@@ -58,11 +58,11 @@ fn compare(run: &Run, output: &Output, variables: &mut Variables) -> Result<(), 
     missing.map_or(Ok(()), |line| Err(format!("the line {line:?} is missing")))
 }
 
-async fn replay(commit: &'static str) {
+async fn replay(release: &'static str) {
     let cluster = Cluster::start(1).await;
     let (mut variables, dir) = (Variables::new(&cluster.nodes[0].url()), tempfile::tempdir().unwrap());
     let mut differences = Vec::new();
-    for line in recorded::lines(commit, "shell.ndjson") {
+    for line in recorded::lines(release, "shell.ndjson") {
         let run: Run = serde_json::from_str(&variables.expand(&line)).unwrap();
         for (name, content) in &run.files {
             std::fs::write(dir.path().join(name), content).unwrap();
@@ -73,7 +73,7 @@ async fn replay(commit: &'static str) {
             differences.push(format!("{:?}: {why}\n{out}{err}", run.args));
         }
     }
-    assert!(differences.is_empty(), "scripts written against {commit} break:\n{}", differences.join("\n"));
+    assert!(differences.is_empty(), "scripts written against {release} break:\n{}", differences.join("\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,16 +86,21 @@ async fn the_command_lines_of_a7c10c3_still_work() {
     replay("a7c10c3").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_lines_of_0_2_0_still_work() {
+    replay("0.2.0").await;
+}
+
 #[test]
-fn every_flag_and_command_of_a7c10c3_still_exists() {
+fn every_released_flag_and_command_still_exists() {
     let dir = tempfile::tempdir().unwrap();
-    for line in recorded::lines("a7c10c3", "shell-flags.txt") {
+    for line in recorded::lines_of_all_releases("shell-flags.txt") {
         let (mut command, flags) = recorded::command_and_flags(&line);
         command.push("--help");
         recorded::assert_lists_flags(&shell(dir.path(), &command, ""), &flags);
     }
     let script: String =
-        recorded::lines("a7c10c3", "shell-commands.txt").iter().map(|name| format!("help {name}\n")).collect();
+        recorded::lines_of_all_releases("shell-commands.txt").iter().map(|name| format!("help {name}\n")).collect();
     let node = jettra_client::testing::FakeNode::start().unwrap();
     let output = shell(dir.path(), &[&node.url(), "--keep-going"], &script);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

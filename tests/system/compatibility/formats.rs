@@ -1,4 +1,4 @@
-//! Data directories at feature levels 1 and 3. Those of later releases are tested in `fixtures.rs`.
+//! Data directories at feature levels 1 and 3. Those of later releases are tested in `fixtures/`.
 //!
 //! A fixture is one file: a line of JSON for each file of a data directory (path and content in base64), then a line
 //! for each recorded response.

@@ -1,10 +1,10 @@
-//! The programs of the last release, for the ignored tests that run them.
+//! The programs of the release that this version upgrades from, for the ignored tests that run them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The commit of the last release.
+/// The commit of that release.
 pub const COMMIT: &str = "a7c10c3";
 
 /// The highest feature level that [`COMMIT`] supports.

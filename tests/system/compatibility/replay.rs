@@ -27,12 +27,12 @@ struct Exchange {
     response: Value,
 }
 
-async fn replay(commit: &str) {
+async fn replay(release: &str) {
     let cluster = Cluster::start(1).await;
     let node = &cluster.nodes[0];
     let mut variables = Variables::new(&node.url());
     let mut differences = Vec::new();
-    for line in recorded::lines(commit, "requests.ndjson") {
+    for line in recorded::lines(release, "requests.ndjson") {
         let exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
         let (method, path) = exchange.request.split_once(' ').unwrap();
         let request = node.request(method, path).body(exchange.body);
@@ -49,7 +49,7 @@ async fn replay(commit: &str) {
         differences
             .extend(difference.err().map(|why| format!("{}: {why}; now {}", exchange.request, response.shown())));
     }
-    assert!(differences.is_empty(), "programs written against {commit} break:\n{}", differences.join("\n"));
+    assert!(differences.is_empty(), "programs written against {release} break:\n{}", differences.join("\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -63,10 +63,15 @@ async fn the_requests_of_a7c10c3_get_compatible_responses() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_parameter_and_flag_of_a7c10c3_still_exists() {
+async fn the_requests_of_0_2_0_get_compatible_responses() {
+    replay("0.2.0").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_released_route_parameter_and_flag_still_exists() {
     let node = Node::standalone(json!({})).await;
     let openapi = node.get("/api/openapi.json").await.ok();
-    for line in recorded::lines("a7c10c3", "routes.txt") {
+    for line in recorded::lines_of_all_releases("routes.txt") {
         let words: Vec<&str> = line.split(' ').collect();
         let operation = &openapi["paths"][words[1]][words[0].to_lowercase()];
         assert!(operation.is_object(), "{line}: the route is gone");
@@ -79,7 +84,7 @@ async fn every_route_parameter_and_flag_of_a7c10c3_still_exists() {
             assert!(words.contains(&required["name"].as_str().unwrap()), "{line}: {required} is now required");
         }
     }
-    for line in recorded::lines("a7c10c3", "server-flags.txt") {
+    for line in recorded::lines_of_all_releases("server-flags.txt") {
         let (mut command, flags) = recorded::command_and_flags(&line);
         command.push("--help");
         recorded::assert_lists_flags(&run_to_end(node.dir(), &command).await, &flags);

@@ -7,7 +7,7 @@
 //! - `cursors`: snapshots and ownership
 
 #[path = "../../common/mongo/mod.rs"]
-mod wire;
+pub mod wire;
 
 mod access;
 mod cursors;
