@@ -27,6 +27,7 @@
 //! - A flush rewrites whole leaves, so large values are kept apart: see `large`.
 //! - Each flush moves some leaves into free slots, frees the slots that earlier flushes left, and truncates files with a free end.
 //!   A flush with nothing to write does none of this, so the space of deleted data returns only after several more writes.
+//! - The thread that compacts its metadata may acknowledge a close before it releases the lock of the directory.
 //! - A frame of its metadata that cannot be read ends them without a word: see `files`.
 
 mod failure;
@@ -52,6 +53,7 @@ use self::large::{Head, Stored};
 use self::values::whole;
 use super::batch::Write;
 use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, mark_path};
+use crate::sys::fatal::Kind;
 use crate::sys::fd_limit;
 
 /// Entries in a leaf. A flush rewrites whole leaves, so small ones suit scattered writes; it is fixed for a store.
@@ -67,6 +69,9 @@ const CALM: Duration = Duration::from_millis(50);
 const CALMING_FLUSHES: usize = 4;
 /// Flushes after a delete by which its space has returned to the file system.
 const RELEASING_FLUSHES: u64 = 16;
+/// How long opening waits for the lock of the directory, and how often it tries.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+const LOCK_RETRY: Duration = Duration::from_millis(20);
 type Db = ::sled::Db<LEAF_FANOUT>;
 type Tree = ::sled::Tree<LEAF_FANOUT>;
 
@@ -418,7 +423,18 @@ fn make_tree(config: &SledConfig) -> Result<()> {
     crate::sys::files::keep_all(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)
 }
 
+/// Waits for the lock of the directory, which on a busy machine can outlast the handle that was just dropped.
 fn open_db(config: &SledConfig, name: &str) -> Result<Db> {
+    let deadline = Instant::now() + LOCK_TIMEOUT;
+    loop {
+        match try_open_db(config, name) {
+            Err(error) if error.kind == Kind::InUse && Instant::now() < deadline => std::thread::sleep(LOCK_RETRY),
+            result => return result,
+        }
+    }
+}
+
+fn try_open_db(config: &SledConfig, name: &str) -> Result<Db> {
     let path = &config.path;
     let sled_config = ::sled::Config::new()
         .path(path.join(name))
@@ -450,6 +466,23 @@ mod tests {
         fs::rename(dir.path().join("tree"), dir.path().join("elsewhere")).unwrap();
         assert!(SledEngine::open(&config).err().unwrap().what.contains("missing"));
         assert!(!dir.path().join("tree").exists());
+    }
+
+    #[test]
+    fn opening_waits_for_a_lock_that_is_released_late() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = SledConfig::new(dir.path());
+        drop(SledEngine::open(&config).unwrap());
+        let lock = fs::File::open(dir.path().join("tree")).unwrap();
+        lock.lock().unwrap();
+        assert_eq!(try_open_db(&config, "tree").err().unwrap().kind, Kind::InUse);
+        std::thread::scope(|scope| {
+            scope.spawn(move || {
+                std::thread::sleep(5 * LOCK_RETRY);
+                drop(lock);
+            });
+            SledEngine::open(&config).unwrap();
+        });
     }
 
     fn put(engine: &SledEngine, key: &[u8], value: Vec<u8>) {
