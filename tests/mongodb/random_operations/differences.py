@@ -19,6 +19,7 @@ from .recognizers import (
     fails_in_a_skipped_operand,
     fails_on_an_unneeded_document,
     has_a_late_year,
+    has_a_passing_duplicate,
     has_a_remainder_of_another_type,
     has_a_zero_of_another_sign,
     has_another_code,
@@ -46,6 +47,7 @@ class Difference:
     recognizes: Callable[[Case], bool] = lambda case: False
     # Set if `recognizes` looks at the input rather than the outcomes. Only after reduction is that input the cause.
     needs_reduction: bool = False
+    indexes: list[Document] = field(default_factory=list)
 
 
 def insert(document: Document) -> Document:
@@ -65,6 +67,12 @@ DIFFERENCES = {
         {"update": "c", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
         [{"_id": 1, "n": 1}, {"_id": 2, "n": "a"}],
         is_atomic_failure,
+    ),
+    "unique keys are checked after an update of several documents": Difference(
+        {"update": "c", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
+        [{"_id": 1, "n": 1}, {"_id": 2, "n": 2}],
+        has_a_passing_duplicate,
+        indexes=[{"key": {"n": 1}, "unique": True}],
     ),
     "a field name may not be an Extended JSON key": Difference(insert({"_id": 1, "a": {"$oid": "0" * 24}})),
     "a string _id has at most 511 bytes": Difference(insert({"_id": "x" * 512})),

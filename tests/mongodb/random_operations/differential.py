@@ -58,7 +58,7 @@ class Tally:
 
 
 def examples_differ(pair: Pair) -> bool:
-    cases = {name: pair.run(one.command, Data(one.documents, [], [])) for name, one in DIFFERENCES.items()}
+    cases = {name: pair.run(one.command, Data(one.documents, [], one.indexes)) for name, one in DIFFERENCES.items()}
     agreeing = {name: case for name, case in cases.items() if case.symptom() is None}
     for name, case in agreeing.items():
         print(f"a documented difference does not occur: {name}\n{case}\n")

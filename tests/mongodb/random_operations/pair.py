@@ -16,6 +16,7 @@ from .values import Document
 WRITES = ("insert", "update", "delete", "findAndModify")
 RESULT_FIELDS = ("n", "nModified", "upserted", "lastErrorObject", "value")
 PARALLEL_ARRAYS = 171
+DUPLICATE_KEY = 11000
 
 
 @dataclass
@@ -39,6 +40,8 @@ class Case:
     data: Data
     ours: Outcome
     theirs: Outcome
+    # After a duplicate key error of MongoDB alone: whether its indexes accept the documents that JettraDB has stored.
+    is_valid_in_mongodb: bool = False
 
     def symptom(self) -> str | None:
         """How the outcomes differ, or None if they agree."""
@@ -165,4 +168,7 @@ class Pair:
         case = Case(command, data, self.ours.run(command), self.theirs.run(command))
         if case.theirs.stored:
             self.loaded["c"] = case.theirs.stored if case.ours.stored == case.theirs.stored else "unknown"
+        if case.theirs.codes == (DUPLICATE_KEY,) and not case.ours.codes:
+            case.is_valid_in_mongodb = not self.theirs.load("c", case.ours.documents)
+            self.loaded["c"] = "unknown"
         return case

@@ -22,6 +22,12 @@ def is_atomic_failure(case: Case) -> bool:
     return is_multi and bool(case.ours.codes) and case.ours.codes == case.theirs.codes and is_unchanged
 
 
+def has_a_passing_duplicate(case: Case) -> bool:
+    """MongoDB meets a duplicate key during an update of several documents, and accepts JettraDB's final documents."""
+    is_multi = any(update.get("multi") for update in case.command.get("updates", []))
+    return is_multi and case.is_valid_in_mongodb
+
+
 def scalars(value: Any) -> Iterator[Any]:
     if isinstance(value, (dict, list)):
         for child in value.values() if isinstance(value, dict) else value:
