@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::common::{Cluster, Node, member_config};
 use crate::cuts;
-use crate::told::{Clients, Story, known_during};
+use crate::told::{Clients, Story, known};
 use crate::trio::{compare, name, read};
 
 const SIZE: usize = 3;
@@ -124,14 +124,17 @@ async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
     let now = move || usize::try_from(began.elapsed().as_micros()).unwrap();
     let urls = cluster.nodes.iter().map(Node::url).collect();
     let clients = Clients::start(3, "i", urls, Arc::new(now), &story, &seed);
-    let mut periods = Vec::new();
+    let mut moments = Vec::new();
     for round in 0..ROUNDS {
         clients.go_on(60).await;
-        let begin = now();
+        // The images are copied one after another. If the nodes kept running, the last copy could hold committed entries
+        // that the other two lack, which no power cut causes.
+        cluster.nodes.iter().for_each(Node::pause);
         for place in 0..SIZE {
             mounts.copy(&name(place), &format!("copy{round}-{}", name(place))).unwrap();
         }
-        periods.push((begin, now()));
+        moments.push(now());
+        cluster.nodes.iter().for_each(Node::resume);
     }
     clients.go_on(20).await;
     for node in &mut cluster.nodes {
@@ -140,19 +143,19 @@ async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
     clients.stop().await;
 
     let story = std::mem::take(&mut *story.lock().unwrap());
-    for (round, (begin, end)) in periods.into_iter().enumerate() {
+    for (round, at) in moments.into_iter().enumerate() {
         for place in 0..SIZE {
             let copy = format!("copy{round}-{}", name(place));
             let image = mounts.image(&copy);
             let home = mounts.mount(&image, &copy).unwrap();
             cluster.nodes[place].configure("DataDir", text(&home.join("data")));
         }
-        let known = known_during(&story, begin, end);
-        assert!(!known.is_empty());
-        compare(&mut cluster, &known).await.unwrap();
+        let acknowledged = known(&story, at);
+        assert!(!acknowledged.is_empty());
+        compare(&mut cluster, &acknowledged).await.unwrap();
         // What was acknowledged after the copying is not in the copies: the comparison would see it.
-        assert!(read(&cluster, &crate::told::known(&story, usize::MAX)).await.is_err());
-        println!("round {round}: {} documents are as acknowledged", known.len());
+        assert!(read(&cluster, &known(&story, usize::MAX)).await.is_err());
+        println!("round {round}: {} documents are as acknowledged", acknowledged.len());
         for node in &mut cluster.nodes {
             node.kill();
         }

@@ -146,11 +146,6 @@ pub struct Known<'a> {
 
 /// What must be there after a cut at the moment `at`: the last that was told of each document.
 pub fn known(story: &[Told], at: usize) -> BTreeMap<&str, Known<'_>> {
-    known_during(story, at, at)
-}
-
-/// The same for a cut at an unknown moment from `at` to `latest`. A delete that was sent meanwhile may have taken effect.
-pub fn known_during(story: &[Told], at: usize, latest: usize) -> BTreeMap<&str, Known<'_>> {
     let mut known: BTreeMap<&str, Known<'_>> = BTreeMap::new();
     for told in story.iter().filter(|told| told.at.is_some_and(|answered| answered <= at)) {
         let known = known.entry(&told.id).or_insert(Known { last: told, may_be_gone: false });
@@ -158,7 +153,7 @@ pub fn known_during(story: &[Told], at: usize, latest: usize) -> BTreeMap<&str, 
             known.last = told;
         }
     }
-    for told in story.iter().filter(|told| told.saved.is_none() && told.sent <= latest) {
+    for told in story.iter().filter(|told| told.saved.is_none() && told.sent <= at) {
         if let Some(known) = known.get_mut(&told.id[..]) {
             known.may_be_gone |= told.at.is_none_or(|answered| answered > at);
         }
