@@ -346,6 +346,10 @@ impl Auth {
     /// # Errors
     /// `unauthorized` for wrong credentials; `busy` where there are too many logins.
     pub async fn login(self: &Arc<Self>, name: &str, password: &str, origin: &Origin) -> Result<LoginAnswer> {
+        if self.cluster.identity().membership.is_some() {
+            // Without its state, a member would appear to be in protected mode.
+            self.cluster.state()?;
+        }
         self.wait_until_set().await?;
         self.cluster.wait_for_identity(BEING_SET).await;
         let principal = if self.is_protected_mode() {

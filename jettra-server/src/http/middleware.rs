@@ -57,7 +57,8 @@ async fn enter(
     let body = if route.method == Method::GET { axum::body::Body::empty() } else { body };
     let connection = ConnectionInfo::of(&parts).ok().map(|info| info.connection.clone());
     let entered = async {
-        if route.access != Access::Public {
+        // Probes and pages do not need the state. A login does.
+        if route.access != Access::Public || route.method != Method::GET {
             app.service.cluster.wait_started(app.service.config.request_timeout).await;
         }
         check_one_host(&parts.headers)?;

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{PASSWORD, ask, basic, login};
-use crate::common::{Cluster, Node, SECOND, eventually};
+use super::{PASSWORD, ask, basic, login, set_password};
+use crate::common::{Cluster, Node, SECOND, eventually, send};
 
 /// This machine's address towards others, if it has one.
 fn outer_address() -> Option<std::net::IpAddr> {
@@ -96,6 +96,31 @@ async fn the_first_password_comes_from_configuration_or_environment_and_only_the
     assert!(![PASSWORD, "another one", "a third", "$argon2"].iter().any(|secret| log.contains(secret)), "{log}");
     let config = ask(&node, "GET", "/api/config", Some(&basic("admin", PASSWORD))).await.ok().to_string();
     assert!(![PASSWORD, "another one", "a third"].iter().any(|secret| config.contains(secret)), "{config}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_waits_for_a_node_that_is_starting() {
+    let mut node = Node::standalone(json!({})).await;
+    set_password(std::slice::from_mut(&mut node)).await;
+    for path in ["/api/login", "/federated/login"] {
+        node.kill();
+        node.launch();
+        let body = json!({ "username": "admin", "password": PASSWORD }).to_string();
+        // Staggered clients, so that one connects as soon as the node listens. They appear to come through a proxy,
+        // which protected mode would reject.
+        let logins = (0..8).map(async |client| {
+            tokio::time::sleep(SECOND / 400 * client).await;
+            eventually(30 * SECOND, "the node has started", async || {
+                let request = node.anonymous("POST", path).header("X-Forwarded-For", "192.0.2.1");
+                let answer = send(request.body(body.clone())).await?;
+                if answer.status == 503 { Err(answer.shown()) } else { Ok(answer) }
+            })
+            .await
+        });
+        for answer in futures_util::future::join_all(logins).await {
+            assert_eq!(answer.status, 200, "{path}: {}", answer.shown());
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
