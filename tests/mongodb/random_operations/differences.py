@@ -31,6 +31,7 @@ from .recognizers import (
     reorders_a_removed_field,
     rounds_a_huge_decimal,
     rounds_a_sum_differently,
+    rounds_below_an_int32,
     rounds_milliseconds_once,
     sets_an_equal_id,
     skips_an_invalid_constant,
@@ -119,6 +120,9 @@ DIFFERENCES = {
         evaluate({"$round": ["$a", -1]}),
         [{"_id": 1, "a": -(1 << 63)}],
         is_accepted_despite("invalid conversion from Decimal128 result in $round"),
+    ),
+    "an int32 that is rounded out of range is an int64": Difference(
+        evaluate({"$round": ["$a", -1]}), [{"_id": 1, "a": -(1 << 31)}], rounds_below_an_int32
     ),
     "sort keys may come from different elements of one array": Difference(
         {"find": "c", "sort": {"a.x": -1, "a": 1, "_id": 1}},

@@ -106,6 +106,12 @@ def rounds_a_huge_decimal(case: Case) -> bool:
     return is_huge and bool(re.search(r"\$ceil|\$floor", show(case.command))) and "NaN" in str(case.theirs)
 
 
+def rounds_below_an_int32(case: Case) -> bool:
+    """The outcomes are equal once JettraDB's int64 just below the range of an int32 wraps around."""
+    ours = re.sub(r"Int64\((-21\d{7}0)\)", lambda number: str(int(number[1]) + (1 << 32)), str(case.ours))
+    return "$round" in show(case.command) and ours == str(case.theirs)
+
+
 def spells_a_subnormal_double(case: Case) -> bool:
     ours, theirs = (re.sub(r"(?i)4\.94066(e-324)", r"5\1", str(one)) for one in (case.ours, case.theirs))
     return ours == theirs
