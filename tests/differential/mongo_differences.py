@@ -143,6 +143,10 @@ DIFFERENCES = {
         lambda case: case.only_mongodb_rejects("$expr is not allowed in the query predicate for an upsert"),
         Statement("updateOne", [{"$expr": "$a"}, {"$set": {"b": 1}}, {"upsert": True}], {}), [],
     ),
+    "upsert-with-two-values": Difference(
+        lambda case: case.only_mongodb_rejects("is matched twice"),
+        Statement("updateOne", [{"a": {"$all": [1, 2]}}, {"$set": {"b": 1}}, {"upsert": True}], {}), [],
+    ),
     "path-through-scalar": Difference(
         lambda case: bool(case.operands("$rename", "$pop", "$pull", "$pullAll"))
         and case.only_mongodb_rejects("to traverse the element"),
