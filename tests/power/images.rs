@@ -1,5 +1,5 @@
-//! Three nodes on block devices that are copied while the nodes acknowledge, and started from the copies: real file systems,
-//! whose journals are replayed.
+//! Three nodes on block devices that are copied while the nodes are paused under load, and started from the copies: real
+//! file systems, whose journals are replayed.
 //!
 //! Each node's data lie in an ext4 of its own, in an image file that is mounted through a loop device. The images lie in an
 //! xfs, which copies a file at one moment without copying its blocks (`cp --reflink=always`): such a copy is what a disk
