@@ -147,6 +147,14 @@ impl Auth {
         self.state().is_none_or(|state| !state.has_admin())
     }
 
+    /// Fails with `unavailable` on a member whose state is not open: it only appears to be in protected mode.
+    fn check_mode_is_known(&self) -> Result<()> {
+        if self.state().is_none() && self.cluster.identity().membership.is_some() {
+            self.cluster.state()?;
+        }
+        Ok(())
+    }
+
     /// Whether this node was given an administrator's password that is not in force yet.
     pub fn is_being_set(&self) -> bool {
         self.configured.is_some() && self.is_protected_mode()
@@ -173,9 +181,10 @@ impl Auth {
     /// whose name was pointed here gets nothing.
     ///
     /// # Errors
-    /// `forbidden`.
+    /// `forbidden`; `unavailable` while the node is starting.
     pub async fn check_public(&self, origin: &Origin) -> Result<()> {
         let Some(misnamed) = origin.misnamed().filter(|_| self.configured.is_none()) else { return Ok(()) };
+        self.check_mode_is_known()?;
         self.cluster.catch_up_if_led().await;
         if self.is_protected_mode() { Err(misnamed.clone()) } else { Ok(()) }
     }
@@ -346,10 +355,7 @@ impl Auth {
     /// # Errors
     /// `unauthorized` for wrong credentials; `busy` where there are too many logins.
     pub async fn login(self: &Arc<Self>, name: &str, password: &str, origin: &Origin) -> Result<LoginAnswer> {
-        if self.cluster.identity().membership.is_some() {
-            // Without its state, a member would appear to be in protected mode.
-            self.cluster.state()?;
-        }
+        self.check_mode_is_known()?;
         self.wait_until_set().await?;
         self.cluster.wait_for_identity(BEING_SET).await;
         let principal = if self.is_protected_mode() {

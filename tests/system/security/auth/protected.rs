@@ -99,25 +99,25 @@ async fn the_first_password_comes_from_configuration_or_environment_and_only_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_waits_for_a_node_that_is_starting() {
+async fn a_starting_node_does_not_take_itself_to_be_in_protected_mode() {
     let mut node = Node::standalone(json!({})).await;
     set_password(std::slice::from_mut(&mut node)).await;
-    for path in ["/api/login", "/federated/login"] {
+    let credentials = json!({ "username": "admin", "password": PASSWORD }).to_string();
+    for (method, path) in [("POST", "/api/login"), ("POST", "/federated/login"), ("GET", "/readyz"), ("GET", "/")] {
         node.kill();
         node.launch();
-        let body = json!({ "username": "admin", "password": PASSWORD }).to_string();
-        // Staggered clients, so that one connects as soon as the node listens. They appear to come through a proxy,
-        // which protected mode would reject.
-        let logins = (0..8).map(async |client| {
+        let body = if method == "POST" { credentials.as_str() } else { "" };
+        // Staggered clients, so that one connects as soon as the node listens. Protected mode would reject their host name.
+        let requests = (0..8).map(async |client| {
             tokio::time::sleep(SECOND / 400 * client).await;
             eventually(30 * SECOND, "the node has started", async || {
-                let request = node.anonymous("POST", path).header("X-Forwarded-For", "192.0.2.1");
-                let answer = send(request.body(body.clone())).await?;
+                let answer =
+                    send(node.anonymous(method, path).header("Host", "db.example").body(body.to_owned())).await?;
                 if answer.status == 503 { Err(answer.shown()) } else { Ok(answer) }
             })
             .await
         });
-        for answer in futures_util::future::join_all(logins).await {
+        for answer in futures_util::future::join_all(requests).await {
             assert_eq!(answer.status, 200, "{path}: {}", answer.shown());
         }
     }
