@@ -11,7 +11,7 @@ use crate::config::{Config, FileText, Flags};
 use crate::dialect;
 use crate::document::rule::{Rules, Work};
 use crate::document::update::Update;
-use crate::document::{Document, Filter, Projection, Sort};
+use crate::document::{Document, Filter, Projection, Sort, ValueModel};
 use crate::formats::Format;
 use crate::formats::documents::documents;
 use crate::peers::{Handshake, ProveRequest};
@@ -48,34 +48,37 @@ pub const TARGETS: &[(&str, Target)] = &[
 fn halves(input: &[u8]) -> Option<(&[u8], Bytes)> {
     let at = input.iter().position(|byte| *byte == b'\n')?;
     let document = Bytes::copy_from_slice(&input[at + 1..]);
-    Document::parse(&document, MOST).ok()?;
+    Document::parse(&document, MOST, ValueModel::Json).ok()?;
     Some((&input[..at], document))
 }
 
 fn document(input: &[u8]) {
-    Document::parse(&Bytes::copy_from_slice(input), MOST).ok();
+    Document::parse(&Bytes::copy_from_slice(input), MOST, ValueModel::Json).ok();
 }
 
 fn filter(input: &[u8]) {
-    let Some((first, document)) = halves(input) else { return drop(Filter::parse(input)) };
-    Filter::parse(first).and_then(|filter| filter.matches(&document)).ok();
+    let Some((first, document)) = halves(input) else { return drop(Filter::parse(input, ValueModel::Json)) };
+    Filter::parse(first, ValueModel::Json).and_then(|filter| filter.matches(&document)).ok();
     if let Ok(text) = std::str::from_utf8(first) {
-        Sort::parse(text).ok();
-        Projection::parse(Some(text)).ok();
+        Sort::parse(text, ValueModel::Json).ok();
+        Projection::parse(Some(text), ValueModel::Json).ok();
     }
 }
 
 fn update(input: &[u8]) {
     if let Some((first, document)) = halves(input)
-        && let Ok(updated) = Update::parse(first).and_then(|update| update.apply(&document, 0))
+        && let Ok(updated) = Update::parse(first, ValueModel::Json).and_then(|update| update.apply(&document, 0))
     {
         let updated = Bytes::from(updated);
-        assert!(Document::parse(&updated, usize::MAX).is_ok(), "an update makes documents of documents");
+        assert!(
+            Document::parse(&updated, usize::MAX, ValueModel::Json).is_ok(),
+            "an update makes documents of documents"
+        );
     }
 }
 
 fn pipeline(input: &[u8]) {
-    Pipeline::parse(input).ok();
+    Pipeline::parse(input, ValueModel::Json).ok();
 }
 
 fn rules(input: &[u8]) {
@@ -87,7 +90,7 @@ fn rules(input: &[u8]) {
 
 fn text(input: &[u8]) {
     if let Ok(text) = std::str::from_utf8(input) {
-        dialect::parse(text, &[], 0).ok();
+        dialect::parse(text, &[], 0, ValueModel::Json).ok();
     }
 }
 

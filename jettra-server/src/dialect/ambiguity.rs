@@ -44,8 +44,9 @@ impl Ambiguity {
     /// Fails if the documents contradict the chosen reading. `scope` matches the documents that the statement can affect.
     pub fn check(&self, collection: &str, scope: &Filter, exists: Exists<'_>) -> Result<()> {
         let word = &self.word;
-        let has_field = Filter(Test::At(word.clone(), Condition::Exists(true)));
-        let within_scope = |filter: &Filter| Filter(Test::All(vec![scope.0.clone(), filter.0.clone()]));
+        let has_field = Filter::new(Test::At(word.clone(), Condition::Exists(true)), scope.model());
+        let within_scope =
+            |filter: &Filter| Filter::new(Test::All(vec![scope.test.clone(), filter.test.clone()]), scope.model());
         let is_unknown = |evidence: &Filter| -> Result<bool> {
             Ok(!exists(&within_scope(&has_field), None)? && exists(evidence, None)? && !exists(&has_field, None)?)
         };
@@ -53,13 +54,14 @@ impl Ambiguity {
             Usage::QuotedOperand => exists(&has_field, Some(MAX_SAMPLE))?,
             Usage::QuotedValue => exists(&within_scope(&has_field), None)?,
             Usage::BareOperand(field) => match Scalar::text(word.text()) {
-                Scalar::Literal(Some(text)) => {
-                    is_unknown(&within_scope(&Filter(Test::At(field.clone(), Condition::Equal(Operand(text))))))?
-                }
+                Scalar::Literal(Some(text)) => is_unknown(&within_scope(&Filter::new(
+                    Test::At(field.clone(), Condition::Equal(Operand::new(scope.model().value(&text)))),
+                    scope.model(),
+                )))?,
                 _ => false,
             },
             Usage::BareValue => is_unknown(scope)?,
-            Usage::Alias => is_unknown(&Filter::all())?,
+            Usage::Alias => is_unknown(&Filter::all(scope.model()))?,
         };
         if !is_misread {
             return Ok(());

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::scalar::Scalar;
+use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::json::push_string;
 use crate::document::path::Path;
@@ -46,14 +47,14 @@ impl Change {
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn editor(&self) -> Result<Editor<'_>> {
+    pub fn editor(&self, model: ValueModel) -> Result<Editor<'_>> {
         match self {
-            Change::Operators(json) | Change::Replacement(json) => Update::parse(json).map(Editor::Update),
+            Change::Operators(json) | Change::Replacement(json) => Update::parse(json, model).map(Editor::Update),
             Change::Filtered { operators, array_filters } => {
-                Update::parse_filtered(operators, array_filters).map(Editor::Update)
+                Update::parse_filtered(operators, array_filters, model).map(Editor::Update)
             }
             Change::Assignments(assignments) => Ok(Editor::Assignments(assignments)),
-            Change::Pipeline(json) => Pipeline::parse_update(json).map(Editor::Pipeline),
+            Change::Pipeline(json) => Pipeline::parse_update(json, model).map(Editor::Pipeline),
         }
     }
 }
@@ -67,10 +68,11 @@ impl Editor<'_> {
         match self {
             Editor::Update(update) => update.apply_matched(document, filter, now_ms),
             Editor::Assignments(assignments) => {
-                Update::parse(&assignments.operators(document)?)?.apply(document, now_ms)
+                Update::parse(&assignments.operators(document)?, filter.model())?.apply(document, now_ms)
             }
             Editor::Pipeline(pipeline) => {
-                Update::replacement(&pipeline.transform(document.clone())?).apply(document, now_ms)
+                Update::replacement(filter.model().value(&pipeline.transform(document.clone())?))
+                    .apply(document, now_ms)
             }
         }
     }
@@ -89,16 +91,19 @@ impl Editor<'_> {
 
 /// The fields that are set, and to what.
 #[derive(Debug, Clone)]
-pub struct Assignments(Vec<(Path, Scalar)>);
+pub struct Assignments {
+    values: Vec<(Path, Scalar)>,
+    model: ValueModel,
+}
 
 impl Assignments {
-    pub(super) fn new(assignments: Vec<(Path, Scalar)>) -> Assignments {
-        Assignments(assignments)
+    pub(super) fn new(assignments: Vec<(Path, Scalar)>, model: ValueModel) -> Assignments {
+        Assignments { values: assignments, model }
     }
 
     /// The same operators for all documents, where none is needed for the values.
     pub(super) fn into_change(self) -> Change {
-        let is_constant = self.0.iter().all(|(_, value)| matches!(value, Scalar::Literal(_)));
+        let is_constant = self.values.iter().all(|(_, value)| matches!(value, Scalar::Literal(_)));
         match self.operators(&Bytes::new()) {
             Ok(operators) if is_constant => Change::Operators(operators),
             _ => Change::Assignments(self),
@@ -112,13 +117,13 @@ impl Assignments {
     pub fn operators(&self, document: &Bytes) -> Result<Vec<u8>> {
         let row = std::slice::from_ref(document);
         let mut operators = b"{\"$set\":{".to_vec();
-        for (n, (path, value)) in self.0.iter().enumerate() {
+        for (n, (path, value)) in self.values.iter().enumerate() {
             if n > 0 {
                 operators.push(b',');
             }
             push_string(&mut operators, path.text());
             operators.push(b':');
-            operators.extend_from_slice(value.value(row)?.as_deref().unwrap_or(b"null"));
+            operators.extend_from_slice(value.value(row, self.model)?.as_deref().unwrap_or(b"null"));
         }
         operators.extend_from_slice(b"}}");
         Ok(operators)

@@ -4,13 +4,14 @@ use super::parameters::Dollars;
 use super::relaxed::{self, Dates, Position};
 use super::statement::Statement;
 use super::text::Reader;
+use crate::document::ValueModel;
 use crate::document::names::CollectionName;
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::Result;
 
 /// `INSERT INTO c DOC {…}`; `None` for SQL's `INSERT`.
-pub(super) fn insert(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<Option<Statement>> {
-    let mut reader = Reader::new(text, parameters);
+pub(super) fn insert(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: ValueModel) -> Result<Option<Statement>> {
+    let mut reader = Reader::new(text, parameters, model);
     if reader.keyword("INSERT").is_err() || reader.keyword("INTO").is_err() {
         return Ok(None);
     }
@@ -24,8 +25,8 @@ pub(super) fn insert(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<
 }
 
 /// `AGGREGATE IN c PIPELINE […]`
-pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<Statement> {
-    let mut reader = Reader::new(text, parameters);
+pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: ValueModel) -> Result<Statement> {
+    let mut reader = Reader::new(text, parameters, model);
     reader.dollars = Dollars::Paths;
     reader.keyword("AGGREGATE")?;
     reader.keyword("IN")?;
@@ -56,7 +57,7 @@ fn value_of(reader: &mut Reader<'_>, dates: Dates, kind: Kind, wanted: &str) -> 
     reader.skip_blank();
     let place = reader.place();
     let json = relaxed::value(reader, dates)?;
-    if value::kind(&json) != kind {
+    if reader.model.value(&json).kind() != kind {
         return Err(place.error(format!("expected {wanted}")));
     }
     reader.end()?;

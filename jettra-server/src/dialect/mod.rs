@@ -29,6 +29,7 @@ use serde_json::value::RawValue;
 pub use change::Change;
 pub use statement::{BulkOperation, Find, Index, IndexChoice, Modification, Returning, Statement};
 
+use crate::document::ValueModel;
 use crate::document::json;
 use crate::error::{Error, Result};
 use sql::Way;
@@ -61,27 +62,29 @@ const UNSUPPORTED: [(&str, &str); 13] = [
 ///
 /// # Errors
 /// `bad_request` with `line` and `column`, `too_large` beyond 64 KiB, `invalid_name` for a collection's name.
-pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64) -> Result<Statement> {
+pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: ValueModel) -> Result<Statement> {
     if text.len() > LONGEST {
         return Err(Error::too_large(format!("the command has {} bytes; the limit is {LONGEST}", text.len())));
     }
     let parameters =
-        parameters.iter().enumerate().map(|(n, json)| parameter(n + 1, json)).collect::<Result<Vec<_>>>()?;
-    let mut reader = Reader::new(text, &[]);
+        parameters.iter().enumerate().map(|(n, json)| parameter(n + 1, json, model)).collect::<Result<Vec<_>>>()?;
+    let mut reader = Reader::new(text, &[], model);
     reader.skip_blank();
     let start = reader.place();
     let first = reader.word().to_ascii_uppercase();
     match &*first {
-        "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(text, &parameters, now_ms),
-        "AGGREGATE" => jql::aggregate(text, &parameters, now_ms),
-        "FIND" => sql::parse(text, &parameters, now_ms, Way::Find),
-        "INSERT" => match jql::insert(text, &parameters, now_ms)? {
+        "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(text, &parameters, now_ms, model),
+        "AGGREGATE" => jql::aggregate(text, &parameters, now_ms, model),
+        "FIND" => sql::parse(text, &parameters, now_ms, Way::Find, model),
+        "INSERT" => match jql::insert(text, &parameters, now_ms, model)? {
             Some(statement) => Ok(statement),
-            None => sql::parse(text, &parameters, now_ms, Way::Sql),
+            None => sql::parse(text, &parameters, now_ms, Way::Sql, model),
         },
-        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => sql::parse(text, &parameters, now_ms, Way::Sql),
+        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => {
+            sql::parse(text, &parameters, now_ms, Way::Sql, model)
+        }
         "CREATE" | "DROP" => match &*reader.word().to_ascii_uppercase() {
-            "INDEX" | "UNIQUE" => sql::parse(text, &parameters, now_ms, Way::Sql),
+            "INDEX" | "UNIQUE" => sql::parse(text, &parameters, now_ms, Way::Sql, model),
             what => Err(start.error(match &*first {
                 "CREATE" => format!("CREATE {what} is not supported; a collection is created by its first document"),
                 _ => format!("DROP {what} is not supported; use db.c.drop() for a collection"),
@@ -91,8 +94,8 @@ pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64) -> Result<St
     }
 }
 
-fn parameter(number: usize, json: &RawValue) -> Result<Vec<u8>> {
-    let checked = json::compact(json.get().as_bytes()).map(|json| json.into_owned());
+fn parameter(number: usize, json: &RawValue, model: ValueModel) -> Result<Vec<u8>> {
+    let checked = json::compact(json.get().as_bytes(), model).map(|json| json.into_owned());
     checked.map_err(|error| Error::bad_request(format!("parameter {number} is not JSON: {error}")))
 }
 

@@ -1,6 +1,6 @@
 //! Values that stand in a command as `?`, or `$1`, `$2` and so on.
 
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 
 /// Bytes that may take the place of names: a short text must not become a large statement.
 const MOST_COPIED: usize = 16 << 20;
@@ -70,14 +70,14 @@ pub(super) enum Dollars {
 
 impl Dollars {
     /// What of a parameter would be taken for more than a value.
-    pub fn meant_in(self, json: &[u8]) -> Option<String> {
-        match value::kind(json) {
-            Kind::Object if self != Dollars::Plain => value::members(json).find_map(|(name, value)| {
+    pub fn meant_in(self, json: Value<'_>) -> Option<String> {
+        match json.kind() {
+            Kind::Object if self != Dollars::Plain => json.members().find_map(|(name, value)| {
                 if name.starts_with('$') { Some(name.into_owned()) } else { self.meant_in(value) }
             }),
-            Kind::Array if self != Dollars::Plain => value::elements(json).find_map(|value| self.meant_in(value)),
+            Kind::Array if self != Dollars::Plain => json.elements().find_map(|value| self.meant_in(value)),
             Kind::String if self == Dollars::Paths => {
-                Some(value::text(json)).filter(|text| text.starts_with('$')).map(|text| text.into_owned())
+                Some(json.text()).filter(|text| text.starts_with('$')).map(|text| text.into_owned())
             }
             _ => None,
         }

@@ -4,12 +4,12 @@
 use super::parameters::Dollars;
 use super::scalar::number;
 use super::text::Reader;
+use crate::document::ValueModel;
 use crate::document::date_literal;
 use crate::document::extended::Typed;
 use crate::document::extended::id::new_object_id;
 use crate::document::json::{self, push_string};
-use crate::document::model::is_bson;
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::Result;
 
 /// How deep objects and arrays may nest: documents may not nest deeper either.
@@ -62,7 +62,7 @@ pub(super) fn value(reader: &mut Reader<'_>, dates: Dates) -> Result<Vec<u8>> {
     let start = reader.place();
     let mut out = Vec::new();
     write(reader, &mut out, 0, dates)?;
-    let checked = json::compact(&out).map(std::borrow::Cow::into_owned);
+    let checked = json::compact(&out, reader.model).map(std::borrow::Cow::into_owned);
     checked.map_err(|error| start.error(format!("this is not JSON: {}", error.what)))
 }
 
@@ -84,7 +84,7 @@ fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates)
             let (place, text) = (reader.place(), reader.quoted()?);
             if text == "$$NOW" && reader.dollars == Dollars::Paths {
                 // The same cluster time as `new Date()`, in every argument of the statement.
-                return write_date(&[], out, dates).map_err(|message| place.error(message));
+                return write_date(&[], out, dates, reader.model).map_err(|message| place.error(message));
             }
             push_string(out, &text);
             Ok(())
@@ -164,7 +164,7 @@ fn write_array(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: 
 fn write_number(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
     let place = reader.place();
     let text = reader.run(|c| c.is_alphanumeric() || matches!(c, '.' | '-' | '+'));
-    let json = number(text).ok_or_else(|| place.error(format!("invalid number: {text}")))?;
+    let json = number(text, reader.model).ok_or_else(|| place.error(format!("invalid number: {text}")))?;
     out.extend_from_slice(&json);
     Ok(())
 }
@@ -182,7 +182,7 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
     }
     let wants_number = match word {
         "ISODate" | "Date" | "ObjectId" => false,
-        "UUID" if is_bson() => false,
+        "UUID" if reader.model.is_bson() => false,
         "NumberLong" | "NumberInt" | "NumberDecimal" => true,
         _ => {
             return Err(place.error(format!(
@@ -198,19 +198,19 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
     }
     reader.expect(')')?;
     if let "ISODate" | "Date" = word {
-        return write_date(&inside, out, dates).map_err(|message| place.error(message));
+        return write_date(&inside, out, dates, reader.model).map_err(|message| place.error(message));
     }
     if word == "ObjectId" && inside.is_empty() {
         push_string(&mut inside, &new_object_id(dates.now_ms).to_hex());
     }
-    if is_bson() {
+    if reader.model.is_bson() {
         write_wrapped(word, &inside, out);
         return Ok(());
     }
-    match (value::kind(&inside), wants_number) {
+    match (reader.model.value(&inside).kind(), wants_number) {
         (Kind::String, false) | (Kind::Number, true) => out.extend_from_slice(&inside),
         (Kind::String, true) => {
-            let json = number(&value::text(&inside));
+            let json = number(&reader.model.value(&inside).text(), reader.model);
             out.extend_from_slice(&json.ok_or_else(|| place.error(format!("{word} takes a number")))?);
         }
         _ => {
@@ -235,10 +235,11 @@ fn write_wrapped(constructor: &str, argument: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Writes the date for the argument of a constructor, which is empty for the current time.
-fn write_date(argument: &[u8], out: &mut Vec<u8>, dates: Dates) -> Result<(), String> {
+fn write_date(argument: &[u8], out: &mut Vec<u8>, dates: Dates, model: ValueModel) -> Result<(), String> {
     let now = dates.now_ms.to_string();
-    let date = date_literal::parse(if argument.is_empty() { now.as_bytes() } else { argument })?.to_json();
-    if dates.position == Position::Query && !is_bson() {
+    let date =
+        date_literal::parse(model.value(if argument.is_empty() { now.as_bytes() } else { argument }))?.to_json(model);
+    if dates.position == Position::Query && model.is_json() {
         out.extend([CONSTRUCTED_DATE, date.as_slice(), b"}"].concat());
     } else {
         out.extend(date);
@@ -261,7 +262,7 @@ fn write_regex(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
             place.error(format!("the flag {other} of a regular expression is not supported; use i, m, s and x"))
         );
     }
-    if is_bson() {
+    if reader.model.is_bson() {
         Typed::Regex { pattern: text.into(), options: flags.into() }.write(out);
         return Ok(());
     }

@@ -193,8 +193,11 @@ impl Condition {
     /// Those of the subqueries.
     pub fn resolved<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<Condition> {
         let Some(mut exact) = self.exact.clone() else { return Ok(self.clone()) };
-        self.subqueries.resolve([&mut exact], collections, budget)?;
-        Ok(Condition { ambiguities: self.ambiguities.clone(), ..Condition::exact(superset(&exact, 0), exact) })
+        self.subqueries.resolve([&mut exact], collections, budget, self.filter.model())?;
+        Ok(Condition {
+            ambiguities: self.ambiguities.clone(),
+            ..Condition::exact(superset(&exact, 0, self.filter.model()), exact)
+        })
     }
 
     /// Checks the ambiguous words of the statement against the documents of its collection.
@@ -222,7 +225,7 @@ impl Condition {
     /// `bad_request` for what cannot be worked out, such as a division by 0.
     pub fn holds(&self, document: &Bytes) -> Result<bool> {
         match &self.exact {
-            Some(condition) => condition.is_true(std::slice::from_ref(document)),
+            Some(condition) => condition.is_true(std::slice::from_ref(document), self.filter.model()),
             None => self.filter.matches(document),
         }
     }
@@ -236,7 +239,10 @@ impl From<Filter> for Condition {
 
 /// The list after `RETURNING`.
 #[derive(Debug, Clone)]
-pub struct Returning(pub(super) Output);
+pub struct Returning {
+    pub(super) output: Output,
+    pub(super) model: ValueModel,
+}
 
 impl Returning {
     /// The row for a document, as a JSON object.
@@ -244,7 +250,7 @@ impl Returning {
     /// # Errors
     /// `bad_request` if a column cannot be evaluated; `too_large` if the rows exceed the budget, which keeps them.
     pub fn row(&self, document: &Bytes, budget: &Budget<'_>) -> Result<Bytes> {
-        let row = self.0.write(std::slice::from_ref(document))?;
+        let row = self.output.write(std::slice::from_ref(document), self.model)?;
         budget.take(row.len(), || "the result of RETURNING".to_owned())?;
         Ok(row)
     }
@@ -283,18 +289,18 @@ impl Index {
     ///
     /// # Errors
     /// `bad_request` for what no index can be.
-    pub fn definition(&self) -> Result<Option<IndexDefinition>> {
+    pub fn definition(&self, model: ValueModel) -> Result<Option<IndexDefinition>> {
         let definition = IndexDefinition {
-            name: self.name.clone().unwrap_or_else(|| IndexDefinition::name_of(&self.keys.0)),
-            keys: self.keys.0.clone(),
+            name: self.name.clone().unwrap_or_else(|| IndexDefinition::name_of(&self.keys.parts)),
+            keys: self.keys.parts.clone(),
             unique: self.is_unique,
             sparse: self.is_sparse,
             filter: self.filter.clone(),
             expire_after: self.expire_after_seconds,
             sequential: false,
-            model: ValueModel::current(),
+            model,
         };
         // One place knows what an index can be.
-        IndexDefinition::asked(&definition.to_json())
+        IndexDefinition::asked(model.value(&definition.to_json()))
     }
 }

@@ -8,6 +8,7 @@ use jettra_client::syntax::{self, Kind, Language};
 use sqlparser::tokenizer::Location;
 
 use super::parameters::{Dollars, Parameters};
+use crate::document::ValueModel;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
@@ -86,12 +87,13 @@ pub(super) struct Reader<'a> {
     parameters: Parameters<'a>,
     /// What `$` means where it is.
     pub dollars: Dollars,
+    pub model: ValueModel,
 }
 
 impl<'a> Reader<'a> {
-    pub fn new(text: &'a str, parameters: &'a [Vec<u8>]) -> Self {
+    pub fn new(text: &'a str, parameters: &'a [Vec<u8>], model: ValueModel) -> Self {
         let counted = Cell::new((0, Place::START));
-        Reader { text, at: 0, counted, parameters: Parameters::new(parameters), dollars: Dollars::Plain }
+        Reader { text, at: 0, counted, parameters: Parameters::new(parameters), dollars: Dollars::Plain, model }
     }
 
     /// The value of a parameter, which comes next.
@@ -99,7 +101,7 @@ impl<'a> Reader<'a> {
         let place = self.place();
         let name = if self.take('?') { "?" } else { self.word() };
         let value = self.parameters.get(name).map_err(|message| place.error(message))?;
-        match self.dollars.meant_in(value) {
+        match self.dollars.meant_in(self.model.value(value)) {
             None => Ok(value),
             Some(meant) => Err(place.error(format!(
                 "a parameter is a value, but {} would be an operator or a path here: write it in the statement",

@@ -3,11 +3,10 @@
 use super::compose::{ArrayWriter, ObjectWriter};
 use super::filter::{ElementTest, Filter};
 use super::json::Fields;
-use super::model::is_bson;
 use super::path::Path;
 use super::place::{Place, quoted, unknown};
 use super::table::{self, Entry, entry};
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// An operator with the path of its array.
@@ -27,7 +26,7 @@ enum Selection {
     Matched,
 }
 
-type Parse = fn(&[u8], &Place) -> Result<Selection>;
+type Parse = fn(Value<'_>, &Place) -> Result<Selection>;
 
 static OPERATORS: &[Entry<Parse>] = &[
     entry(
@@ -48,17 +47,17 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
     OPERATORS.iter().map(Entry::row).collect()
 }
 
-fn slice(json: &[u8], at: &Place) -> Result<Selection> {
+fn slice(json: Value<'_>, at: &Place) -> Result<Selection> {
     let length = |n: i64| usize::try_from(n.unsigned_abs()).unwrap_or(usize::MAX);
-    match (value::integer(json), &value::elements(json).take(3).map(value::integer).collect::<Vec<_>>()[..]) {
+    match (json.integer(), &json.elements().take(3).map(Value::integer).collect::<Vec<_>>()[..]) {
         (Some(n), _) => Ok(Selection::Slice { start: n.min(0), length: length(n) }),
         (_, &[Some(start), Some(n @ 1..)]) => Ok(Selection::Slice { start, length: length(n) }),
         _ => Err(at.error(format!("$slice takes an integer or [start, positive count], not {}", quoted(json)))),
     }
 }
 
-fn passing(json: &[u8], at: &Place) -> Result<Selection> {
-    if value::kind(json) != Kind::Object {
+fn passing(json: Value<'_>, at: &Place) -> Result<Selection> {
+    if json.kind() != Kind::Object {
         return Err(at.error(format!("$elemMatch takes an object, not {}", quoted(json))));
     }
     Ok(Selection::Passing(Box::new(ElementTest::parse(json, at)?)))
@@ -66,15 +65,15 @@ fn passing(json: &[u8], at: &Place) -> Result<Selection> {
 
 impl ArrayProjection {
     /// Parses a member of a projection; `None` if it has no operator.
-    pub fn parse(name: &str, json: &[u8], top: &Place) -> Result<Option<ArrayProjection>> {
+    pub fn parse(name: &str, json: Value<'_>, top: &Place) -> Result<Option<ArrayProjection>> {
         let at = top.below(name);
         if let Some(path) = name.strip_suffix(".$") {
-            if json != b"true" && value::integer(json).is_none_or(|flag| flag == 0) {
+            if json != b"true" && json.integer().is_none_or(|flag| flag == 0) {
                 return Err(at.error(format!("fields: {name} takes 1, not {}", quoted(json))));
             }
-            return Ok(Some(ArrayProjection { path: Path::parse(path)?, selection: Selection::Matched }));
+            return Ok(Some(ArrayProjection { path: Path::parse(path, top.model)?, selection: Selection::Matched }));
         }
-        let mut members = value::members(json);
+        let mut members = json.members();
         let (Some((operator, operand)), None) =
             (members.next().filter(|(name, _)| name.starts_with('$')), members.next())
         else {
@@ -87,7 +86,7 @@ impl ArrayProjection {
         if matches!(selection, Selection::Passing(_)) && name.contains('.') {
             return Err(here.error("fields: $elemMatch is supported only on a top-level field"));
         }
-        Ok(Some(ArrayProjection { path: Path::parse(name)?, selection }))
+        Ok(Some(ArrayProjection { path: Path::parse(name, top.model)?, selection }))
     }
 
     /// Whether the operator alone makes a projection omit all other fields.
@@ -102,26 +101,33 @@ impl ArrayProjection {
     /// The document with the array reduced. `filter` is that of the query.
     pub fn apply(&self, document: &[u8], filter: &Filter) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(document.len());
-        self.write(&self.path.names().collect::<Vec<_>>(), document, filter, &mut out)?;
+        self.write(&self.path.names().collect::<Vec<_>>(), filter.model().value(document), filter, &mut out)?;
         Ok(out)
     }
 
     /// Copies a value in which the array is at `names`. Recursion is limited by the length of the path.
-    fn write(&self, names: &[&str], json: &[u8], filter: &Filter, out: &mut Vec<u8>) -> Result<()> {
-        match (value::kind(json), names) {
+    fn write(&self, names: &[&str], json: Value<'_>, filter: &Filter, out: &mut Vec<u8>) -> Result<()> {
+        match (json.kind(), names) {
             (Kind::Object, [name, rest @ ..]) => {
                 let (mut object, mut last) = (ObjectWriter::new(out), None);
-                for field in Fields::of_object(json).into_iter().flatten().map_while(Result::ok) {
+                for field in Fields::of_object(json.bytes()).into_iter().flatten().map_while(Result::ok) {
                     match &self.selection {
                         _ if !field.is_called(name) => object.raw_key(field.raw_key()).extend_from_slice(field.value),
                         // MongoDB moves the field to the end.
-                        Selection::Passing(test) if is_bson() => last = first_passing(test, field.value)?,
+                        Selection::Passing(test) if filter.model().is_bson() => {
+                            last = first_passing(test, filter.model().value(field.value))?
+                        }
                         Selection::Passing(test) => {
-                            if let Some(element) = first_passing(test, field.value)? {
+                            if let Some(element) = first_passing(test, filter.model().value(field.value))? {
                                 write_array(std::iter::once(element), object.raw_key(field.raw_key()));
                             }
                         }
-                        _ => self.write(rest, field.value, filter, object.raw_key(field.raw_key()))?,
+                        _ => self.write(
+                            rest,
+                            filter.model().value(field.value),
+                            filter,
+                            object.raw_key(field.raw_key()),
+                        )?,
                     }
                 }
                 if let Some(element) = last {
@@ -134,7 +140,7 @@ impl ArrayProjection {
                     Selection::Slice { start, length } => (offset(start, json), length),
                     _ => (filter.position(self.path.text(), json)?, 1),
                 };
-                write_array(value::elements(json).skip(start).take(length), out);
+                write_array(json.elements().skip(start).take(length), out);
             }
             (Kind::Array, _) if self.is_positional() => {
                 let message =
@@ -143,27 +149,27 @@ impl ArrayProjection {
             }
             (Kind::Array, _) => {
                 let mut array = ArrayWriter::new(out);
-                for element in value::elements(json) {
-                    match value::kind(element) {
+                for element in json.elements() {
+                    match element.kind() {
                         Kind::Object => self.write(names, element, filter, array.element())?,
-                        _ => array.push(element),
+                        _ => array.push(&element),
                     }
                 }
                 array.end();
             }
-            _ => out.extend_from_slice(json),
+            _ => out.extend_from_slice(&json),
         }
         Ok(())
     }
 }
 
-fn offset(start: i64, array: &[u8]) -> usize {
+fn offset(start: i64, array: Value<'_>) -> usize {
     let distance = usize::try_from(start.unsigned_abs()).unwrap_or(usize::MAX);
-    if start < 0 { value::elements(array).count().saturating_sub(distance) } else { distance }
+    if start < 0 { array.elements().count().saturating_sub(distance) } else { distance }
 }
 
-fn first_passing<'a>(test: &ElementTest, array: &'a [u8]) -> Result<Option<&'a [u8]>> {
-    for element in value::elements(array) {
+fn first_passing<'a>(test: &ElementTest, array: Value<'a>) -> Result<Option<Value<'a>>> {
+    for element in array.elements() {
         if test.matches(element)? {
             return Ok(Some(element));
         }
@@ -171,8 +177,8 @@ fn first_passing<'a>(test: &ElementTest, array: &'a [u8]) -> Result<Option<&'a [
     Ok(None)
 }
 
-fn write_array<'a>(elements: impl Iterator<Item = &'a [u8]>, out: &mut Vec<u8>) {
+fn write_array<'a>(elements: impl Iterator<Item = Value<'a>>, out: &mut Vec<u8>) {
     let mut array = ArrayWriter::new(out);
-    elements.for_each(|element| array.push(element));
+    elements.for_each(|element| array.push(&element));
     array.end();
 }

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use super::compose::ObjectWriter;
 use super::extended;
 use super::json::{Fields, push_string, unquote};
-use super::model::is_bson;
-use super::names::shown;
+use super::model::ValueModel;
+use super::names::{shown, shown_in};
 use super::{DocumentId, json};
 use crate::error::{Error, Result};
 
@@ -21,6 +21,7 @@ pub struct Document {
     id_value: Option<Range<usize>>,
     /// Where the value of the field `id` stands.
     plain_id_value: Option<Range<usize>>,
+    model: ValueModel,
 }
 
 /// A checked document whose field `_id` is its id.
@@ -37,12 +38,12 @@ impl Document {
     ///
     /// `bad_request` where it is none (the message says what is wrong and at which byte), `too_large` where it has
     /// more than `max_bytes`.
-    pub fn parse(body: &Bytes, max_bytes: usize) -> Result<Document> {
+    pub fn parse(body: &Bytes, max_bytes: usize, model: ValueModel) -> Result<Document> {
         if body.len() > max_bytes {
             return Err(too_large(body.len(), max_bytes));
         }
-        let json = checked_object(body, "the document")?;
-        let mut document = Document { json, id_value: None, plain_id_value: None };
+        let json = checked_object(body, "the document", model)?;
+        let mut document = Document { json, id_value: None, plain_id_value: None, model };
         for field in Fields::of_object(&document.json).map_err(not_json)? {
             let field = field.map_err(not_json)?;
             let value = field.offset..field.offset + field.value.len();
@@ -55,31 +56,33 @@ impl Document {
         Ok(document)
     }
 
-    /// Under its own `_id`, else under its `id` if that is a string of 1 to 512 bytes, else under `fresh()`.
+    /// Under its own `_id`, else under its `id` if that is a string of 1 to 512 bytes, else under `fresh(model)`.
     ///
     /// # Errors
     /// `bad_request` for an `_id` that can be none: absent, null and `""` ask for another one.
-    pub fn with_own_id(self, fresh: impl FnOnce() -> Result<DocumentId>) -> Result<IdentifiedDocument> {
+    pub fn with_own_id(self, fresh: impl FnOnce(ValueModel) -> Result<DocumentId>) -> Result<IdentifiedDocument> {
         if let Some(id) = self.own_id()? {
             return Ok(self.identified(id));
         }
-        if is_bson() {
-            return self.with_id(fresh()?);
+        if self.model.is_bson() {
+            let id = fresh(self.model)?;
+            return self.with_id(id);
         }
         let plain = self.text(&self.plain_id_value).and_then(|id| DocumentId::parse(&id).ok());
-        let id = plain.map_or_else(fresh, Ok)?;
+        let id = plain.map_or_else(|| fresh(self.model), Ok)?;
         Ok(self.stored_as(id))
     }
 
     /// Whether its `_id` is a number.
     pub fn has_numeric_id(&self) -> bool {
-        !is_bson() && self.id_value.as_ref().is_some_and(|value| matches!(self.json[value.start], b'-' | b'0'..=b'9'))
+        self.model.is_json()
+            && self.id_value.as_ref().is_some_and(|value| matches!(self.json[value.start], b'-' | b'0'..=b'9'))
     }
 
     /// As [`Document::with_own_id`], for a document of a file. Other databases have numbers as ids: they become text, as they are written.
-    pub fn with_imported_id(self, fresh: impl FnOnce() -> Result<DocumentId>) -> Result<IdentifiedDocument> {
+    pub fn with_imported_id(self, fresh: impl FnOnce(ValueModel) -> Result<DocumentId>) -> Result<IdentifiedDocument> {
         match self.id_value.clone().map(|place| &self.json[place]) {
-            Some(number @ [b'-' | b'0'..=b'9', ..]) if !is_bson() => {
+            Some(number @ [b'-' | b'0'..=b'9', ..]) if self.model.is_json() => {
                 let id = DocumentId::parse(&String::from_utf8_lossy(number))?;
                 Ok(self.stored_as(id))
             }
@@ -93,10 +96,10 @@ impl Document {
             Some(own) if own == id => Ok(self.identified(id)),
             Some(own) => Err(Error::bad_request(format!(
                 "the document's _id is {}, but the request specifies {}; omit one of them",
-                shown(own.as_str()),
-                shown(id.as_str())
+                shown_in(own.as_str(), self.model),
+                shown_in(id.as_str(), self.model)
             ))),
-            None if is_bson() => {
+            None if self.model.is_bson() => {
                 let missing = || Error::bad_request("an id of this type must be repeated in the document's _id");
                 let value = extended::id::value_of(id.as_str()).ok_or_else(missing)?;
                 Ok(IdentifiedDocument { id, json: with_id_first(&value, &self.json).into() })
@@ -107,8 +110,8 @@ impl Document {
 
     /// Under the id that a client names by `text`. In a `bson` database, a missing `_id` gets the exact type of the text.
     pub(crate) fn with_client_id(self, text: &str) -> Result<IdentifiedDocument> {
-        let id = DocumentId::of_text(text)?;
-        if is_bson() && self.id_value.is_none() {
+        let id = DocumentId::of_text(text, self.model)?;
+        if self.model.is_bson() && self.id_value.is_none() {
             return Ok(IdentifiedDocument { id, json: with_id_first(&extended::id::parse(text)?, &self.json).into() });
         }
         self.with_id(id)
@@ -116,7 +119,7 @@ impl Document {
 
     /// The document under its own id. A `bson` database stores `_id` first.
     fn identified(self, id: DocumentId) -> IdentifiedDocument {
-        match self.id_value.filter(|_| is_bson() && !self.json.starts_with(br#"{"_id":"#)) {
+        match self.id_value.filter(|_| self.model.is_bson() && !self.json.starts_with(br#"{"_id":"#)) {
             Some(value) => IdentifiedDocument { id, json: with_id_first(&self.json[value], &self.json).into() },
             None => IdentifiedDocument { id, json: self.json },
         }
@@ -126,7 +129,7 @@ impl Document {
     fn own_id(&self) -> Result<Option<DocumentId>> {
         let Some(place) = &self.id_value else { return Ok(None) };
         let value = &self.json[place.clone()];
-        if is_bson() {
+        if self.model.is_bson() {
             return DocumentId::of_value(value).map(Some);
         }
         match unquote(value) {
@@ -181,9 +184,10 @@ pub(super) fn with_id_first(id: &[u8], object: &[u8]) -> Vec<u8> {
 }
 
 /// Checks that `body` is one JSON object; compact, and the same memory where it was compact before.
-pub(super) fn checked_object(body: &Bytes, what: &str) -> Result<Bytes> {
-    let compact = json::compact(body).map_err(|error| Error::bad_request(format!("{what} is not JSON: {error}")))?;
-    if !json::is_object(&compact) {
+pub(super) fn checked_object(body: &Bytes, what: &str, model: ValueModel) -> Result<Bytes> {
+    let compact =
+        json::compact(body, model).map_err(|error| Error::bad_request(format!("{what} is not JSON: {error}")))?;
+    if !model.value(&compact).is_object() {
         return Err(Error::bad_request(format!("{what} is not a JSON object; enclose its fields in braces")));
     }
     Ok(match compact {
@@ -208,11 +212,11 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> Document {
-        Document::parse(&Bytes::copy_from_slice(text.as_bytes()), 1000).unwrap()
+        Document::parse(&Bytes::copy_from_slice(text.as_bytes()), 1000, ValueModel::Json).unwrap()
     }
 
     fn posted(text: &str) -> (String, String) {
-        let stored = parse(text).with_own_id(|| DocumentId::parse("fresh")).unwrap();
+        let stored = parse(text).with_own_id(|_| DocumentId::parse("fresh")).unwrap();
         (stored.id.to_string(), String::from_utf8(stored.json.to_vec()).unwrap())
     }
 
@@ -242,7 +246,7 @@ mod tests {
         let long = format!("\"{}\"", "x".repeat(513));
         for value in ["7", "7.0", "true", "[]", r#"{"$oid":"507f1f77bcf86cd799439011"}"#, &long] {
             let document = || parse(&format!(r#"{{"_id":{value},"id":"y"}}"#));
-            let posted = document().with_own_id(|| Ok(id())).unwrap_err();
+            let posted = document().with_own_id(|_| Ok(id())).unwrap_err();
             assert!(posted.message().contains("id"), "{posted}");
             assert_eq!(posted.code(), jettra_client::wire::ErrorCode::BadRequest);
             document().with_id(id()).unwrap_err();
@@ -260,9 +264,12 @@ mod tests {
     #[test]
     fn what_is_no_object_or_too_large_is_refused() {
         for text in ["[]", "1", "{", "\"x\"", ""] {
-            assert!(Document::parse(&Bytes::copy_from_slice(text.as_bytes()), 1000).is_err(), "{text}");
+            assert!(
+                Document::parse(&Bytes::copy_from_slice(text.as_bytes()), 1000, ValueModel::Json).is_err(),
+                "{text}"
+            );
         }
-        let error = Document::parse(&Bytes::from(vec![b' '; 1001]), 1000).unwrap_err();
+        let error = Document::parse(&Bytes::from(vec![b' '; 1001]), 1000, ValueModel::Json).unwrap_err();
         assert_eq!(error.code(), jettra_client::wire::ErrorCode::TooLarge);
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use super::json::{MAX_DEPTH, push_string};
+use super::value::Value;
 use crate::error::{Error, Result};
 
 /// Bytes in the longest value that is put together.
@@ -99,8 +100,8 @@ impl MergedObject {
     ///
     /// # Errors
     /// `too_large`.
-    pub fn set(&mut self, name: &str, value: &[u8]) -> Result<()> {
-        super::extended::check_name(name)?;
+    pub fn set(&mut self, name: &str, value: Value<'_>) -> Result<()> {
+        super::extended::check_name(name, value.model())?;
         self.length += value.len();
         match self.positions.get(name).and_then(|position| self.members.get_mut(*position)) {
             Some((_, old)) => self.length -= std::mem::replace(old, value.into()).len(),

@@ -3,7 +3,7 @@
 //! From days to dates and back as in Howard Hinnant's "chrono-Compatible Low-Level Date Algorithms".
 
 use super::extended::Typed;
-use super::model::is_bson;
+use super::model::ValueModel;
 use std::fmt;
 
 pub(crate) const SECOND: i64 = 1_000;
@@ -91,8 +91,8 @@ impl Moment {
     }
 
     /// The canonical form as a JSON string.
-    pub fn to_json(self) -> Vec<u8> {
-        if is_bson() { Typed::Date(self.ms).to_json() } else { format!("\"{self}\"").into_bytes() }
+    pub fn to_json(self, model: ValueModel) -> Vec<u8> {
+        if model.is_bson() { Typed::Date(self.ms).to_json() } else { format!("\"{self}\"").into_bytes() }
     }
 
     /// Milliseconds since the start of 1970.

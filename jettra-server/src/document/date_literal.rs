@@ -8,14 +8,13 @@ use std::convert::Infallible;
 use super::compose::{ArrayWriter, ObjectWriter};
 use super::date::Moment;
 use super::extended::Typed;
-use super::model::is_bson;
 use super::number::Number;
 use super::place::quoted;
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 
 /// The operand of `{"$date":…}`; `None` for any other value.
-pub(crate) fn operand(json: &[u8]) -> Option<&[u8]> {
-    let mut members = value::members(json);
+pub(crate) fn operand(json: Value<'_>) -> Option<Value<'_>> {
+    let mut members = json.members();
     match (members.next(), members.next()) {
         (Some((name, operand)), None) if name == "$date" => Some(operand),
         _ => None,
@@ -26,11 +25,11 @@ pub(crate) fn operand(json: &[u8]) -> Option<&[u8]> {
 ///
 /// # Errors
 /// A message that names the value and the accepted forms.
-pub(crate) fn parse(operand: &[u8]) -> Result<Moment, String> {
-    let moment = match value::kind(operand) {
-        Kind::String => Moment::parse_iso(&value::text(operand)),
-        Kind::Number => Number::of(operand).to_i64().and_then(Moment::of_ms),
-        _ => value::member(operand, "$numberLong").and_then(|ms| value::text(ms).parse().ok()).and_then(Moment::of_ms),
+pub(crate) fn parse(operand: Value<'_>) -> Result<Moment, String> {
+    let moment = match operand.kind() {
+        Kind::String => Moment::parse_iso(&operand.text()),
+        Kind::Number => Number::of(&operand).to_i64().and_then(Moment::of_ms),
+        _ => operand.member("$numberLong").and_then(|ms| ms.text().parse().ok()).and_then(Moment::of_ms),
     };
     moment.ok_or_else(|| {
         format!(
@@ -42,57 +41,59 @@ pub(crate) fn parse(operand: &[u8]) -> Result<Moment, String> {
 }
 
 /// Whether a value is a literal or contains one.
-pub(crate) fn occurs_in(json: &[u8]) -> bool {
-    operand(json).is_some()
-        || value::members(json).any(|(_, member)| occurs_in(member))
-        || value::elements(json).any(occurs_in)
+pub(crate) fn occurs_in(json: Value<'_>) -> bool {
+    operand(json).is_some() || json.members().any(|(_, member)| occurs_in(member)) || json.elements().any(occurs_in)
 }
 
 /// The value as it is stored: each literal becomes a canonical date string.
 ///
 /// # Errors
 /// As [`parse`].
-pub(crate) fn stored(json: &[u8]) -> Result<Vec<u8>, String> {
+pub(crate) fn stored(json: Value<'_>) -> Result<Vec<u8>, String> {
     let mut out = Vec::with_capacity(json.len());
     replace(json, &mut out, &|value| operand(value).map(parse).transpose())?;
     Ok(out)
 }
 
 /// The value with each date string in canonical form, for comparison with a literal.
-pub(crate) fn canonical(json: &[u8]) -> Vec<u8> {
+pub(crate) fn canonical(json: Value<'_>) -> Vec<u8> {
     let mut out = Vec::with_capacity(json.len() + 4);
     let Ok(()) = replace::<Infallible>(json, &mut out, &|value| Ok(instant(value)));
     out
 }
 
 /// The instant of a stored value; `None` unless it is a date string, or a date in a `bson` database.
-pub(crate) fn instant(json: &[u8]) -> Option<Moment> {
-    if is_bson() {
-        return if let Some(Typed::Date(ms)) = Typed::parse(json) { Moment::of_ms(ms) } else { None };
+pub(crate) fn instant(json: Value<'_>) -> Option<Moment> {
+    if json.model().is_bson() {
+        return if let Some(Typed::Date(ms)) = Typed::parse(json.bytes()) { Moment::of_ms(ms) } else { None };
     }
-    (value::kind(json) == Kind::String).then(|| Moment::parse_stored(&value::text(json))).flatten()
+    (json.kind() == Kind::String).then(|| Moment::parse_stored(&json.text())).flatten()
 }
 
 /// Copies `json`, writing a canonical string for each value that `date` recognizes. Recursion is limited by the depth
 /// of checked JSON.
-fn replace<E>(json: &[u8], out: &mut Vec<u8>, date: &impl Fn(&[u8]) -> Result<Option<Moment>, E>) -> Result<(), E> {
-    match (date(json)?, value::kind(json)) {
-        (Some(moment), _) => out.extend(moment.to_json()),
+fn replace<E>(
+    json: Value<'_>,
+    out: &mut Vec<u8>,
+    date: &impl Fn(Value<'_>) -> Result<Option<Moment>, E>,
+) -> Result<(), E> {
+    match (date(json)?, json.kind()) {
+        (Some(moment), _) => out.extend(moment.to_json(json.model())),
         (None, Kind::Object) => {
             let mut object = ObjectWriter::new(out);
-            for (name, member) in value::members(json) {
+            for (name, member) in json.members() {
                 replace(member, object.key(&name), date)?;
             }
             object.end();
         }
         (None, Kind::Array) => {
             let mut array = ArrayWriter::new(out);
-            for element in value::elements(json) {
+            for element in json.elements() {
                 replace(element, array.element(), date)?;
             }
             array.end();
         }
-        (None, _) => out.extend_from_slice(json),
+        (None, _) => out.extend_from_slice(&json),
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use super::model::ValueModel;
 use super::names::shown;
 use super::path::Path;
 use super::sort::{MOST, Sort, SortPart};
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The name of the index that every collection has, by `_id`.
@@ -62,6 +62,11 @@ impl IndexDefinition {
     /// `bad_request` or `invalid_name`, with what is wrong, and `conflict` for the index `_id`. Members that say where the index
     /// goes are left to the caller.
     pub fn parse(json: &[u8]) -> Result<IndexDefinition> {
+        // The stored form names its model unless that is `json`.
+        IndexDefinition::secondary(ValueModel::Json.value(json))
+    }
+
+    fn secondary(json: Value<'_>) -> Result<IndexDefinition> {
         let index = IndexDefinition::read(json)?;
         if index.name == PRIMARY || (index.keys.len() == 1 && index.keys.iter().any(|part| part.path.is_id())) {
             return Err(Error::conflict("every collection has the index _id already"));
@@ -73,14 +78,14 @@ impl IndexDefinition {
     ///
     /// # Errors
     /// The same, also for what is like `_id` and has another name, order or condition.
-    pub fn asked(json: &[u8]) -> Result<Option<IndexDefinition>> {
+    pub fn asked(json: Value<'_>) -> Result<Option<IndexDefinition>> {
         let index = IndexDefinition::read(json)?;
         let is_primary =
             index.name == PRIMARY && matches!(&index.keys[..], [part] if part.path.is_id() && !part.is_descending);
         if is_primary && !index.sparse && index.filter.is_none() && index.expire_after.is_none() {
             return Ok(None);
         }
-        IndexDefinition::parse(json).map(Some)
+        IndexDefinition::secondary(json).map(Some)
     }
 
     /// The same in a form that stays as it is, however often it is written and read: by the log, the catalog, a start. A filter that is
@@ -106,26 +111,26 @@ impl IndexDefinition {
         Err(refuse("it has no stable normal form"))
     }
 
-    fn read(json: &[u8]) -> Result<IndexDefinition> {
-        let model = value::member(json, "model").map(|name| ValueModel::parse(&value::text(name))).transpose()?;
-        let model = model.unwrap_or_else(ValueModel::current);
-        let _model = model.enter();
-        if let Some((unknown, _)) = value::members(json).find(|(name, _)| !MEMBERS.contains(&&**name)) {
+    fn read(json: Value<'_>) -> Result<IndexDefinition> {
+        let model = json.member("model").map(|name| ValueModel::parse(&name.text())).transpose()?;
+        let model = model.unwrap_or(json.model());
+        let json = model.value(json.bytes());
+        if let Some((unknown, _)) = json.members().find(|(name, _)| !MEMBERS.contains(&&**name)) {
             let nearest = jettra_client::nearest(&unknown, MEMBERS.into_iter());
             let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
             return Err(Error::bad_request(format!("unknown index option {}{nearest}", shown(&unknown))));
         }
-        let given = |name: &str| value::member(json, name).filter(|value| *value != b"null");
-        let flag = |name: &str| match given(name) {
+        let given = |name: &str| json.member(name).filter(|value| *value != b"null");
+        let flag = |name: &str| match given(name).map(Value::bytes) {
             None | Some(b"false") => Ok(false),
             Some(b"true") => Ok(true),
             Some(_) => Err(Error::bad_request(format!("{name} must be true or false"))),
         };
         let keys = match (given("keys"), given("field")) {
             (Some(keys), None) => pairs(keys)?,
-            (None, Some(field)) if value::kind(field) == Kind::String => {
-                let keys = Sort::parse(&value::text(field));
-                keys.map_err(|error| Error::bad_request(error.message().replacen("sort:", "field:", 1)))?.0
+            (None, Some(field)) if field.kind() == Kind::String => {
+                let keys = Sort::parse(&field.text(), model);
+                keys.map_err(|error| Error::bad_request(error.message().replacen("sort:", "field:", 1)))?.parts
             }
             (Some(_), Some(_)) => return Err(Error::bad_request("specify field or keys, not both")),
             _ => {
@@ -137,13 +142,13 @@ impl IndexDefinition {
         if keys.is_empty() {
             return Err(Error::bad_request("an index needs at least one path"));
         }
-        let filter = given("filter").map(|filter| Filter::parse_replicated(filter, crate::feature::LEVEL));
+        let filter = given("filter").map(|filter| Filter::parse_replicated(&filter, crate::feature::LEVEL, model));
         let filter = filter.transpose()?.filter(|filter| !filter.is_all());
         if filter.as_ref().is_some_and(Filter::has_expression) {
             return Err(Error::bad_request("the filter of an index cannot contain $expr"));
         }
-        let number = |value: &[u8]| {
-            (value::kind(value) == Kind::Number).then(|| super::number::Number::of(value).to_i64()).flatten()
+        let number = |value: Value<'_>| {
+            (value.kind() == Kind::Number).then(|| super::number::Number::of(&value).to_i64()).flatten()
         };
         let expire_after = given("expireAfterSeconds").map(|seconds| {
             let seconds =
@@ -159,7 +164,7 @@ impl IndexDefinition {
             return Err(Error::bad_request("an index with expireAfterSeconds must have exactly one path"));
         }
         let name = match given("name") {
-            Some(name) if value::kind(name) == Kind::String => value::text(name).into_owned(),
+            Some(name) if name.kind() == Kind::String => name.text().into_owned(),
             Some(_) => return Err(Error::bad_request("name must be a string")),
             None => field(&keys),
         };
@@ -183,9 +188,9 @@ impl IndexDefinition {
     /// # Errors
     /// `bad_request` where the document cannot be in it: see [`index_key::of`].
     pub(crate) fn keys_of(&self, document: &[u8]) -> Result<Vec<Vec<u8>>> {
-        let _model = self.model.enter();
+        let document = self.model.value(document);
         if let Some(filter) = &self.filter
-            && !filter.matches(document)?
+            && !filter.matches(&document)?
         {
             return Ok(Vec::new());
         }
@@ -199,13 +204,13 @@ impl IndexDefinition {
     /// When a document's time is over, in milliseconds since 1970; `None` where nothing at the path says so, or the index does not
     /// have the document. `level` is the feature level, which decides which numbers are dates.
     pub(crate) fn due_ms(&self, document: &[u8], level: u64) -> Option<u64> {
-        let _model = self.model.enter();
+        let document = self.model.value(document);
         let (part, seconds) = (self.keys.first()?, self.expire_after?);
-        if self.filter.as_ref().is_some_and(|filter| !filter.matches(document).unwrap_or(false)) {
+        if self.filter.as_ref().is_some_and(|filter| !filter.matches(&document).unwrap_or(false)) {
             return None;
         }
         let moments = part.path.values(document).into_iter().flat_map(|value| {
-            let mut elements = value::elements(value).peekable();
+            let mut elements = value.elements().peekable();
             let itself = elements.peek().is_none().then_some(value);
             elements.chain(itself).filter_map(|value| date_ms(value, level)).collect::<Vec<_>>()
         });
@@ -272,19 +277,21 @@ fn check_name(name: &str) -> Result<()> {
 }
 
 /// `[["a",1],["b",-1]]`.
-fn pairs(json: &[u8]) -> Result<Vec<SortPart>> {
+fn pairs(json: Value<'_>) -> Result<Vec<SortPart>> {
     let wrong = || Error::bad_request("keys must be an array such as [[\"a\",1],[\"b\",-1]]");
-    if value::kind(json) != Kind::Array {
+    if json.kind() != Kind::Array {
         return Err(wrong());
     }
     let mut parts: Vec<SortPart> = Vec::new();
-    for pair in value::elements(json) {
-        let pair: Vec<&[u8]> = value::elements(pair).collect();
+    for pair in json.elements() {
+        let pair: Vec<Value<'_>> = pair.elements().collect();
         let (path, direction) = match pair[..] {
-            [path, direction @ (b"1" | b"-1")] if value::kind(path) == Kind::String => (value::text(path), direction),
+            [path, direction] if matches!(&*direction, b"1" | b"-1") && path.kind() == Kind::String => {
+                (path.text(), direction)
+            }
             _ => return Err(wrong()),
         };
-        let path = Path::parse(&path)?;
+        let path = Path::parse(&path, json.model())?;
         if parts.iter().any(|part| part.path == path) {
             return Err(Error::bad_request(format!("keys: {path} appears twice")));
         }
@@ -298,25 +305,25 @@ fn pairs(json: &[u8]) -> Result<Vec<SortPart>> {
 
 /// Adds to an error the key that a unique index on `parts` already has: the details `keyPattern` and `keyValue`, as JSON
 /// text. Long values are omitted, since the error is stored for retries.
-pub(crate) fn duplicate_key(error: Error, parts: &[SortPart], document: &[u8]) -> Error {
+pub(crate) fn duplicate_key(error: Error, parts: &[SortPart], document: Value<'_>) -> Error {
     const MAX_VALUE_BYTES: usize = 1_024;
     let mut key = Vec::new();
     let mut object = ObjectWriter::new(&mut key);
     for part in parts {
-        let value = part.path.values(document).first().copied().unwrap_or(b"null");
+        let value = part.path.values(document).first().map_or(b"null".as_slice(), |value| value.bytes());
         if value.len() <= MAX_VALUE_BYTES {
             object.key(part.path.text()).extend_from_slice(value);
         }
     }
     object.end();
     let text = |json: &[u8]| String::from_utf8_lossy(json).into_owned();
-    error.with("keyPattern", text(&Sort(parts.to_vec()).to_json())).with("keyValue", text(&key))
+    error.with("keyPattern", text(&Sort::new(parts.to_vec(), document.model()).to_json())).with("keyValue", text(&key))
 }
 
 /// The same for a document whose `_id` exists already, in a `bson` database.
-pub(crate) fn duplicate_id(error: Error, document: &[u8]) -> Error {
-    match Sort::parse(PRIMARY) {
-        Ok(Sort(parts)) if super::model::is_bson() => duplicate_key(error, &parts, document),
+pub(crate) fn duplicate_id(error: Error, document: Value<'_>) -> Error {
+    match Sort::parse(PRIMARY, document.model()) {
+        Ok(Sort { parts, .. }) if document.model().is_bson() => duplicate_key(error, &parts, document),
         _ => error,
     }
 }

@@ -10,12 +10,13 @@ impl IndexDefinition {
     /// # Errors
     /// `too_large`.
     pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
-        let _model = self.model.enter();
         for _ in 0..if self.expire_after.is_some() { 2 } else { 1 } {
             if let Some(filter) = &self.filter {
                 filter.charge(budget, document, shape)?;
             }
-            self.keys.iter().try_for_each(|part| charge_path(budget, &part.path, (document, shape), VALUE_STEPS))?;
+            self.keys.iter().try_for_each(|part| {
+                charge_path(budget, &part.path, (self.model.value(document), shape), VALUE_STEPS)
+            })?;
         }
         Ok(())
     }

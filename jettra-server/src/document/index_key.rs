@@ -7,6 +7,7 @@
 use super::order_key;
 use super::path::Path;
 use super::sort::SortPart;
+use super::value::Value;
 
 use crate::error::{Error, Result};
 
@@ -34,7 +35,7 @@ pub(crate) enum Missing {
 ///
 /// # Errors
 /// `bad_request` where arrays stand at two of the paths, one has too many elements, or the keys are too long together.
-pub(crate) fn of(parts: &[SortPart], document: &[u8], missing: Missing) -> Result<Vec<Vec<u8>>> {
+pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing) -> Result<Vec<Vec<u8>>> {
     let mut keys = vec![Vec::with_capacity(32)];
     let mut over: Option<&Path> = None;
     for part in parts {
@@ -55,7 +56,7 @@ pub(crate) fn of(parts: &[SortPart], document: &[u8], missing: Missing) -> Resul
                 "{other} and {} are both arrays in this document, and an index takes one: store one of them otherwise, or drop the index",
                 part.path
             );
-            return Err(super::model::caused_by(Error::bad_request(message), "parallel_arrays"));
+            return Err(super::model::caused_by(Error::bad_request(message), "parallel_arrays", document.model()));
         }
         if values.len() > MOST {
             return Err(Error::bad_request(format!(
@@ -83,17 +84,17 @@ pub(crate) fn cut(key: &mut Vec<u8>) {
 }
 
 /// What stands at a path, elements of arrays one by one, in order, each once.
-fn values(part: &SortPart, document: &[u8], missing: Missing) -> Vec<Vec<u8>> {
+fn values(part: &SortPart, document: Value<'_>, missing: Missing) -> Vec<Vec<u8>> {
     let mut values = Vec::new();
     let mut push = |value: Option<&[u8]>| {
         let mut bytes = Vec::new();
-        order_key::push(&mut bytes, value, part.is_descending);
+        order_key::push(&mut bytes, value, part.is_descending, document.model());
         values.push(bytes);
     };
     let mut is_missing = true;
     part.path.sort_values(document, &mut |value| {
         is_missing = false;
-        push(Some(value));
+        push(Some(&value));
     });
     if is_missing {
         push(match missing {
@@ -110,15 +111,20 @@ fn values(part: &SortPart, document: &[u8], missing: Missing) -> Vec<Vec<u8>> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::document::ValueModel;
     use crate::document::sort::Sort;
 
     fn keys(paths: &str, document: &str) -> Result<Vec<Vec<u8>>> {
-        of(&Sort::parse(paths).unwrap().0, document.as_bytes(), Missing::Apart)
+        of(
+            &Sort::parse(paths, ValueModel::Json).unwrap().parts,
+            ValueModel::Json.value(document.as_bytes()),
+            Missing::Apart,
+        )
     }
 
     #[test]
     fn a_document_has_a_key_for_each_distinct_element() {
-        let one = |value: &str| order_key::of(value.as_bytes());
+        let one = |value: &str| ValueModel::Json.value(value.as_bytes()).order_key();
         assert_eq!(keys("a", r#"{"a":5}"#).unwrap(), [one("5")]);
         assert_eq!(keys("a", r#"{"b":5}"#).unwrap(), [[order_key::MISSING]]);
         assert_eq!(keys("a", r#"{"a":[3,1,1.0]}"#).unwrap(), [one("1"), one("3")]);

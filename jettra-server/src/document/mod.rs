@@ -66,3 +66,4 @@ pub use names::{CollectionName, DatabaseName, DocumentId, NodeName};
 pub use patch::MergePatch;
 pub use projection::Projection;
 pub use sort::Sort;
+pub use value::Value;

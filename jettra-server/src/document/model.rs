@@ -1,14 +1,11 @@
 //! The value model of a database: plain JSON, or BSON types stored as Extended JSON.
 //!
-//! One filter, planner, update engine and pipeline serve both models. They reach values only through this layer, whose
-//! functions consult the model of the current thread. Code that works on a database therefore enters its model first:
-//! the service around parsing and around each query, `apply` around each write, and an index around its own keys.
-
-use std::cell::Cell;
-use std::marker::PhantomData;
+//! One filter, planner, update engine and pipeline serve both models. A [`Value`] carries its model. Parsers take the
+//! model of the database, and the filters, updates and pipelines that they return keep it.
 
 use serde::{Deserialize, Serialize};
 
+use super::value::Value;
 use crate::error::{Error, Result};
 
 /// The types, order and arithmetic of a database's values. It is fixed when the database is created.
@@ -22,38 +19,15 @@ pub enum ValueModel {
     Bson,
 }
 
-thread_local! {
-    static CURRENT: Cell<ValueModel> = const { Cell::new(ValueModel::Json) };
-}
-
-/// Restores the previous model when it is dropped. It is not `Send`, so a task cannot hold it across an await.
-#[must_use]
-pub struct ModelGuard {
-    previous: ValueModel,
-    _this_thread: PhantomData<*const ()>,
-}
-
-impl Drop for ModelGuard {
-    fn drop(&mut self) {
-        CURRENT.set(self.previous);
-    }
-}
-
 impl ValueModel {
-    /// The model that this thread has entered; `Json` outside any.
-    pub fn current() -> ValueModel {
-        CURRENT.get()
+    /// Interprets checked, compact JSON in this model.
+    pub fn value(self, bytes: &[u8]) -> Value<'_> {
+        Value::new(bytes, self)
     }
 
-    /// Enters the model until the guard is dropped.
-    pub fn enter(self) -> ModelGuard {
-        ModelGuard { previous: CURRENT.replace(self), _this_thread: PhantomData }
-    }
-
-    /// Runs `work` in this model.
-    pub fn scope<T>(self, work: impl FnOnce() -> T) -> T {
-        let _model = self.enter();
-        work()
+    /// Whether values have BSON's types.
+    pub fn is_bson(self) -> bool {
+        self == ValueModel::Bson
     }
 
     /// Whether this is the default model, which stored formats omit.
@@ -86,15 +60,10 @@ impl ValueModel {
     }
 }
 
-/// Whether this thread works on a `bson` database.
-pub(crate) fn is_bson() -> bool {
-    ValueModel::current() == ValueModel::Bson
-}
-
 /// The detail of an error in a `bson` database that names its cause, for protocols with finer error codes.
 pub const CAUSE: &str = "cause";
 
 /// Names the cause of an error in a `bson` database.
-pub(crate) fn caused_by(error: Error, cause: &str) -> Error {
-    if is_bson() { error.with(CAUSE, cause) } else { error }
+pub(crate) fn caused_by(error: Error, cause: &str, model: ValueModel) -> Error {
+    if model.is_bson() { error.with(CAUSE, cause) } else { error }
 }

@@ -7,7 +7,7 @@ use unicode_normalization::char::is_combining_mark;
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 
 use super::extended::{Typed, id};
-use super::model::is_bson;
+use super::model::ValueModel;
 use crate::error::{Error, Result};
 
 /// Characters in the longest name of a database, a collection or a node.
@@ -164,8 +164,8 @@ impl DocumentId {
     ///
     /// # Errors
     /// `bad_request`.
-    pub(crate) fn of_text(text: &str) -> Result<Self> {
-        if is_bson() { Self::of_value(&id::parse(text)?) } else { Self::parse(text) }
+    pub(crate) fn of_text(text: &str, model: ValueModel) -> Result<Self> {
+        if model.is_bson() { Self::of_value(&id::parse(text)?) } else { Self::parse(text) }
     }
 
     /// The id of a document in a `bson` database whose `_id` is this value.
@@ -188,8 +188,8 @@ impl DocumentId {
     ///
     /// # Errors
     /// None in practice.
-    pub(crate) fn generate() -> Result<Self> {
-        if is_bson() {
+    pub(crate) fn generate(model: ValueModel) -> Result<Self> {
+        if model.is_bson() {
             return Self::of_value(&Typed::ObjectId(id::new_object_id(crate::sys::clock::now_ms())).to_json());
         }
         Self::parse(&uuid::Uuid::now_v7().to_string())
@@ -204,7 +204,6 @@ impl DocumentId {
 /// A value for a message: quoted, and cut where it is long.
 pub fn shown(value: &str) -> String {
     const LONGEST: usize = 64;
-    let value = &*id::for_client(value, None);
     if value.len() <= LONGEST {
         return format!("{value:?}");
     }
@@ -213,6 +212,13 @@ pub fn shown(value: &str) -> String {
         end -= 1;
     }
     format!("{:?}…", &value[..end])
+}
+
+/// Like [`shown`], but shows the key of a document in a `bson` database as its `_id`.
+///
+/// The parsers that `apply` runs use it for names too, because their messages are stored and must not change.
+pub fn shown_in(value: &str, model: ValueModel) -> String {
+    shown(&id::for_client(value, None, model))
 }
 
 fn is_plain(name: &str) -> bool {

@@ -4,9 +4,10 @@ use dec::{Context, Decimal128};
 
 use super::decimal::{Decimal, Rounding};
 use super::extended::Typed;
-use super::model::is_bson;
+use super::model::ValueModel;
 use super::number::Number;
 use super::place::quoted;
+use super::value::Value;
 use crate::error::{Error, Result};
 
 /// A number. In a `bson` database a result has the wider type of its operands, or the next one if it overflows.
@@ -34,11 +35,11 @@ impl Numeric {
     ///
     /// # Errors
     /// `bad_request` if it is beyond the range or precision of the model.
-    pub fn of(json: &[u8]) -> Result<Numeric> {
-        if !is_bson() {
-            return Decimal::of(json).map(Numeric::Exact);
+    pub fn of(json: Value<'_>) -> Result<Numeric> {
+        if json.model().is_json() {
+            return Decimal::of(&json).map(Numeric::Exact);
         }
-        match Typed::parse(json) {
+        match Typed::parse(json.bytes()) {
             Some(Typed::Int(value)) => Ok(Numeric::Int(value)),
             Some(Typed::Long(value)) => Ok(Numeric::Long(value)),
             Some(Typed::Double(value)) => Ok(Numeric::Double(value)),
@@ -48,13 +49,18 @@ impl Numeric {
     }
 
     /// An integer that is an int64 in a `bson` database, however small it is.
-    pub fn long(value: i64) -> Numeric {
-        if is_bson() { Numeric::Long(value) } else { value.into() }
+    pub fn long(value: i64, model: ValueModel) -> Numeric {
+        if model.is_bson() { Numeric::Long(value) } else { Numeric::Exact(value.into()) }
+    }
+
+    /// An integer of the narrowest type that holds it.
+    pub fn of_i64(value: i64, model: ValueModel) -> Numeric {
+        if model.is_bson() { Numeric::integer(value.into(), true) } else { Numeric::Exact(value.into()) }
     }
 
     /// A float; `None` if the model cannot represent it.
-    pub fn of_f64(value: f64) -> Option<Numeric> {
-        if is_bson() { Some(Numeric::Double(value)) } else { Decimal::of_f64(value).map(Numeric::Exact) }
+    pub fn of_f64(value: f64, model: ValueModel) -> Option<Numeric> {
+        if model.is_bson() { Some(Numeric::Double(value)) } else { Decimal::of_f64(value).map(Numeric::Exact) }
     }
 
     /// A double as a decimal128, to 34 digits.
@@ -214,12 +220,6 @@ impl Numeric {
                 rounded.to_i64().map_or_else(|| Numeric::Double(rounded.to_f64()), as_integer)
             }
         }
-    }
-}
-
-impl From<i64> for Numeric {
-    fn from(value: i64) -> Self {
-        if is_bson() { Numeric::integer(value.into(), true) } else { Numeric::Exact(value.into()) }
     }
 }
 

@@ -6,40 +6,39 @@
 use std::borrow::Cow;
 
 use super::compose::ArrayWriter;
-use super::model::is_bson;
 use super::number::Number;
 use super::place::quoted;
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 
 /// The id that a number stands for, as a JSON string. Other values are unchanged.
-pub(crate) fn of(json: &[u8]) -> Cow<'_, [u8]> {
-    if value::kind(json) != Kind::Number || is_bson() {
-        return Cow::Borrowed(json);
+pub(crate) fn of(json: Value<'_>) -> Cow<'_, [u8]> {
+    if json.kind() != Kind::Number || json.model().is_bson() {
+        return Cow::Borrowed(json.bytes());
     }
-    Cow::Owned(match Number::of(json).to_i64() {
+    Cow::Owned(match Number::of(&json).to_i64() {
         Some(integer) => format!("\"{integer}\"").into_bytes(),
-        None => [b"\"".as_slice(), json, b"\""].concat(),
+        None => [b"\"".as_slice(), &json, b"\""].concat(),
     })
 }
 
 /// Applies [`of`] to a value, or to each element of an array.
-pub(crate) fn of_each(json: &[u8]) -> Cow<'_, [u8]> {
-    if value::kind(json) != Kind::Array {
+pub(crate) fn of_each(json: Value<'_>) -> Cow<'_, [u8]> {
+    if json.kind() != Kind::Array {
         return of(json);
     }
     let mut out = Vec::with_capacity(json.len());
     let mut array = ArrayWriter::new(&mut out);
-    value::elements(json).for_each(|element| array.push(&of(element)));
+    json.elements().for_each(|element| array.push(&of(element)));
     array.end();
     Cow::Owned(out)
 }
 
 /// The number that stands for this id (a JSON string), if there is one.
-pub(crate) fn number(id: &[u8]) -> Option<&[u8]> {
-    let digits = id.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
+pub(crate) fn number(id: Value<'_>) -> Option<Value<'_>> {
+    let digits = id.model().value(id.bytes().strip_prefix(b"\"")?.strip_suffix(b"\"")?);
     let is_number =
-        value::kind(digits) == Kind::Number && super::json::compact(digits).is_ok_and(|json| *json == *digits);
-    (is_number && !is_bson() && *of(digits) == *id).then_some(digits)
+        digits.kind() == Kind::Number && super::json::compact(&digits, id.model()).is_ok_and(|json| *json == *digits);
+    (is_number && id.model().is_json() && *of(digits) == *id).then_some(digits)
 }
 
 /// The error message for an ordering comparison of `_id` with a number.

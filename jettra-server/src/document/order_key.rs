@@ -22,9 +22,9 @@
 //! Numbers and strings continue as above; `push_wrapped` defines the other types.
 
 use super::extended::Typed;
-use super::model::is_bson;
+use super::model::ValueModel;
 use super::number::Number;
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 
 /// What is missing.
 pub(crate) const MISSING: u8 = 0x01;
@@ -39,8 +39,8 @@ const TRUE: u8 = 0x08;
 const END: u8 = 0x00;
 
 /// What the bytes of all values of a type start with.
-pub(crate) fn first_byte(kind: Kind) -> u8 {
-    if is_bson() {
+pub(crate) fn first_byte(kind: Kind, model: ValueModel) -> u8 {
+    if model.is_bson() {
         return kind as u8;
     }
     match kind {
@@ -55,22 +55,15 @@ pub(crate) fn first_byte(kind: Kind) -> u8 {
 }
 
 /// Appends the bytes of a value, or of what is missing.
-pub(crate) fn push(out: &mut Vec<u8>, value: Option<&[u8]>, is_descending: bool) {
+pub(crate) fn push(out: &mut Vec<u8>, value: Option<&[u8]>, is_descending: bool, model: ValueModel) {
     let start = out.len();
     match value {
-        None => out.push(if is_bson() { Kind::Null as u8 } else { MISSING }),
-        Some(value) => push_value(out, value),
+        None => out.push(if model.is_bson() { Kind::Null as u8 } else { MISSING }),
+        Some(value) => push_value(out, model.value(value)),
     }
     if is_descending {
         complement(&mut out[start..]);
     }
-}
-
-/// The bytes of a value.
-pub(crate) fn of(value: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(value.len() + 8);
-    push_value(&mut out, value);
-    out
 }
 
 /// Turns the order of bytes round.
@@ -80,16 +73,16 @@ pub(crate) fn complement(bytes: &mut [u8]) {
     }
 }
 
-fn push_value(out: &mut Vec<u8>, value: &[u8]) {
-    let kind = value::kind(value);
-    out.push(first_byte(kind));
+pub(super) fn push_value(out: &mut Vec<u8>, value: Value<'_>) {
+    let kind = value.kind();
+    out.push(first_byte(kind, value.model()));
     match kind {
-        Kind::Number => push_number(out, Number::of(value)),
-        Kind::String => push_text(out, &value::text(value)),
+        Kind::Number => push_number(out, Number::of(&value)),
+        Kind::String => push_text(out, &value.text()),
         Kind::Object => {
-            for (key, value) in value::members(value) {
-                out.push(match value::kind(value) {
-                    _ if !is_bson() => 1,
+            for (key, value) in value.members() {
+                out.push(match value.kind() {
+                    _ if value.model().is_json() => 1,
                     Kind::True => Kind::False as u8,
                     kind => kind as u8,
                 });
@@ -99,13 +92,13 @@ fn push_value(out: &mut Vec<u8>, value: &[u8]) {
             out.push(END);
         }
         Kind::Array => {
-            for element in value::elements(value) {
+            for element in value.elements() {
                 push_value(out, element);
             }
             out.push(END);
         }
         Kind::Null | Kind::False | Kind::True => {}
-        _ => Typed::parse(value).into_iter().for_each(|typed| push_wrapped(out, typed)),
+        _ => Typed::parse(value.bytes()).into_iter().for_each(|typed| push_wrapped(out, typed)),
     }
 }
 
@@ -130,7 +123,7 @@ fn push_wrapped(out: &mut Vec<u8>, value: Typed<'_>) {
         Typed::Code { code, scope } => {
             out.push(scope.is_some().into());
             push_text(out, &code);
-            scope.into_iter().for_each(|scope| push_value(out, &scope));
+            scope.into_iter().for_each(|scope| push_value(out, ValueModel::Bson.value(&scope)));
         }
         _ => {}
     }
@@ -194,7 +187,14 @@ mod tests {
 
     #[test]
     fn the_bytes_are_those_on_disk() {
-        let hex = |value: &str| of(value.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+        let hex = |value: &str| {
+            ValueModel::Json
+                .value(value.as_bytes())
+                .order_key()
+                .iter()
+                .map(|byte| format!("{byte:02x}"))
+                .collect::<String>()
+        };
         for (value, want) in [
             ("null", "02"),
             ("0", "0302"),
@@ -244,14 +244,14 @@ mod tests {
     proptest! {
         #[test]
         fn they_sort_as_the_values_do(a in json(), b in json(), c in json()) {
-            let (a, b, c) = (compact(a.as_bytes()).unwrap(), compact(b.as_bytes()).unwrap(), compact(c.as_bytes()).unwrap());
-            let order = value::compare(&a, &b);
-            prop_assert_eq!(of(&a).cmp(&of(&b)), order);
+            let (a, b, c) = (compact(a.as_bytes(), ValueModel::Json).unwrap(), compact(b.as_bytes(), ValueModel::Json).unwrap(), compact(c.as_bytes(), ValueModel::Json).unwrap());
+            let order = ValueModel::Json.value(&a).compare(ValueModel::Json.value(&b));
+            prop_assert_eq!(ValueModel::Json.value(&a).order_key().cmp(&ValueModel::Json.value(&b).order_key()), order);
             // What comes after does not matter, in either direction.
             let joined = |first: &[u8], is_descending| {
                 let mut out = Vec::new();
-                push(&mut out, Some(first), is_descending);
-                push(&mut out, Some(&c), false);
+                push(&mut out, Some(first), is_descending, ValueModel::Json);
+                push(&mut out, Some(&c), false, ValueModel::Json);
                 out
             };
             prop_assert_eq!(joined(&a, false).cmp(&joined(&b, false)), order);

@@ -7,8 +7,10 @@ use bytes::Bytes;
 
 use super::DocumentId;
 use super::body::checked_object;
-use super::json::{Fields, JsonError, is_object, unquote};
-use super::names::shown;
+use super::json::{Fields, JsonError, unquote};
+use super::model::ValueModel;
+use super::names::shown_in;
+use super::value::Value;
 use crate::error::{Error, Result};
 
 /// A checked merge patch: a JSON object.
@@ -17,19 +19,19 @@ pub struct MergePatch(Bytes);
 
 impl MergePatch {
     /// Checks a patch for the document `id`; `bad_request` where it is no JSON object or changes `_id`.
-    pub fn parse(body: &Bytes, id: &DocumentId) -> Result<MergePatch> {
-        let patch = checked_object(body, "the patch")?;
+    pub fn parse(body: &Bytes, id: &DocumentId, model: ValueModel) -> Result<MergePatch> {
+        let patch = checked_object(body, "the patch", model)?;
         let broken = |error: JsonError| Error::bad_request(format!("the patch is not JSON: {error}"));
         for field in Fields::of_object(&patch).map_err(broken)? {
             let field = field.map_err(broken)?;
-            let is_same_id = || match super::model::is_bson() {
-                true => is_kept(field.value) && super::extended::id::key(field.value) == id.as_str(),
+            let is_same_id = || match model.is_bson() {
+                true => is_kept(field.value, model) && super::extended::id::key(field.value) == id.as_str(),
                 false => unquote(field.value).as_deref() == Some(id.as_str()),
             };
             if field.key() == "_id" && !is_same_id() {
                 return Err(Error::bad_request(format!(
                     "the patch changes the _id of {}; save the document under the other id instead",
-                    shown(id.as_str())
+                    shown_in(id.as_str(), model)
                 )));
             }
         }
@@ -47,22 +49,22 @@ impl MergePatch {
     }
 
     /// `target` (a checked, compact object) with the patch merged into it.
-    pub fn merged_into(&self, target: &[u8]) -> Result<Vec<u8>, JsonError> {
+    pub fn merged_into(&self, target: Value<'_>) -> Result<Vec<u8>, JsonError> {
         let mut out = Vec::with_capacity(target.len() + self.0.len());
-        merge(Some(target), &self.0, &mut out)?;
+        merge(Some(&target), &self.0, &mut out, target.model())?;
         Ok(out)
     }
 }
 
 /// Whether a patch stores this value unchanged, which it does not if the value is null or has a field that is null.
-fn is_kept(value: &[u8]) -> bool {
+fn is_kept(value: &[u8], model: ValueModel) -> bool {
     let mut merged = Vec::new();
-    value != b"null" && merge(None, value, &mut merged).is_ok() && merged == value
+    value != b"null" && merge(None, value, &mut merged, model).is_ok() && merged == value
 }
 
 /// The `MergePatch` of RFC 7396, section 2. It recurses no deeper than the patch nests, which was checked.
-fn merge(target: Option<&[u8]>, patch: &[u8], out: &mut Vec<u8>) -> Result<(), JsonError> {
-    if !is_object(patch) {
+fn merge(target: Option<&[u8]>, patch: &[u8], out: &mut Vec<u8>, model: ValueModel) -> Result<(), JsonError> {
+    if !model.value(patch).is_object() {
         out.extend_from_slice(patch);
         return Ok(());
     }
@@ -71,7 +73,7 @@ fn merge(target: Option<&[u8]>, patch: &[u8], out: &mut Vec<u8>) -> Result<(), J
     let mut used = vec![false; changes.len()];
     out.push(b'{');
     let empty = out.len();
-    if let Some(target) = target.filter(|target| is_object(target)) {
+    if let Some(target) = target.filter(|target| model.value(target).is_object()) {
         for field in Fields::of_object(target)? {
             let field = field?;
             match by_key.get(&field.key()) {
@@ -83,7 +85,7 @@ fn merge(target: Option<&[u8]>, patch: &[u8], out: &mut Vec<u8>) -> Result<(), J
                     used[*n] = true;
                     if changes[*n].value != b"null" {
                         push_key(out, empty, field.raw_key());
-                        merge(Some(field.value), changes[*n].value, out)?;
+                        merge(Some(field.value), changes[*n].value, out, model)?;
                     }
                 }
             }
@@ -92,7 +94,7 @@ fn merge(target: Option<&[u8]>, patch: &[u8], out: &mut Vec<u8>) -> Result<(), J
     for (change, used) in changes.iter().zip(used) {
         if !used && change.value != b"null" {
             push_key(out, empty, change.raw_key());
-            merge(None, change.value, out)?;
+            merge(None, change.value, out, model)?;
         }
     }
     out.push(b'}');
@@ -118,7 +120,7 @@ mod tests {
 
     fn merged(target: &str, patch: &str) -> String {
         let patch = MergePatch::trusted(Bytes::copy_from_slice(patch.as_bytes()));
-        String::from_utf8(patch.merged_into(target.as_bytes()).unwrap()).unwrap()
+        String::from_utf8(patch.merged_into(ValueModel::Json.value(target.as_bytes())).unwrap()).unwrap()
     }
 
     /// The cases of RFC 7396, appendix A, whose patch is an object.
@@ -156,7 +158,11 @@ mod tests {
         for (patch, fine) in
             [(r#"{"_id":"x"}"#, true), (r#"{"_id":"y"}"#, false), (r#"{"_id":null}"#, false), ("[]", false)]
         {
-            assert_eq!(MergePatch::parse(&Bytes::from_static(patch.as_bytes()), &id).is_ok(), fine, "{patch}");
+            assert_eq!(
+                MergePatch::parse(&Bytes::from_static(patch.as_bytes()), &id, ValueModel::Json).is_ok(),
+                fine,
+                "{patch}"
+            );
         }
     }
 

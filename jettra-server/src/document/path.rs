@@ -3,10 +3,9 @@
 use std::collections::HashSet;
 
 use super::extended::UNDEFINED;
-use super::json::is_object;
-use super::model::is_bson;
-use super::names::shown;
-use super::value::{self, Kind};
+use super::model::ValueModel;
+use super::names::shown_in;
+use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Bytes in the longest path.
@@ -34,8 +33,8 @@ impl Path {
     ///
     /// # Errors
     /// `bad_request` where it is empty, has an empty name or one that starts with `$`, or is too long.
-    pub fn parse(text: &str) -> Result<Path> {
-        let wrong = |what: &str| Err(Error::bad_request(format!("{} is no path: {what}", shown(text))));
+    pub fn parse(text: &str, model: ValueModel) -> Result<Path> {
+        let wrong = |what: &str| Err(Error::bad_request(format!("{} is no path: {what}", shown_in(text, model))));
         if text.is_empty() {
             return wrong("it is empty");
         }
@@ -46,7 +45,7 @@ impl Path {
             return wrong("there is no name between two dots, or at an end");
         }
         // These are the fields of a DBRef.
-        let is_reference = |name: &str| is_bson() && matches!(name, "$ref" | "$id" | "$db");
+        let is_reference = |name: &str| model.is_bson() && matches!(name, "$ref" | "$id" | "$db");
         if text.split('.').any(|name| name.starts_with('$') && !is_reference(name)) {
             return wrong("a name in it starts with $");
         }
@@ -75,14 +74,14 @@ impl Path {
     }
 
     /// Shows `visit` each value that it yields in `document`, until that returns true; returns whether it did.
-    pub(crate) fn any<'a>(&self, document: &'a [u8], visit: &mut dyn FnMut(&'a [u8]) -> bool) -> bool {
+    pub(crate) fn any<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>) -> bool) -> bool {
         // Each such name may go two ways in an array, which meet again.
         let places = self.names.iter().filter(|name| name.place.is_some()).count();
         walk(&self.names, document, &mut (places > 1).then(HashSet::new), visit)
     }
 
     /// The values that it yields in `document`; none where it is missing.
-    pub(crate) fn values<'a>(&self, document: &'a [u8]) -> Vec<&'a [u8]> {
+    pub(crate) fn values<'a>(&self, document: Value<'a>) -> Vec<Value<'a>> {
         let mut values = Vec::new();
         self.any(document, &mut |value| {
             values.push(value);
@@ -92,13 +91,13 @@ impl Path {
     }
 
     /// Whether an object on its way, of an array each, has nothing there.
-    pub(crate) fn is_missing_somewhere(&self, document: &[u8]) -> bool {
-        fn lacks(names: &[Name], value: &[u8]) -> bool {
+    pub(crate) fn is_missing_somewhere(&self, document: Value<'_>) -> bool {
+        fn lacks(names: &[Name], value: Value<'_>) -> bool {
             let Some((name, rest)) = names.split_first() else { return false };
-            match (value::kind(value), name.place) {
-                (Kind::Object, _) => value::member(value, &name.text).is_none_or(|member| lacks(rest, member)),
-                (Kind::Array, Some(place)) => value::elements(value).nth(place).is_none_or(|one| lacks(rest, one)),
-                (Kind::Array, None) => value::elements(value).any(|element| lacks(names, element)),
+            match (value.kind(), name.place) {
+                (Kind::Object, _) => value.member(&name.text).is_none_or(|member| lacks(rest, member)),
+                (Kind::Array, Some(place)) => value.elements().nth(place).is_none_or(|one| lacks(rest, one)),
+                (Kind::Array, None) => value.elements().any(|element| lacks(names, element)),
                 _ => true,
             }
         }
@@ -106,15 +105,15 @@ impl Path {
     }
 
     /// Whether MongoDB's `{path: null}` matches because a field is missing. Only objects count among the elements of an array.
-    pub(crate) fn has_gap(&self, document: &[u8]) -> bool {
-        fn lacks(names: &[Name], value: &[u8], seen: &mut HashSet<(*const u8, usize)>) -> bool {
+    pub(crate) fn has_gap(&self, document: Value<'_>) -> bool {
+        fn lacks(names: &[Name], value: Value<'_>, seen: &mut HashSet<(*const u8, usize)>) -> bool {
             let Some((name, rest)) = names.split_first() else { return false };
-            match value::kind(value) {
-                Kind::Object => value::member(value, &name.text).is_none_or(|member| lacks(rest, member, seen)),
+            match value.kind() {
+                Kind::Object => value.member(&name.text).is_none_or(|member| lacks(rest, member, seen)),
                 Kind::Array if name.place.is_some() && !seen.insert((value.as_ptr(), names.len())) => false,
-                Kind::Array => value::elements(value).enumerate().any(|(place, element)| {
-                    let is_container = matches!(value::kind(element), Kind::Object | Kind::Array);
-                    (is_object(element) && lacks(names, element, seen))
+                Kind::Array => value.elements().enumerate().any(|(place, element)| {
+                    let is_container = matches!(element.kind(), Kind::Object | Kind::Array);
+                    (element.is_object() && lacks(names, element, seen))
                         || (name.place == Some(place) && is_container && lacks(rest, element, seen))
                 }),
                 _ => true,
@@ -124,26 +123,26 @@ impl Path {
     }
 
     /// Visits the values by which a document is sorted and indexed: those at the path, with arrays element by element.
-    pub(crate) fn sort_values<'a>(&self, document: &'a [u8], visit: &mut dyn FnMut(&'a [u8])) {
-        let is_bson = is_bson();
+    pub(crate) fn sort_values<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>)) {
+        let is_bson = document.model().is_bson();
         self.any(document, &mut |value| {
-            let mut elements = value::elements(value).peekable();
+            let mut elements = value.elements().peekable();
             if elements.peek().is_none() {
-                visit(if is_bson && value == b"[]" { UNDEFINED } else { value });
+                visit(if is_bson && value == b"[]" { document.model().value(UNDEFINED) } else { value });
             }
             elements.for_each(&mut *visit);
             false
         });
         if is_bson && self.names.len() > 1 && (self.has_gap(document) || self.is_missing_somewhere(document)) {
-            visit(b"null");
+            visit(document.model().value(b"null"));
         }
     }
 
     /// The one value that it yields without a look into arrays, but for places that it names.
-    pub(crate) fn value<'a>(&self, document: &'a [u8]) -> Option<&'a [u8]> {
-        self.names.iter().try_fold(document, |value, name| match value::kind(value) {
-            Kind::Object => value::member(value, &name.text),
-            Kind::Array => value::elements(value).nth(name.place?),
+    pub(crate) fn value<'a>(&self, document: Value<'a>) -> Option<Value<'a>> {
+        self.names.iter().try_fold(document, |value, name| match value.kind() {
+            Kind::Object => value.member(&name.text),
+            Kind::Array => value.elements().nth(name.place?),
             _ => None,
         })
     }
@@ -163,9 +162,9 @@ impl std::fmt::Display for Path {
 /// `seen`: where it has been, with how many names left, if it has to know.
 fn walk<'a>(
     names: &[Name],
-    value: &'a [u8],
+    value: Value<'a>,
     seen: &mut Option<HashSet<(*const u8, usize)>>,
-    visit: &mut dyn FnMut(&'a [u8]) -> bool,
+    visit: &mut dyn FnMut(Value<'a>) -> bool,
 ) -> bool {
     if let Some(seen) = seen
         && !seen.insert((value.as_ptr(), names.len()))
@@ -173,12 +172,12 @@ fn walk<'a>(
         return false;
     }
     let Some((name, rest)) = names.split_first() else { return visit(value) };
-    match value::kind(value) {
-        Kind::Object => value::member(value, &name.text).is_some_and(|member| walk(rest, member, seen, visit)),
-        Kind::Array => value::elements(value).enumerate().any(|(place, element)| {
+    match value.kind() {
+        Kind::Object => value.member(&name.text).is_some_and(|member| walk(rest, member, seen, visit)),
+        Kind::Array => value.elements().enumerate().any(|(place, element)| {
             (name.place == Some(place) && walk(rest, element, seen, visit))
-                || (is_object(element)
-                    && value::member(element, &name.text).is_some_and(|member| walk(rest, member, seen, visit)))
+                || (element.is_object()
+                    && element.member(&name.text).is_some_and(|member| walk(rest, member, seen, visit)))
         }),
         _ => false,
     }
@@ -190,8 +189,11 @@ mod tests {
     use super::*;
 
     fn yields(path: &str, document: &str) -> Vec<String> {
-        let path = Path::parse(path).unwrap();
-        path.values(document.as_bytes()).into_iter().map(|value| String::from_utf8_lossy(value).into_owned()).collect()
+        let path = Path::parse(path, ValueModel::Json).unwrap();
+        path.values(ValueModel::Json.value(document.as_bytes()))
+            .into_iter()
+            .map(|value| String::from_utf8_lossy(value.bytes()).into_owned())
+            .collect()
     }
 
     #[test]
@@ -205,7 +207,12 @@ mod tests {
         assert_eq!(yields("0", document), [r#""zero""#]);
         assert_eq!(yields("é", document), ["5"]);
         assert!(yields("a.b.c", document).is_empty() && yields("l.7", document).is_empty());
-        let one = |path: &str| Path::parse(path).unwrap().value(document.as_bytes()).map(<[u8]>::to_vec);
+        let one = |path: &str| {
+            Path::parse(path, ValueModel::Json)
+                .unwrap()
+                .value(ValueModel::Json.value(document.as_bytes()))
+                .map(|value| value.to_vec())
+        };
         assert_eq!((one("l.s"), one("l.1.s")), (None, Some(br#""y""#.to_vec())));
     }
 
@@ -221,7 +228,7 @@ mod tests {
     #[test]
     fn what_is_no_path_is_refused() {
         for text in ["", ".", "a.", ".a", "a..b", "$a", "a.$b", &"a.".repeat(40), &"a".repeat(2_000)] {
-            assert!(Path::parse(text).is_err(), "{text}");
+            assert!(Path::parse(text, ValueModel::Json).is_err(), "{text}");
         }
     }
 }

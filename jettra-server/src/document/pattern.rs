@@ -6,10 +6,9 @@ use std::sync::atomic::Ordering;
 
 use regex::{Regex, RegexBuilder};
 
-use super::model::is_bson;
-use super::names::shown;
+use super::names::{shown, shown_in};
 use super::place::Place;
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Bytes in the longest regular expression.
@@ -50,14 +49,14 @@ impl Pattern {
     }
 
     /// Whether a value is a text in which it finds something, or, where `elements` count, has such an element.
-    pub fn holds(&self, value: &[u8], elements: bool) -> Result<bool> {
-        match value::kind(value) {
-            Kind::String => self.finds(&value::text(value)),
+    pub fn holds(&self, value: Value<'_>, elements: bool) -> Result<bool> {
+        match value.kind() {
+            Kind::String => self.finds(&value.text()),
             Kind::Regex => Ok(literal_parts(value).is_some_and(|(text, options)| {
-                value::text(text) == *self.text && options.map(value::text).unwrap_or_default() == *self.options
+                text.text() == *self.text && options.map(Value::text).unwrap_or_default() == *self.options
             })),
             Kind::Array if elements => {
-                for element in value::elements(value).filter(|element| value::kind(element) != Kind::Array) {
+                for element in value.elements().filter(|element| element.kind() != Kind::Array) {
                     if self.holds(element, false)? {
                         return Ok(true);
                     }
@@ -90,7 +89,9 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
         let message = format!("the regular expression has {} bytes and {LONGEST_REGEX} are the most", text.len());
         return Err(at.error(message));
     }
-    if let Some(other) = options.chars().find(|option| !(if is_bson() { "imsxu" } else { "imsx" }).contains(*option)) {
+    if let Some(other) =
+        options.chars().find(|option| !(if at.model.is_bson() { "imsxu" } else { "imsx" }).contains(*option))
+    {
         return Err(at.error(format!("the option {other:?} is none of i, m, s, x")));
     }
     let has = |option| options.contains(option);
@@ -110,7 +111,7 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
     let Some((regex, bytes)) = built else {
         let reason = failed.map(|error| error.to_string()).unwrap_or_default();
         let reason = reason.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned();
-        return Err(at.error(format!("{} is no regular expression that is taken: {reason}", shown(text))));
+        return Err(at.error(format!("{} is no regular expression that is taken: {reason}", shown_in(text, at.model))));
     };
     if at.together.regexes.fetch_add(bytes, Ordering::Relaxed) + bytes > ALL_REGEXES {
         let message = format!("the regular expressions take more than {} MiB together", ALL_REGEXES >> 20);
@@ -120,17 +121,14 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
 }
 
 /// The text and options of `{"$regex":"…","$options":"…"}`, which is how mongosh's `/text/options` arrives.
-pub(crate) fn literal_parts(json: &[u8]) -> Option<(&[u8], Option<&[u8]>)> {
-    if value::kind(json) == Kind::Regex {
-        let parts = super::json::Fields::of_object(json).ok()?.find("$regularExpression")?;
-        return Some((
-            value::member(parts, "pattern")?,
-            value::member(parts, "options").filter(|options| *options != b"\"\""),
-        ));
+pub(crate) fn literal_parts(json: Value<'_>) -> Option<(Value<'_>, Option<Value<'_>>)> {
+    if json.kind() == Kind::Regex {
+        let parts = json.model().value(super::json::Fields::of_object(json.bytes()).ok()?.find("$regularExpression")?);
+        return Some((parts.member("pattern")?, parts.member("options").filter(|options| *options != b"\"\"")));
     }
-    let is_part = |(name, part): (std::borrow::Cow<'_, str>, &[u8])| {
-        matches!(&*name, "$regex" | "$options") && value::kind(part) == Kind::String
+    let is_part = |(name, part): (std::borrow::Cow<'_, str>, Value<'_>)| {
+        matches!(&*name, "$regex" | "$options") && part.kind() == Kind::String
     };
-    let text = value::member(json, "$regex").filter(|_| value::members(json).all(is_part))?;
-    Some((text, value::member(json, "$options")))
+    let text = json.member("$regex").filter(|_| json.members().all(is_part))?;
+    Some((text, json.member("$options")))
 }

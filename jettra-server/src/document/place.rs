@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use jettra_client::nearest;
 
+use super::model::ValueModel;
 use crate::error::Error;
 
 /// What is counted over all that is parsed together.
@@ -19,7 +20,7 @@ pub(crate) struct Together {
 }
 
 /// Where in a filter something stands: `$or.1.age`.
-#[derive(Debug, Default, Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct Place {
     pub text: String,
     pub depth: usize,
@@ -33,11 +34,27 @@ pub(crate) struct Place {
     pub is_legacy: bool,
     /// Whether `apply` evaluates the result. Expressions are then rejected: they may read the clock or time zone data.
     pub is_replicated: bool,
+    /// The value model of the database.
+    pub model: ValueModel,
 }
 
 impl Place {
-    pub fn of(text: &str) -> Place {
-        Place { text: text.to_owned(), ..Place::default() }
+    /// The top level of a filter, update or pipeline.
+    pub fn root(model: ValueModel) -> Place {
+        Place::of("", model)
+    }
+
+    pub fn of(text: &str, model: ValueModel) -> Place {
+        Place {
+            text: text.to_owned(),
+            depth: 0,
+            together: Arc::default(),
+            is_bound: false,
+            has_text_ids: false,
+            is_legacy: false,
+            is_replicated: false,
+            model,
+        }
     }
 
     pub fn below(&self, name: &str) -> Place {
@@ -71,8 +88,8 @@ pub(crate) fn unknown(name: &str, at: &Place, here: &Place, known: &[&'static st
 }
 
 /// A value for a message.
-pub(crate) fn quoted(json: &[u8]) -> String {
-    cut(&String::from_utf8_lossy(json))
+pub(crate) fn quoted(json: impl AsRef<[u8]>) -> String {
+    cut(&String::from_utf8_lossy(json.as_ref()))
 }
 
 /// A text for a message, short enough.

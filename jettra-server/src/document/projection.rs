@@ -7,20 +7,22 @@ use bytes::{BufMut, Bytes, BytesMut};
 use super::array_projection::ArrayProjection;
 use super::filter::Filter;
 use super::json::{self, Fields};
+use super::model::ValueModel;
 use super::names::shown;
 use super::path::Path;
 use super::place::Place;
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 use crate::limits;
 
 /// What is shown of a document. The order of its fields stays as it is.
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Projection {
     /// None: everything.
     fields: Option<Choice>,
     /// Whether `_id` is left out.
     without_id: bool,
+    model: ValueModel,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,49 +37,54 @@ struct Choice {
 struct Tree(BTreeMap<String, Option<Tree>>);
 
 impl Projection {
+    /// The projection that shows every field.
+    pub fn whole(model: ValueModel) -> Self {
+        Projection { fields: None, without_id: false, model }
+    }
+
     /// Parses a list of paths or an object; absent or empty means whole documents.
     ///
     /// # Errors
     /// `bad_request` for what is no path, for a mixture of both ways, and for too many fields.
-    pub fn parse(text: Option<&str>) -> Result<Self> {
+    pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
         let text = text.map(str::trim).unwrap_or_default();
         if text.starts_with('{') {
-            let json = json::compact(text.as_bytes())
+            let json = json::compact(text.as_bytes(), model)
                 .map_err(|error| Error::bad_request(format!("fields is not JSON: {error}")))?;
-            return Self::of_json(&json);
+            return Self::of_json(model.value(&json));
         }
         if text.starts_with('[') {
             return Err(Error::bad_request("fields: write a,b.c or {\"a\":1,\"b.c\":1}"));
         }
-        Self::of_list(text)
+        Self::of_list(text, model)
     }
 
     /// Parses `a,b.c`. Each name selects the path that it spells, and also the top-level key of exactly that name,
     /// which may contain a dot or start with `$`. Names may repeat and overlap.
-    fn of_list(text: &str) -> Result<Self> {
+    fn of_list(text: &str, model: ValueModel) -> Result<Self> {
         let names: Vec<&str> = text.split(',').filter(|name| !name.trim().is_empty()).collect();
         check_count(names.len())?;
         let mut fields = Tree::default();
         for name in &names {
-            if let Ok(path) = Path::parse(name.trim()) {
+            if let Ok(path) = Path::parse(name.trim(), model) {
                 fields.include(&mut path.names());
             }
             fields.0.extend([*name, name.trim()].map(|key| (key.to_owned(), None)));
         }
         let fields = (!names.is_empty()).then_some(Choice { are_shown: true, fields });
-        Ok(Projection { fields, without_id: false })
+        Ok(Projection { fields, without_id: false, model })
     }
 
     /// Reads a checked JSON object such as `{"a":1,"b.c":1}`.
     ///
     /// # Errors
     /// As [`Projection::parse`].
-    pub fn of_json(json: &[u8]) -> Result<Self> {
-        let paths = value::members(json).map(|(path, choice)| Ok((path.to_string(), is_included(&path, choice)?)));
-        Self::of_paths(paths.collect::<Result<_>>()?)
+    pub fn of_json(json: Value<'_>) -> Result<Self> {
+        let paths = json.members().map(|(path, choice)| Ok((path.to_string(), is_included(&path, choice)?)));
+        Self::of_paths(paths.collect::<Result<_>>()?, json.model())
     }
 
-    fn of_paths(paths: Vec<(String, bool)>) -> Result<Self> {
+    fn of_paths(paths: Vec<(String, bool)>, model: ValueModel) -> Result<Self> {
         check_count(paths.len())?;
         let without_id = paths.iter().any(|(path, is_shown)| path == "_id" && !is_shown);
         let mut others = paths.iter().filter(|(path, _)| path != "_id").peekable();
@@ -85,16 +92,16 @@ impl Projection {
             // `_id` alone, or all but `_id`, or nothing is said.
             let only_id = paths.iter().any(|(path, is_shown)| path == "_id" && *is_shown);
             let fields = only_id.then(|| Choice { are_shown: true, fields: Tree::default() });
-            return Ok(Projection { fields, without_id });
+            return Ok(Projection { fields, without_id, model });
         };
         let mut fields = Tree::default();
         for (path, is_shown) in others {
             if is_shown != are_shown {
                 return Err(Error::bad_request("fields: cannot mix included and excluded fields; only _id may differ"));
             }
-            fields.insert(&Path::parse(path)?)?;
+            fields.insert(&Path::parse(path, model)?)?;
         }
-        Ok(Projection { fields: Some(Choice { are_shown: *are_shown, fields }), without_id })
+        Ok(Projection { fields: Some(Choice { are_shown: *are_shown, fields }), without_id, model })
     }
 
     /// Whether whole documents are shown.
@@ -111,12 +118,12 @@ impl Projection {
         let (are_shown, fields) =
             self.fields.as_ref().map_or((false, &everything), |choice| (choice.are_shown, &choice.fields));
         let id = |name: &str| (name == "_id").then_some(!self.without_id);
-        fields.write_object(are_shown, document, out, &id);
+        fields.write_object(are_shown, self.model.value(document), out, &id);
     }
 }
 
 /// The projection of a query, which may also return parts of arrays.
-#[derive(Debug, Default, Clone)]
+#[derive(Debug, Clone)]
 pub struct QueryProjection {
     /// Applied first.
     pub arrays: ArrayProjections,
@@ -128,14 +135,19 @@ pub struct QueryProjection {
 pub struct ArrayProjections(Vec<ArrayProjection>);
 
 impl QueryProjection {
+    /// The projection that shows every field and element.
+    pub fn whole(model: ValueModel) -> Self {
+        QueryProjection { arrays: ArrayProjections::default(), fields: Projection::whole(model) }
+    }
+
     /// Parses what [`Projection::parse`] does, and the operators of [`QueryProjection::of_json`].
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn parse(text: Option<&str>) -> Result<Self> {
-        match text.map(|text| json::compact(text.as_bytes())) {
-            Some(Ok(json)) if value::kind(&json) == Kind::Object => Self::of_json(&json),
-            _ => Ok(QueryProjection { fields: Projection::parse(text)?, arrays: ArrayProjections::default() }),
+    pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
+        match text.map(|text| json::compact(text.as_bytes(), model)) {
+            Some(Ok(json)) if model.value(&json).kind() == Kind::Object => Self::of_json(model.value(&json)),
+            _ => Ok(QueryProjection { fields: Projection::parse(text, model)?, arrays: ArrayProjections::default() }),
         }
     }
 
@@ -143,10 +155,11 @@ impl QueryProjection {
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn of_json(json: &[u8]) -> Result<Self> {
-        check_count(value::members(json).count())?;
-        let (mut paths, mut arrays, mut named, top) = (Vec::new(), Vec::new(), Tree::default(), Place::default());
-        for (name, choice) in value::members(json) {
+    pub fn of_json(json: Value<'_>) -> Result<Self> {
+        check_count(json.members().count())?;
+        let (mut paths, mut arrays, mut named, top) =
+            (Vec::new(), Vec::new(), Tree::default(), Place::root(json.model()));
+        for (name, choice) in json.members() {
             match ArrayProjection::parse(&name, choice, &top)? {
                 Some(array) => {
                     named.insert(&array.path)?;
@@ -154,7 +167,7 @@ impl QueryProjection {
                 }
                 None => {
                     paths.push((name.to_string(), is_included(&name, choice)?));
-                    named.insert(&Path::parse(&name)?)?;
+                    named.insert(&Path::parse(&name, json.model())?)?;
                 }
             }
         }
@@ -167,7 +180,7 @@ impl QueryProjection {
         if has_positional || (includes && !excludes) {
             paths.extend(arrays.iter().map(|array| (array.path.text().to_owned(), true)));
         }
-        Ok(QueryProjection { fields: Projection::of_paths(paths)?, arrays: ArrayProjections(arrays) })
+        Ok(QueryProjection { fields: Projection::of_paths(paths, json.model())?, arrays: ArrayProjections(arrays) })
     }
 }
 
@@ -186,9 +199,9 @@ impl ArrayProjections {
     }
 }
 
-fn is_included(path: &str, choice: &[u8]) -> Result<bool> {
-    match value::kind(choice) {
-        Kind::Number => Ok(!super::number::Number::of(choice).is_zero()),
+fn is_included(path: &str, choice: Value<'_>) -> Result<bool> {
+    match choice.kind() {
+        Kind::Number => Ok(!super::number::Number::of(&choice).is_zero()),
         Kind::True | Kind::False => Ok(choice == b"true"),
         _ => Err(Error::bad_request(format!("fields: {} takes 1 (include) or 0 (exclude)", shown(path)))),
     }
@@ -226,7 +239,13 @@ impl Tree {
     }
 
     /// `decided` says of members whether they are shown, whatever the tree says.
-    fn write_object(&self, are_shown: bool, object: &[u8], out: &mut BytesMut, decided: &dyn Fn(&str) -> Option<bool>) {
+    fn write_object(
+        &self,
+        are_shown: bool,
+        object: Value<'_>,
+        out: &mut BytesMut,
+        decided: &dyn Fn(&str) -> Option<bool>,
+    ) {
         out.put_u8(b'{');
         let mut comma = false;
         let mut begin = |out: &mut BytesMut, raw_key: &str| {
@@ -238,14 +257,14 @@ impl Tree {
             out.put_slice(b"\":");
         };
         // A stored document was checked before: a field that cannot be read does not exist.
-        for field in Fields::of_object(object).into_iter().flatten().map_while(Result::ok) {
+        for field in Fields::of_object(object.bytes()).into_iter().flatten().map_while(Result::ok) {
             let key = field.key();
             match (decided(&key), self.0.get(&*key)) {
                 (Some(false), _) => {}
-                (None, Some(Some(part))) => match value::kind(field.value) {
+                (None, Some(Some(part))) => match object.model().value(field.value).kind() {
                     Kind::Object | Kind::Array => {
                         begin(out, field.raw_key());
-                        part.write(are_shown, field.value, out);
+                        part.write(are_shown, object.model().value(field.value), out);
                     }
                     _ if are_shown => {}
                     _ => {
@@ -263,21 +282,21 @@ impl Tree {
         out.put_u8(b'}');
     }
 
-    fn write(&self, are_shown: bool, value: &[u8], out: &mut BytesMut) {
-        if value::kind(value) != Kind::Array {
+    fn write(&self, are_shown: bool, value: Value<'_>, out: &mut BytesMut) {
+        if value.kind() != Kind::Array {
             return self.write_object(are_shown, value, out, &|_| None);
         }
         out.put_u8(b'[');
         let mut comma = false;
-        for element in value::elements(value) {
-            let has_members = matches!(value::kind(element), Kind::Object | Kind::Array);
+        for element in value.elements() {
+            let has_members = matches!(element.kind(), Kind::Object | Kind::Array);
             if !has_members && are_shown {
                 continue;
             }
             if std::mem::replace(&mut comma, true) {
                 out.put_u8(b',');
             }
-            if has_members { self.write(are_shown, element, out) } else { out.put_slice(element) }
+            if has_members { self.write(are_shown, element, out) } else { out.put_slice(&element) }
         }
         out.put_u8(b']');
     }
@@ -290,7 +309,7 @@ mod tests {
 
     fn projected(fields: Option<&str>, document: &str) -> String {
         let mut out = BytesMut::new();
-        Projection::parse(fields).unwrap().write(document.as_bytes(), &mut out);
+        Projection::parse(fields, ValueModel::Json).unwrap().write(document.as_bytes(), &mut out);
         String::from_utf8(out.to_vec()).unwrap()
     }
 
@@ -316,7 +335,7 @@ mod tests {
     #[test]
     fn what_is_no_projection_is_refused() {
         for text in [r#"{"a":1,"b":0}"#, r#"{"a":"x"}"#, r#"{"a":1,"a.b":1}"#, r#"{"a..b":1}"#, "{"] {
-            assert!(Projection::parse(Some(text)).is_err(), "{text}");
+            assert!(Projection::parse(Some(text), ValueModel::Json).is_err(), "{text}");
         }
     }
 }

@@ -3,18 +3,22 @@
 use std::cmp::Ordering;
 
 use super::json::{self, push_string};
-use super::names::shown;
+use super::model::ValueModel;
+use super::names::{shown, shown_in};
 use super::order_key;
 use super::path::Path;
-use super::value::{self, Kind};
+use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Paths in the longest order.
 pub(crate) const MOST: usize = 16;
 
 /// By which paths documents are put in order; what is equal by all of them goes by `_id`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Sort(pub(crate) Vec<SortPart>);
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sort {
+    pub(crate) parts: Vec<SortPart>,
+    model: ValueModel,
+}
 
 /// One of the paths.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,15 +30,30 @@ pub struct SortPart {
 }
 
 impl Sort {
+    /// The order by `parts`, and then by `_id`.
+    pub fn new(parts: Vec<SortPart>, model: ValueModel) -> Sort {
+        Sort { parts, model }
+    }
+
+    /// The order of a query that specifies none.
+    pub fn by_id(model: ValueModel) -> Sort {
+        Sort::new(Vec::new(), model)
+    }
+
+    /// The value model of the documents that it applies to.
+    pub fn model(&self) -> ValueModel {
+        self.model
+    }
+
     /// Parses an order; an empty text is none.
     ///
     /// # Errors
     /// `bad_request`, with what is wrong.
-    pub fn parse(text: &str) -> Result<Sort> {
+    pub fn parse(text: &str, model: ValueModel) -> Result<Sort> {
         if text.trim_start().starts_with('{') {
-            let json = json::compact(text.as_bytes())
+            let json = json::compact(text.as_bytes(), model)
                 .map_err(|error| Error::bad_request(format!("sort is not JSON: {error}")))?;
-            return Sort::of_json(&json);
+            return Sort::of_json(model.value(&json));
         }
         let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(|part| {
             // So it is written elsewhere; a field of such a name is named in an object.
@@ -56,27 +75,30 @@ impl Sort {
                 "desc" | "-1" => true,
                 other => return Err(Error::bad_request(format!("sort: {} is neither asc nor desc", shown(other)))),
             };
-            Ok((Path::parse(path)?, is_descending))
+            Ok((Path::parse(path, model)?, is_descending))
         });
-        Sort::of_parts(parts.collect::<Result<_>>()?)
+        Sort::of_parts(parts.collect::<Result<_>>()?, model)
     }
 
     /// Reads a checked JSON object such as `{"age":-1,"name":1}`.
     ///
     /// # Errors
     /// As [`Sort::parse`].
-    pub fn of_json(json: &[u8]) -> Result<Sort> {
-        if value::kind(json) != Kind::Object {
+    pub fn of_json(json: Value<'_>) -> Result<Sort> {
+        if json.kind() != Kind::Object {
             return Err(Error::bad_request("sort is an object such as {\"age\":-1,\"name\":1}"));
         }
-        let parts = value::members(json).map(|(path, direction)| match value::integer(direction) {
-            Some(direction @ (1 | -1)) => Ok((Path::parse(&path)?, direction < 0)),
-            _ => Err(Error::bad_request(format!("sort: {} takes 1 (ascending) or -1 (descending)", shown(&path)))),
+        let parts = json.members().map(|(path, direction)| match direction.integer() {
+            Some(direction @ (1 | -1)) => Ok((Path::parse(&path, json.model())?, direction < 0)),
+            _ => Err(Error::bad_request(format!(
+                "sort: {} takes 1 (ascending) or -1 (descending)",
+                shown_in(&path, json.model())
+            ))),
         });
-        Sort::of_parts(parts.collect::<Result<_>>()?)
+        Sort::of_parts(parts.collect::<Result<_>>()?, json.model())
     }
 
-    fn of_parts(parts: Vec<(Path, bool)>) -> Result<Sort> {
+    fn of_parts(parts: Vec<(Path, bool)>, model: ValueModel) -> Result<Sort> {
         if parts.len() > MOST {
             return Err(Error::bad_request(format!("sort: {} paths; the limit is {MOST}", parts.len())));
         }
@@ -85,12 +107,12 @@ impl Sort {
         {
             return Err(Error::bad_request(format!("sort: {path} is listed twice")));
         }
-        Ok(Sort(parts.into_iter().map(|(path, is_descending)| SortPart { path, is_descending }).collect()))
+        Ok(Sort::new(parts.into_iter().map(|(path, is_descending)| SortPart { path, is_descending }).collect(), model))
     }
 
     /// Whether it says nothing, or what is so anyway: by `_id`, ascending.
     pub fn is_by_id(&self) -> bool {
-        self.0.first().is_none_or(|part| part.path.is_id() && !part.is_descending)
+        self.parts.first().is_none_or(|part| part.path.is_id() && !part.is_descending)
     }
 
     /// Bytes that sort as the documents do, as far as this decides; then `_id` does.
@@ -102,9 +124,9 @@ impl Sort {
 
     /// Appends bytes that sort as what stands at the paths.
     pub(crate) fn push_values(&self, key: &mut Vec<u8>, document: &[u8]) {
-        for part in &self.0 {
-            let value = extreme(&part.path, document, part.is_descending);
-            order_key::push(key, value, part.is_descending);
+        for part in &self.parts {
+            let value = extreme(&part.path, self.model.value(document), part.is_descending);
+            order_key::push(key, value.as_deref(), part.is_descending, self.model);
         }
     }
 
@@ -114,14 +136,14 @@ impl Sort {
         let mut key = self.values(document);
         let mut quoted = Vec::with_capacity(id.len() + 2);
         push_string(&mut quoted, id);
-        order_key::push(&mut key, Some(&quoted), false);
+        order_key::push(&mut key, Some(&quoted), false, self.model);
         key
     }
 
     /// As JSON.
     pub fn to_json(&self) -> Vec<u8> {
         let mut out = vec![b'{'];
-        for (n, part) in self.0.iter().enumerate() {
+        for (n, part) in self.parts.iter().enumerate() {
             if n > 0 {
                 out.push(b',');
             }
@@ -145,29 +167,29 @@ impl ElementOrder {
     ///
     /// # Errors
     /// As [`Sort::parse`].
-    pub fn of_json(json: &[u8]) -> Result<ElementOrder> {
-        match value::integer(json) {
+    pub fn of_json(json: Value<'_>) -> Result<ElementOrder> {
+        match json.integer() {
             Some(direction @ (1 | -1)) => Ok(ElementOrder::Whole { is_descending: direction < 0 }),
             _ => Sort::of_json(json).map(ElementOrder::By),
         }
     }
 
     /// Sorts elements. Equal ones keep their order.
-    pub fn sort(&self, elements: &mut [&[u8]]) {
+    pub fn sort(&self, elements: &mut [Value<'_>]) {
         match self {
-            ElementOrder::Whole { is_descending: false } => elements.sort_by(|a, b| value::compare(a, b)),
-            ElementOrder::Whole { is_descending: true } => elements.sort_by(|a, b| value::compare(b, a)),
+            ElementOrder::Whole { is_descending: false } => elements.sort_by(|a, b| a.compare(*b)),
+            ElementOrder::Whole { is_descending: true } => elements.sort_by(|a, b| b.compare(*a)),
             ElementOrder::By(sort) => elements.sort_by_cached_key(|element| sort.values(element)),
         }
     }
 }
 
 /// What stands at a path: of several values and elements the least, or the greatest.
-pub(crate) fn extreme<'a>(path: &Path, document: &'a [u8], greatest: bool) -> Option<&'a [u8]> {
-    let mut found: Option<&[u8]> = None;
-    let mut take = |value: &'a [u8]| {
+pub(crate) fn extreme<'a>(path: &Path, document: Value<'a>, greatest: bool) -> Option<Value<'a>> {
+    let mut found: Option<Value<'_>> = None;
+    let mut take = |value: Value<'a>| {
         let wanted = if greatest { Ordering::Greater } else { Ordering::Less };
-        if found.is_none_or(|found| value::compare(value, found) == wanted) {
+        if found.is_none_or(|found| value.compare(found) == wanted) {
             found = Some(value);
         }
     };
@@ -181,7 +203,7 @@ mod tests {
     use super::*;
 
     fn sorted(sort: &str, documents: &[&str]) -> Vec<String> {
-        let sort = Sort::parse(sort).unwrap();
+        let sort = Sort::parse(sort, ValueModel::Json).unwrap();
         let mut keyed: Vec<_> = documents
             .iter()
             .enumerate()
@@ -211,9 +233,12 @@ mod tests {
     #[test]
     fn what_is_no_order_is_refused() {
         for text in ["a:down", "{\"a\":2}", "{\"a\":\"x\"}", "a,a", "{", "a..b", &"a,".repeat(3)] {
-            assert!(Sort::parse(text).is_err(), "{text}");
+            assert!(Sort::parse(text, ValueModel::Json).is_err(), "{text}");
         }
-        assert!(Sort::parse("").unwrap().is_by_id() && Sort::parse("_id").unwrap().is_by_id());
-        assert!(!Sort::parse("_id:desc").unwrap().is_by_id());
+        assert!(
+            Sort::parse("", ValueModel::Json).unwrap().is_by_id()
+                && Sort::parse("_id", ValueModel::Json).unwrap().is_by_id()
+        );
+        assert!(!Sort::parse("_id:desc", ValueModel::Json).unwrap().is_by_id());
     }
 }

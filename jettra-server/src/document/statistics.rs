@@ -1,6 +1,6 @@
 //! Running sums and standard deviations, shared by expressions and accumulators.
 
-use super::model::is_bson;
+use super::model::ValueModel;
 use super::number;
 use super::numeric::Numeric;
 use crate::error::{Error, Result};
@@ -14,12 +14,7 @@ pub(crate) struct Sum {
     decimals: Option<Numeric>,
     /// The rounding error of a sum of doubles (Neumaier's compensated summation).
     error: f64,
-}
-
-impl Default for Sum {
-    fn default() -> Self {
-        Sum { count: 0, whole: 0, others: Numeric::from(0), decimals: None, error: 0.0 }
-    }
+    model: ValueModel,
 }
 
 /// What an int64 loses when it is converted to a double.
@@ -31,12 +26,16 @@ fn conversion_error(number: Numeric) -> f64 {
 }
 
 impl Sum {
+    pub fn new(model: ValueModel) -> Self {
+        Sum { count: 0, whole: 0, others: Numeric::of_i64(0, model), decimals: None, error: 0.0, model }
+    }
+
     pub fn add(&mut self, value: &[u8]) -> Result<()> {
         self.count += 1;
-        match number::short(value).filter(|_| !is_bson()).and_then(|value| self.whole.checked_add(value)) {
+        match number::short(value).filter(|_| self.model.is_json()).and_then(|value| self.whole.checked_add(value)) {
             Some(whole) => self.whole = whole,
             None => {
-                let (old, value) = (self.others, Numeric::of(value)?);
+                let (old, value) = (self.others, Numeric::of(self.model.value(value))?);
                 if let Numeric::Decimal(_) = value {
                     self.decimals = Some(self.decimals.unwrap_or(Numeric::Int(0)).add(value)?);
                     return Ok(());
@@ -60,13 +59,13 @@ impl Sum {
                 decimals.add(Numeric::decimal_of(sum).add(Numeric::decimal_of(self.error))?)
             }
             (Numeric::Double(sum), None) => Ok(Numeric::Double(sum + self.error)),
-            (others, decimals) => others.add(decimals.unwrap_or(self.whole.into())),
+            (others, decimals) => others.add(decimals.unwrap_or(Numeric::of_i64(self.whole, self.model))),
         }
     }
 
     /// The mean; `None` without values.
     pub fn average(&self) -> Result<Option<Numeric>> {
-        Ok(self.total()?.divide(Numeric::from(self.count)))
+        Ok(self.total()?.divide(Numeric::of_i64(self.count, self.model)))
     }
 }
 
@@ -89,9 +88,9 @@ impl Deviation {
     }
 
     /// The standard deviation of a sample or of a population; `None` if there are too few values.
-    pub fn result(&self, is_sample: bool) -> Result<Option<Numeric>> {
+    pub fn result(&self, is_sample: bool, model: ValueModel) -> Result<Option<Numeric>> {
         let Some(count) = self.count.checked_sub(is_sample.into()).filter(|count| *count > 0) else { return Ok(None) };
         let overflow = || Error::bad_request("the standard deviation is out of the range of a 64-bit float");
-        Numeric::of_f64((self.squares / count as f64).sqrt()).ok_or_else(overflow).map(Some)
+        Numeric::of_f64((self.squares / count as f64).sqrt(), model).ok_or_else(overflow).map(Some)
     }
 }

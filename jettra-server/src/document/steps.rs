@@ -9,6 +9,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use super::path::Path;
+use super::value::Value;
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -128,10 +129,10 @@ impl Shape {
     }
 
     /// The combined shape of the values at a path.
-    pub(super) fn at(path: &Path, document: &[u8]) -> Shape {
+    pub(super) fn at(path: &Path, document: Value<'_>) -> Shape {
         let mut all = Shape::default();
         path.any(document, &mut |value| {
-            let one = Shape::of(value);
+            let one = Shape::of(&value);
             all = Shape {
                 bytes: all.bytes + one.bytes,
                 values: all.values + one.values,
@@ -147,7 +148,12 @@ impl Shape {
 ///
 /// # Errors
 /// `too_large`.
-pub fn charge_path(budget: &StepBudget, path: &Path, (document, shape): (&[u8], Shape), per_value: u64) -> Result<()> {
+pub fn charge_path(
+    budget: &StepBudget,
+    path: &Path,
+    (document, shape): (Value<'_>, Shape),
+    per_value: u64,
+) -> Result<()> {
     budget.charge(shape.walk(path))?;
     let found = Shape::at(path, document);
     budget.charge(found.scan() * (1 + found.depth) + found.values.saturating_mul(per_value))

@@ -6,10 +6,11 @@
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::ops::Deref;
 
-use super::extended::{Typed, wrapped_kind};
+use super::extended::{Typed, wrapper_kind};
 use super::json::{Fields, unquote};
-use super::model::is_bson;
+use super::model::ValueModel;
 use super::number;
 use super::order_key;
 
@@ -44,97 +45,181 @@ impl Kind {
     }
 }
 
-/// The type of a value.
-pub(crate) fn kind(value: &[u8]) -> Kind {
-    match value.first() {
-        Some(b'"') => Kind::String,
-        Some(b'{') => wrapped_kind(value).unwrap_or(Kind::Object),
-        Some(b'[') => Kind::Array,
-        Some(b'f') => Kind::False,
-        Some(b't') => Kind::True,
-        Some(b'n') | None => Kind::Null,
-        Some(_) => Kind::Number,
+/// Checked, compact JSON with the model that gives it its meaning. Members and elements inherit the model.
+///
+/// [`ValueModel::value`] creates one. It dereferences to its stored bytes.
+#[derive(Debug, Clone, Copy)]
+pub struct Value<'a> {
+    bytes: &'a [u8],
+    model: ValueModel,
+}
+
+impl<'a> Value<'a> {
+    pub(super) fn new(bytes: &'a [u8], model: ValueModel) -> Self {
+        Value { bytes, model }
+    }
+
+    /// The stored bytes. Unlike a dereference, the result may outlive `self`.
+    pub fn bytes(self) -> &'a [u8] {
+        self.bytes
+    }
+
+    /// The value model.
+    pub fn model(self) -> ValueModel {
+        self.model
+    }
+
+    /// The type.
+    pub(crate) fn kind(self) -> Kind {
+        match self.bytes.first() {
+            Some(b'"') => Kind::String,
+            Some(b'{') => self.wrapped_kind().unwrap_or(Kind::Object),
+            Some(b'[') => Kind::Array,
+            Some(b'f') => Kind::False,
+            Some(b't') => Kind::True,
+            Some(b'n') | None => Kind::Null,
+            Some(_) => Kind::Number,
+        }
+    }
+
+    /// The type of a BSON value that is stored as an Extended JSON object. Always `None` in the `json` model.
+    #[inline]
+    pub(crate) fn wrapped_kind(self) -> Option<Kind> {
+        if self.model.is_bson() { wrapper_kind(self.bytes) } else { None }
+    }
+
+    /// Whether the value is null.
+    pub fn is_null(self) -> bool {
+        self.bytes == b"null"
+    }
+
+    /// Whether the value is an object. A wrapped BSON value is not.
+    pub fn is_object(self) -> bool {
+        self.kind() == Kind::Object
+    }
+
+    /// Compares two values of the same model.
+    pub fn compare(self, other: Value<'_>) -> Ordering {
+        debug_assert_eq!(self.model, other.model);
+        let (a, b, kinds) = (self.bytes, other.bytes, (self.kind(), other.kind()));
+        match kinds {
+            (Kind::Number, Kind::Number) => number::compare(a, b),
+            (Kind::String, Kind::String) => self.text().cmp(&other.text()),
+            // Stored ObjectIds and dates of one length sort as their text does.
+            (Kind::ObjectId, Kind::ObjectId) => a.cmp(b),
+            (Kind::Date, Kind::Date) if a.ends_with(b"Z\"}") && b.ends_with(b"Z\"}") => a.cmp(b),
+            (
+                Kind::Object | Kind::Binary | Kind::Date | Kind::Timestamp | Kind::Regex | Kind::DbPointer | Kind::Code,
+                kind,
+            ) if kinds.0 == kind && self.model.is_bson() => self.order_key().cmp(&other.order_key()),
+            (Kind::Object, Kind::Object) => {
+                let (mut a, mut b) = (self.members(), other.members());
+                loop {
+                    match (a.next(), b.next()) {
+                        (Some((a_key, a)), Some((b_key, b))) => match a_key.cmp(&b_key).then_with(|| a.compare(b)) {
+                            Ordering::Equal => {}
+                            order => return order,
+                        },
+                        (a, b) => return a.is_some().cmp(&b.is_some()),
+                    }
+                }
+            }
+            (Kind::Array, Kind::Array) => {
+                let (mut a, mut b) = (self.elements(), other.elements());
+                loop {
+                    match (a.next(), b.next()) {
+                        (Some(a), Some(b)) => match a.compare(b) {
+                            Ordering::Equal => {}
+                            order => return order,
+                        },
+                        (a, b) => return a.is_some().cmp(&b.is_some()),
+                    }
+                }
+            }
+            _ => kinds.0.cmp(&kinds.1),
+        }
+    }
+
+    /// Whether two values of the same model are equal in the order of values.
+    pub fn equals(self, other: Value<'_>) -> bool {
+        self.bytes == other.bytes || self.compare(other).is_eq()
+    }
+
+    /// Bytes that sort as the value does.
+    pub fn order_key(self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(self.bytes.len() + 8);
+        order_key::push_value(&mut out, self);
+        out
+    }
+
+    /// The text of a string; empty for other values.
+    pub fn text(self) -> Cow<'a, str> {
+        let symbol = || match self.wrapped_kind().and_then(|_| Typed::parse(self.bytes))? {
+            Typed::Symbol(text) => Some(text),
+            _ => None,
+        };
+        unquote(self.bytes).or_else(symbol).unwrap_or_default()
+    }
+
+    /// The value as an integer; `None` for a fraction, a number beyond 64 bits, or another type.
+    pub fn integer(self) -> Option<i64> {
+        (self.kind() == Kind::Number).then(|| number::Number::of(self.bytes).to_i64()).flatten()
+    }
+
+    /// The members of an object with their keys; none for other values.
+    pub fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Value<'a>)> {
+        let fields = self.fields().into_iter().flatten().map_while(Result::ok);
+        fields.map(move |field| (field.key(), self.model.value(field.value)))
+    }
+
+    /// The elements of an array; none for other values.
+    pub fn elements(self) -> impl Iterator<Item = Value<'a>> {
+        let fields = Fields::of_array(self.bytes).into_iter().flatten().map_while(Result::ok);
+        fields.map(move |field| self.model.value(field.value))
+    }
+
+    /// The member of an object with this key.
+    pub fn member(self, key: &str) -> Option<Value<'a>> {
+        Some(self.model.value(self.fields()?.find(key)?))
+    }
+
+    /// A wrapped value has no fields.
+    fn fields(self) -> Option<Fields<'a>> {
+        Fields::of_object(self.bytes).ok().filter(|_| self.wrapped_kind().is_none())
     }
 }
 
-/// Compares two values.
-pub(crate) fn compare(a: &[u8], b: &[u8]) -> Ordering {
-    let kinds = (kind(a), kind(b));
-    match kinds {
-        (Kind::Number, Kind::Number) => number::compare(a, b),
-        (Kind::String, Kind::String) => text(a).cmp(&text(b)),
-        // Stored ObjectIds and dates of one length sort as their text does.
-        (Kind::ObjectId, Kind::ObjectId) => a.cmp(b),
-        (Kind::Date, Kind::Date) if a.ends_with(b"Z\"}") && b.ends_with(b"Z\"}") => a.cmp(b),
-        (
-            Kind::Object | Kind::Binary | Kind::Date | Kind::Timestamp | Kind::Regex | Kind::DbPointer | Kind::Code,
-            other,
-        ) if kinds.0 == other && is_bson() => order_key::of(a).cmp(&order_key::of(b)),
-        (Kind::Object, Kind::Object) => {
-            let (mut a, mut b) = (members(a), members(b));
-            loop {
-                match (a.next(), b.next()) {
-                    (Some((a_key, a)), Some((b_key, b))) => match a_key.cmp(&b_key).then_with(|| compare(a, b)) {
-                        Ordering::Equal => {}
-                        other => return other,
-                    },
-                    (a, b) => return a.is_some().cmp(&b.is_some()),
-                }
-            }
-        }
-        (Kind::Array, Kind::Array) => {
-            let (mut a, mut b) = (elements(a), elements(b));
-            loop {
-                match (a.next(), b.next()) {
-                    (Some(a), Some(b)) => match compare(a, b) {
-                        Ordering::Equal => {}
-                        other => return other,
-                    },
-                    (a, b) => return a.is_some().cmp(&b.is_some()),
-                }
-            }
-        }
-        _ => kinds.0.cmp(&kinds.1),
+impl Deref for Value<'_> {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        self.bytes
     }
 }
 
-/// Whether two values are equal.
-pub(crate) fn equal(a: &[u8], b: &[u8]) -> bool {
-    a == b || compare(a, b).is_eq()
+impl AsRef<[u8]> for Value<'_> {
+    fn as_ref(&self) -> &[u8] {
+        self.bytes
+    }
 }
 
-/// What a string reads as; empty for other values.
-pub(crate) fn text(value: &[u8]) -> Cow<'_, str> {
-    let symbol = || match Typed::parse(value).filter(|_| wrapped_kind(value).is_some())? {
-        Typed::Symbol(text) => Some(text),
-        _ => None,
-    };
-    unquote(value).or_else(symbol).unwrap_or_default()
+/// Compares the stored bytes with a literal, as in `value == b"[]"`.
+impl<const N: usize> PartialEq<&[u8; N]> for Value<'_> {
+    fn eq(&self, literal: &&[u8; N]) -> bool {
+        self.bytes == *literal
+    }
 }
 
-/// The value as an integer; `None` for a fraction, a number beyond 64 bits, or another type.
-pub(crate) fn integer(value: &[u8]) -> Option<i64> {
-    (kind(value) == Kind::Number).then(|| number::Number::of(value).to_i64()).flatten()
+impl From<Value<'_>> for Box<[u8]> {
+    fn from(value: Value<'_>) -> Self {
+        value.bytes.into()
+    }
 }
 
-/// The members of an object, by key; none of other values.
-pub(crate) fn members(value: &[u8]) -> impl Iterator<Item = (Cow<'_, str>, &[u8])> {
-    fields(value).into_iter().flatten().map_while(Result::ok).map(|field| (field.key(), field.value))
-}
-
-/// The elements of an array; none of other values.
-pub(crate) fn elements(value: &[u8]) -> impl Iterator<Item = &[u8]> {
-    Fields::of_array(value).into_iter().flatten().map_while(Result::ok).map(|field| field.value)
-}
-
-/// The member of an object with this key.
-pub(crate) fn member<'a>(value: &'a [u8], key: &str) -> Option<&'a [u8]> {
-    fields(value)?.find(key)
-}
-
-/// A wrapped value has no fields.
-fn fields(value: &[u8]) -> Option<Fields<'_>> {
-    Fields::of_object(value).ok().filter(|_| wrapped_kind(value).is_none())
+impl<'a> From<Value<'a>> for Cow<'a, [u8]> {
+    fn from(value: Value<'a>) -> Self {
+        Cow::Borrowed(value.bytes)
+    }
 }
 
 /// Whether `part`, a value inside `document`, is the member of an object rather than the element of an array.
@@ -177,10 +262,17 @@ mod tests {
         ];
         for (n, a) in ascending.iter().enumerate() {
             for (m, b) in ascending.iter().enumerate() {
-                assert_eq!(compare(a.as_bytes(), b.as_bytes()), n.cmp(&m), "{a} {b}");
+                assert_eq!(
+                    ValueModel::Json.value(a.as_bytes()).compare(ValueModel::Json.value(b.as_bytes())),
+                    n.cmp(&m),
+                    "{a} {b}"
+                );
             }
         }
-        assert!(equal(br#"{"a":[1.0,"\u0061"]}"#, br#"{"a":[1,"a"]}"#));
-        assert!(!equal(br#"{"a":1,"b":2}"#, br#"{"b":2,"a":1}"#), "the order of members counts");
+        assert!(ValueModel::Json.value(br#"{"a":[1.0,"\u0061"]}"#).equals(ValueModel::Json.value(br#"{"a":[1,"a"]}"#)));
+        assert!(
+            !ValueModel::Json.value(br#"{"a":1,"b":2}"#).equals(ValueModel::Json.value(br#"{"b":2,"a":1}"#)),
+            "the order of members counts"
+        );
     }
 }

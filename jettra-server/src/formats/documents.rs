@@ -9,6 +9,7 @@ use super::encoding::Text;
 use super::json::JsonReader;
 use super::options::ImportOptions;
 use super::table::{TableReader, TableSummary};
+use crate::document::ValueModel;
 use crate::error::Result;
 
 pub use super::entry::{Entry, Limits};
@@ -46,12 +47,12 @@ impl<'r> Documents<'r> {
     ///
     /// # Errors
     /// `bad_request` if the file is not text, is ambiguous, or has an invalid header; `too_large` if the header exceeds a limit.
-    pub fn open(input: impl Read + 'r, options: &ImportOptions, limits: Limits<'r>) -> Result<Self> {
+    pub fn open(input: impl Read + 'r, options: &ImportOptions, limits: Limits<'r>, model: ValueModel) -> Result<Self> {
         let text = Text::open(Box::new(input), options.encoding)?;
         let is_empty = text.is_complete() && text.prefix().trim_ascii().is_empty();
         let reader = match options.format {
-            Format::Csv => Reader::Table(Box::new(TableReader::open(text, options, limits)?)),
-            format => Reader::Json(Box::new(JsonReader::new(text, format, limits))),
+            Format::Csv => Reader::Table(Box::new(TableReader::open(text, options, limits, model)?)),
+            format => Reader::Json(Box::new(JsonReader::new(text, format, limits, model))),
         };
         Ok(Documents { reader, has_ended: false, is_empty })
     }
@@ -91,12 +92,15 @@ impl Iterator for Documents<'_> {
 /// Reads a file with the given `types` and no memory budget.
 #[cfg(any(test, feature = "fuzzing"))]
 pub fn documents<'r>(input: impl Read + 'r, format: Format, types: &str, max_bytes: usize) -> Result<Documents<'r>> {
-    let options = ImportOptions::parse(|name| match name {
-        "format" => Some(format.names().0),
-        "types" => Some(types),
-        _ => None,
-    })?;
-    Documents::open(input, &options, Limits::unbudgeted(max_bytes))
+    let options = ImportOptions::parse(
+        |name| match name {
+            "format" => Some(format.names().0),
+            "types" => Some(types),
+            _ => None,
+        },
+        ValueModel::Json,
+    )?;
+    Documents::open(input, &options, Limits::unbudgeted(max_bytes), ValueModel::Json)
 }
 
 #[cfg(test)]

@@ -2,10 +2,11 @@
 
 use std::borrow::Cow;
 
+use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::date_literal;
 use crate::document::json::{compact, push_string};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 
 /// The same value in plain JSON: ids and dates as strings, numbers as written. What has no plain form stays as it is.
 ///
@@ -17,54 +18,57 @@ pub fn plain(json: &[u8]) -> Result<Cow<'_, [u8]>, String> {
         return Ok(Cow::Borrowed(json));
     }
     // Nobody has looked yet how deep it is.
-    let json = &*compact(json).map_err(|e| e.to_string())?;
+    let json = &*compact(json, ValueModel::Json).map_err(|e| e.to_string())?;
     let mut out = Vec::with_capacity(json.len());
-    write(json, &mut out)?;
+    write(ValueModel::Json.value(json), &mut out)?;
     Ok(Cow::Owned(out))
 }
 
-fn write(json: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-    match value::kind(json) {
+fn write(json: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    match json.kind() {
         Kind::Object => {
             if single(json, out)? {
                 return Ok(());
             }
             let mut object = ObjectWriter::new(out);
-            for (key, value) in value::members(json) {
+            for (key, value) in json.members() {
                 write(value, object.key(&key))?;
             }
             object.end();
         }
         Kind::Array => {
             let mut array = ArrayWriter::new(out);
-            for element in value::elements(json) {
+            for element in json.elements() {
                 write(element, array.element())?;
             }
             array.end();
         }
-        _ => out.extend_from_slice(json),
+        _ => out.extend_from_slice(&json),
     }
     Ok(())
 }
 
 /// Writes an object that stands for one value; false where it is none such.
-fn single(json: &[u8], out: &mut Vec<u8>) -> Result<bool, String> {
-    let mut members = value::members(json);
+fn single(json: Value<'_>, out: &mut Vec<u8>) -> Result<bool, String> {
+    let mut members = json.members();
     let (Some((name, value)), None) = (members.next(), members.next()) else { return Ok(false) };
-    let text = value::text(value);
-    let is_text = value::kind(value) == Kind::String;
+    let text = value.text();
+    let is_text = value.kind() == Kind::String;
     match &*name {
         "$oid" if is_text => push_string(out, &text),
         "$numberLong" | "$numberInt" | "$numberDecimal" | "$numberDouble" if is_text => {
             // As JSON writes numbers: without a plus sign, and with a digit before the point.
             let digits = text.trim_start_matches('+');
-            let is_number = compact(digits.as_bytes()).is_ok() && value::kind(digits.as_bytes()) == Kind::Number;
+            let is_number = compact(digits.as_bytes(), ValueModel::Json).is_ok()
+                && ValueModel::Json.value(digits.as_bytes()).kind() == Kind::Number;
             if !is_number {
                 return Err(format!("{name} {text} cannot be represented as a JSON number"));
             }
             out.extend_from_slice(digits.as_bytes());
         }
-        "$date" => out.extend(date_literal::parse(value).map_err(|message| format!("$date: {message}"))?.to_json()),
+        "$date" => out.extend(
+            date_literal::parse(value).map_err(|message| format!("$date: {message}"))?.to_json(ValueModel::Json),
+        ),
         "$symbol" if is_text => push_string(out, &text),
         "$undefined" => out.extend_from_slice(b"null"),
         _ => return Ok(false),

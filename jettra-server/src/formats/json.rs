@@ -7,8 +7,8 @@ use super::encoding::Text;
 use super::entry::{Entry, Limits, invalid_at};
 use super::{Format, extended};
 use crate::document::json::compact;
-use crate::document::model::is_bson;
 use crate::document::names::shown;
+use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
 
 /// Reads JSON values: the elements of an array, a sequence of values, or one value per line.
@@ -23,14 +23,15 @@ pub(super) struct JsonReader<'r> {
     /// Whether a comma must precede the next element of the array.
     is_due: bool,
     by_line: bool,
+    model: ValueModel,
 }
 
 impl<'r> JsonReader<'r> {
-    pub fn new(text: Text<'r>, format: Format, limits: Limits<'r>) -> Self {
+    pub fn new(text: Text<'r>, format: Format, limits: Limits<'r>, model: ValueModel) -> Self {
         let prefix = text.prefix();
         let line_end = if !prefix.contains(&b'\n') && prefix.contains(&b'\r') { b'\r' } else { b'\n' };
         let by_line = format == Format::Lines && !is_array_of_objects(prefix);
-        JsonReader { text, limits, line: 1, line_end, is_array: None, is_due: false, by_line }
+        JsonReader { text, limits, line: 1, line_end, is_array: None, is_due: false, by_line, model }
     }
 
     /// The format that the file has, which may differ from the requested one.
@@ -40,7 +41,7 @@ impl<'r> JsonReader<'r> {
 
     pub fn next_entry(&mut self) -> Result<Option<Entry>> {
         let entry = if self.by_line { self.next_line()? } else { self.next_value()? };
-        Ok(entry.map(without_extensions))
+        Ok(entry.map(|entry| without_extensions(entry, self.model)))
     }
 
     fn check_length(&self, line: u64, bytes: usize) -> Result<()> {
@@ -176,7 +177,8 @@ impl<'r> JsonReader<'r> {
                 }
                 continue;
             }
-            if line == 1 && !has_ended && json.windows(2).any(|two| two == b"}{") && compact(&json).is_err() {
+            if line == 1 && !has_ended && json.windows(2).any(|two| two == b"}{") && compact(&json, self.model).is_err()
+            {
                 let message = "several documents are on one line: curl -d removes line ends, so use --data-binary";
                 return Ok(Some(Entry::rejected(line, message.to_owned(), json)));
             }
@@ -191,12 +193,14 @@ pub(super) fn is_array_of_objects(text: &[u8]) -> bool {
 }
 
 /// Whether an import may have to convert a value. A `bson` database stores Extended JSON as it is.
-fn may_need_conversion(json: &[u8]) -> bool {
-    !is_bson() && json.contains(&b'$') && json.windows(2).any(|two| two == b"\"$")
+fn may_need_conversion(json: Value<'_>) -> bool {
+    json.model().is_json() && json.contains(&b'$') && json.windows(2).any(|two| two == b"\"$")
 }
 
-fn without_extensions(entry: Entry) -> Entry {
-    let Some(json) = entry.json.as_ref().ok().filter(|json| may_need_conversion(json)) else { return entry };
+fn without_extensions(entry: Entry, model: ValueModel) -> Entry {
+    let Some(json) = entry.json.as_ref().ok().filter(|json| may_need_conversion(model.value(json))) else {
+        return entry;
+    };
     match extended::plain(json) {
         Ok(Cow::Borrowed(_)) => entry,
         Ok(Cow::Owned(plain)) => Entry::new(entry.line, plain),
@@ -206,9 +210,9 @@ fn without_extensions(entry: Entry) -> Entry {
 
 /// A stored document as an export writes it. If an import would convert part of the document, such as `{"$oid":…}`, then
 /// every `$` after a quote is written as an escape. The JSON value is the same, and an import does not convert it.
-pub fn exported(document: &[u8]) -> Cow<'_, [u8]> {
-    if !may_need_conversion(document) || extended::plain(document).is_ok_and(|plain| *plain == *document) {
-        return Cow::Borrowed(document);
+pub fn exported(document: Value<'_>) -> Cow<'_, [u8]> {
+    if !may_need_conversion(document) || extended::plain(&document).is_ok_and(|plain| *plain == *document) {
+        return Cow::Borrowed(document.bytes());
     }
-    Cow::Owned(String::from_utf8_lossy(document).replace("\"$", "\"\\u0024").into_bytes())
+    Cow::Owned(String::from_utf8_lossy(document.bytes()).replace("\"$", "\"\\u0024").into_bytes())
 }

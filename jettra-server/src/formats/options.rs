@@ -4,7 +4,7 @@ use encoding_rs::Encoding;
 
 use super::Format;
 use super::table::{Decimal, Type};
-use crate::document::model::is_bson;
+use crate::document::ValueModel;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
@@ -52,7 +52,7 @@ impl ImportOptions {
     ///
     /// # Errors
     /// `bad_request`, naming the parameter and its valid values.
-    pub fn parse<'p>(parameter: impl Fn(&str) -> Option<&'p str>) -> Result<Self> {
+    pub fn parse<'p>(parameter: impl Fn(&str) -> Option<&'p str>, model: ValueModel) -> Result<Self> {
         let format = Format::parse(parameter("format").unwrap_or("json"))?;
         let given = |name: &str| parameter(name).filter(|value| !value.is_empty());
         if let Some(name) = CSV_ONLY.iter().find(|name| format != Format::Csv && given(name).is_some()) {
@@ -81,7 +81,7 @@ impl ImportOptions {
                 line => line.parse().ok().map(Header::Line),
             })?,
             key: given("key").map(|name| if name == "none" { Key::Generated } else { Key::Column(name.to_owned()) }),
-            types: types(given("types").unwrap_or_default())?,
+            types: types(given("types").unwrap_or_default(), model)?,
             nest: flag("nest")?,
             trim: flag("trim")?,
             typed: flag("typed")?,
@@ -108,10 +108,10 @@ fn delimiter(value: &str) -> Option<u8> {
 }
 
 /// Parses `age:number,zip:string`. A comma that does not follow a type is part of a column name.
-fn types(text: &str) -> Result<Vec<(String, Type)>> {
+fn types(text: &str, model: ValueModel) -> Result<Vec<(String, Type)>> {
     let (mut types, mut pending) = (Vec::new(), String::new());
     let invalid = |name: &str| {
-        let date = if is_bson() { "date, " } else { "" };
+        let date = if model.is_bson() { "date, " } else { "" };
         Error::bad_request(format!(
             "types: {} is not one of string, number, boolean, json, {date}dmy, mdy, any",
             shown(name)
@@ -124,7 +124,10 @@ fn types(text: &str) -> Result<Vec<(String, Type)>> {
             continue;
         };
         let name = &pending[..pending.len() - part.len() + name.len()];
-        types.push((name.trim().to_owned(), Type::parse(declared.trim()).ok_or_else(|| invalid(declared.trim()))?));
+        types.push((
+            name.trim().to_owned(),
+            Type::parse(declared.trim(), model).ok_or_else(|| invalid(declared.trim()))?,
+        ));
         pending.clear();
     }
     if pending.is_empty() { Ok(types) } else { Err(invalid("")) }

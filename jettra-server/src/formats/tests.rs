@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use super::documents::documents;
 use super::table::{ExportOptions, TableWriter};
 use super::{Format, json};
+use crate::document::ValueModel;
 
 /// Strings that a format could mistake for something else, and arbitrary ones.
 fn text() -> impl Strategy<Value = String> {
@@ -80,7 +81,7 @@ proptest! {
 
     #[test]
     fn typed_csv_imports_as_the_same_bytes(stored in collection()) {
-        let (mut writer, mut file) = (TableWriter::new(Vec::new(), ExportOptions { typed: true, raw: false }), Vec::new());
+        let (mut writer, mut file) = (TableWriter::new(Vec::new(), ExportOptions { typed: true, raw: false }, ValueModel::Json), Vec::new());
         stored.iter().for_each(|document| writer.observe(document.as_bytes()).unwrap());
         writer.write_header(&mut file);
         stored.iter().for_each(|document| writer.write_row(document.as_bytes(), &mut file).unwrap());
@@ -89,7 +90,7 @@ proptest! {
 
     #[test]
     fn json_and_ndjson_import_as_the_same_values(stored in collection()) {
-        let exported: Vec<Vec<u8>> = stored.iter().map(|document| json::exported(document.as_bytes()).into_owned()).collect();
+        let exported: Vec<Vec<u8>> = stored.iter().map(|document| json::exported(ValueModel::Json.value(document.as_bytes())).into_owned()).collect();
         let array = [&b"[\n"[..], &exported.join(&b",\n"[..])[..], &b"\n]\n"[..]].concat();
         for (file, format) in [(exported.join(&b'\n'), Format::Lines), (array, Format::Json)] {
             let respelled = |document: &String| serde_json::from_str::<Value>(document).unwrap().to_string();

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use jettra_client::wire::{ChangeData, ChangeOp, CollectionPath, CompactedData, Position, ProgressData};
 use serde::Serialize;
 
+use crate::document::ValueModel;
 use crate::document::extended::id;
-use crate::document::value;
 use crate::service::watch::EventFormat;
 use crate::state::{Change, Changed};
 
@@ -21,14 +21,14 @@ pub static CHANGE_FORMAT: EventFormat = EventFormat {
 /// The document in an encoded change.
 fn document(event: &[u8]) -> Option<&[u8]> {
     let data = event.split(|byte| *byte == b'\n').find_map(|line| line.strip_prefix(b"data: "))?;
-    value::member(data, "doc")
+    ValueModel::Json.value(data).member("doc").map(|document| document.bytes())
 }
 
 /// A change as an event.
 fn change(changed: &Changed) -> Bytes {
     // A `bson` database stores a document under a key, and records its `_id` in the detail.
-    let exact_id = changed.detail.as_ref().and_then(|detail| value::member(detail, "_id"));
-    let for_client = |key: &String| Some(exact_id.map_or_else(|| key.clone(), |json| id::text(json).into_owned()));
+    let exact_id = changed.detail.as_ref().and_then(|detail| ValueModel::Json.value(detail).member("_id"));
+    let for_client = |key: &String| Some(exact_id.map_or_else(|| key.clone(), |json| id::text(&json).into_owned()));
     let (op, id, to) = match &changed.change {
         Change::Saved { id } => (ChangeOp::Save, for_client(id), None),
         Change::Deleted { id } | Change::Expired { id } => (ChangeOp::Delete, for_client(id), None),

@@ -35,6 +35,10 @@ impl Target {
     pub fn query(model: ValueModel) -> Target {
         if model.is_json() { Target::JsonQuery } else { Target::Bson }
     }
+
+    fn model(self) -> ValueModel {
+        if self == Target::Bson { ValueModel::Bson } else { ValueModel::Json }
+    }
 }
 
 pub fn invalid(error: impl std::fmt::Display) -> Error {
@@ -46,7 +50,6 @@ pub fn invalid(error: impl std::fmt::Display) -> Error {
 /// # Errors
 /// `bad_request` for invalid BSON, a type that the model lacks, a reserved field name, or too much nesting.
 pub fn to_json(value: RawBsonRef<'_>, target: Target) -> Result<Vec<u8>> {
-    let _model = if target == Target::Bson { ValueModel::Bson } else { ValueModel::Json }.enter();
     let mut out = Vec::with_capacity(value.as_document().map_or(16, |document| document.as_bytes().len() + 32));
     write(value, target, 0, &mut out)?;
     Ok(out)
@@ -85,7 +88,7 @@ fn write_document(document: &RawDocument, target: Target, depth: usize, out: &mu
     out.push(b'{');
     for (n, field) in document.iter().enumerate() {
         let (name, value) = field.map_err(invalid)?;
-        check_name(name.as_str())?;
+        check_name(name.as_str(), target.model())?;
         out.extend((n > 0).then_some(b','));
         push_string(out, name.as_str());
         out.push(b':');
@@ -140,7 +143,7 @@ fn write_plain(value: Typed<'_>, target: Target, out: &mut Vec<u8>) -> Result<()
         Typed::ObjectId(id) => push_string(out, &id.to_hex()),
         Typed::Date(ms) if let Some(moment) = Moment::of_ms(ms) => match target {
             Target::JsonQuery => out.extend(format!(r#"{{"$date":"{moment}"}}"#).bytes()),
-            _ => out.extend(moment.to_json()),
+            _ => out.extend(moment.to_json(ValueModel::Json)),
         },
         Typed::Regex { pattern, options } if target == Target::JsonQuery => {
             out.extend_from_slice(br#"{"$regex":"#);
@@ -150,7 +153,7 @@ fn write_plain(value: Typed<'_>, target: Target, out: &mut Vec<u8>) -> Result<()
             out.push(b'}');
         }
         other => {
-            let name = ValueModel::Bson.scope(|| BsonType::name_of(&other.to_json()));
+            let name = BsonType::name_of(ValueModel::Bson.value(&other.to_json()));
             return Err(Error::bad_request(format!(
                 "this {name} value cannot be stored in a json database: use a database that was created with the bson model"
             )));

@@ -8,7 +8,7 @@ use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::number::Number;
 use crate::document::place::quoted;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The binary subtype that repeats its length.
@@ -86,8 +86,7 @@ impl Writer {
 
     /// Writes the fields of a JSON object into the open document.
     pub fn members(&mut self, object: &[u8], model: ValueModel) -> Result<()> {
-        let _model = model.enter();
-        self.fields(object)
+        self.fields(model.value(object))
     }
 
     /// Writes a JSON value.
@@ -95,21 +94,20 @@ impl Writer {
     /// # Errors
     /// `bad_request` if a `json` database holds a name or a number that BSON cannot represent.
     pub fn json(&mut self, name: impl std::fmt::Display, json: &[u8], model: ValueModel) -> Result<()> {
-        let _model = model.enter();
-        self.value(&name, json)
+        self.value(&name, model.value(json))
     }
 
-    fn fields(&mut self, object: &[u8]) -> Result<()> {
-        value::members(object).try_for_each(|(name, json)| match name.contains('\0') {
+    fn fields(&mut self, object: Value<'_>) -> Result<()> {
+        object.members().try_for_each(|(name, json)| match name.contains('\0') {
             true => Err(Error::bad_request("a field name contains a zero byte, which BSON cannot represent")),
             false => self.value(&name, json),
         })
     }
 
     /// Recursion is limited by the depth of checked JSON.
-    fn value(&mut self, name: &dyn std::fmt::Display, json: &[u8]) -> Result<()> {
-        match value::kind(json) {
-            Kind::String if json.starts_with(b"\"") => self.string(name, &value::text(json)),
+    fn value(&mut self, name: &dyn std::fmt::Display, json: Value<'_>) -> Result<()> {
+        match json.kind() {
+            Kind::String if json.starts_with(b"\"") => self.string(name, &json.text()),
             Kind::Null => self.name(ElementType::Null, name),
             Kind::False | Kind::True => {
                 self.name(ElementType::Boolean, name);
@@ -122,7 +120,7 @@ impl Writer {
             }
             Kind::Array => {
                 self.array(name);
-                value::elements(json).enumerate().try_for_each(|(n, element)| self.value(&n, element))?;
+                json.elements().enumerate().try_for_each(|(n, element)| self.value(&n, element))?;
                 self.end();
             }
             _ => match scalar(json)
@@ -133,7 +131,7 @@ impl Writer {
                     self.begin();
                     self.text(&code);
                     self.begin();
-                    self.fields(&scope)?;
+                    self.fields(json.model().value(&scope))?;
                     self.end();
                     self.set_length();
                 }
@@ -185,12 +183,12 @@ impl Writer {
 }
 
 /// A number of a `json` database that an int64 or a double would change becomes a decimal128.
-fn scalar(json: &[u8]) -> Option<Typed<'_>> {
-    let typed = Typed::parse(json);
+fn scalar(json: Value<'_>) -> Option<Typed<'_>> {
+    let typed = Typed::parse(json.bytes());
     let is_exact =
-        |typed: &Typed<'_>| !matches!(typed, Typed::Double(_)) || Number::of(&typed.to_json()) == Number::of(json);
-    if !ValueModel::current().is_json() || typed.as_ref().is_some_and(is_exact) {
+        |typed: &Typed<'_>| !matches!(typed, Typed::Double(_)) || Number::of(&typed.to_json()) == Number::of(&json);
+    if json.model().is_bson() || typed.as_ref().is_some_and(is_exact) {
         return typed;
     }
-    std::str::from_utf8(json).ok()?.parse().ok().map(Typed::Decimal)
+    std::str::from_utf8(&json).ok()?.parse().ok().map(Typed::Decimal)
 }

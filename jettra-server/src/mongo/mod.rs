@@ -41,12 +41,15 @@ pub fn round_trip(bytes: &[u8]) {
     let Ok(message) = frame::Header::parse(head).and_then(|header| frame::Message::parse(&header, body)) else {
         return;
     };
-    let _model = ValueModel::Bson.enter();
     let to_json = |document| decode::to_json(bson::RawBsonRef::Document(document), decode::Target::Bson);
     for document in message.sequences.iter().flat_map(|(_, documents)| documents).chain([&message.body]) {
         // Compaction rejects duplicate field names.
         let Some(text) = to_json(document).ok().filter(|text| json::compact_plain(text).is_ok()) else { continue };
-        assert_eq!(json::compact(&text).expect("valid Extended JSON"), text, "the text is in its stored form");
+        assert_eq!(
+            json::compact(&text, ValueModel::Bson).expect("valid Extended JSON"),
+            text,
+            "the text is in its stored form"
+        );
         let mut writer = encode::Writer::new();
         writer.members(&text, ValueModel::Bson).expect("a stored document can be encoded");
         let encoded = writer.finish();

@@ -8,8 +8,7 @@ use jettra_client::wire::ErrorCode;
 use super::source::Found;
 use crate::document::DocumentId;
 use crate::document::filter::Filter;
-use crate::document::model::is_bson;
-use crate::document::names::shown;
+use crate::document::names::{shown, shown_in};
 use crate::document::sort::Sort;
 use crate::error::{Error, Result};
 
@@ -76,8 +75,12 @@ impl Cursor {
             let values = hashed.unwrap_or_else(|| Values::Whole(values.to_vec()));
             return Ok(Cursor { values, id: String::from_utf8_lossy(id).into_owned() });
         }
-        if sort.0.is_empty() && !is_token {
-            let id = if is_bson() { DocumentId::of_text(text)?.into() } else { text.to_owned() };
+        if sort.parts.is_empty() && !is_token {
+            let id = if filter.model().is_bson() {
+                DocumentId::of_text(text, filter.model())?.into()
+            } else {
+                text.to_owned()
+            };
             return Ok(Cursor { values: Values::Whole(Vec::new()), id });
         }
         Err(Error::bad_request(format!(
@@ -97,7 +100,7 @@ impl Cursor {
         };
         let values = document(&self.id)?.map(|document| sort.values(&document));
         values.filter(|values| hash(&[values]) == *known).ok_or_else(|| {
-            let id = shown(&self.id);
+            let id = shown_in(&self.id, sort.model());
             let message =
                 format!("document {id}, which ended the previous page, has changed: restart from the first page");
             Error::new(ErrorCode::Compacted, message)

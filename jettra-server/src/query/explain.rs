@@ -150,7 +150,7 @@ fn direction(order: Order) -> &'static str {
 /// The paths of an index that would serve a query: those with given values, then the order, then ranges.
 fn advised(find: &Find<'_>) -> Option<String> {
     let mut paths = find.filter.useful_paths();
-    for part in &find.sort.0 {
+    for part in &find.sort.parts {
         if !paths.iter().any(|(path, _)| *path == part.path.text()) {
             paths.push((part.path.text(), 1));
         }

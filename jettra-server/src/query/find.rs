@@ -108,7 +108,7 @@ pub fn count(source: Rc<dyn Source>, filter: &Filter, hint: Option<&str>, budget
     if filter.is_all() && hint.is_none() {
         return Ok(source.count());
     }
-    let sort = Sort::default();
+    let sort = Sort::by_id(filter.model());
     let find = Find { hint, ..Find::of(filter, &sort) };
     let plan = plan(&*source, filter, &sort, false, hint)?;
     let run = Run::new(source, &find, budget)?;
@@ -131,7 +131,7 @@ pub fn count(source: Rc<dyn Source>, filter: &Filter, hint: Option<&str>, budget
 /// # Errors
 /// As [`find`].
 pub fn exists(source: Rc<dyn Source>, filter: &Filter, sample: Option<usize>, budget: &Budget<'_>) -> Result<bool> {
-    let (all, sort) = (Filter::all(), Sort::default());
+    let (all, sort) = (Filter::all(filter.model()), Sort::by_id(filter.model()));
     let query = match sample {
         Some(_) => Find { limit: sample, ..Find::of(&all, &sort) },
         None => Find { limit: Some(1), ..Find::of(filter, &sort) },
@@ -309,7 +309,7 @@ impl<'a> Run<'a> {
         let definition = &access.index.definition;
         let mut left = access.ranges.clone();
         // What decides nothing is in the place all the same: then the keys of the index are not those of the place.
-        if definition.keys.len() != access.equal + self.sort.0.len() {
+        if definition.keys.len() != access.equal + self.sort.parts.len() {
             return left;
         }
         let mut values = after.to_vec();
@@ -435,7 +435,7 @@ impl<'a> Run<'a> {
     }
 
     fn too_many(&self) -> String {
-        let paths: Vec<&str> = self.sort.0.iter().map(|part| part.path.text()).collect();
+        let paths: Vec<&str> = self.sort.parts.iter().map(|part| part.path.text()).collect();
         let sort = String::from_utf8_lossy(&self.sort.to_json()).into_owned();
         format!("sorting by {sort} without an index on ({})", paths.join(", "))
     }

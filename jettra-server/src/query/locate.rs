@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::plan::{self, Access};
 use super::source::{Entry, Found, Index, Items, Source};
-use crate::document::{Filter, Sort};
+use crate::document::{Filter, Sort, ValueModel};
 use crate::error::Result;
 use crate::state;
 use crate::storage::Order;
@@ -16,11 +16,18 @@ use crate::sys::random::to_hex;
 const MAX_RANGES: usize = 64;
 
 /// The definitions of a collection's indexes, which are all that the planner reads.
-struct Definitions(Vec<Index>);
+struct Definitions {
+    indexes: Vec<Index>,
+    model: ValueModel,
+}
 
 impl Source for Definitions {
+    fn model(&self) -> ValueModel {
+        self.model
+    }
+
     fn indexes(&self) -> &[Index] {
-        &self.0
+        &self.indexes
     }
 
     fn count(&self) -> u64 {
@@ -47,8 +54,8 @@ pub fn locate<'a>(
     filter: &Filter,
     sort: Option<&Sort>,
 ) -> Option<state::Access> {
-    let indexes = Definitions(indexes.map(Index::from).collect());
-    let plan = plan::plan(&indexes, filter, sort.unwrap_or(&Sort::default()), true, None).ok()?;
+    let indexes = Definitions { indexes: indexes.map(Index::from).collect(), model: filter.model() };
+    let plan = plan::plan(&indexes, filter, sort.unwrap_or(&Sort::by_id(filter.model())), true, None).ok()?;
     match plan.access {
         Access::Documents { ids, .. } => match &ids[..] {
             [(Bound::Included(id), Bound::Included(same))] if id == same => Some(state::Access::Id(id.clone())),

@@ -6,16 +6,15 @@ use std::ops::Bound;
 
 use super::bounds::{self, Bounds, Range};
 use super::source::{Index, Source};
-use crate::document::DocumentId;
 use crate::document::extended::id;
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test};
 use crate::document::index::PRIMARY;
 use crate::document::index_key::KEPT;
-use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::order_key;
 use crate::document::sort::{Sort, SortPart};
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
+use crate::document::{DocumentId, ValueModel};
 use crate::error::{Error, Result};
 use crate::storage::Order;
 use crate::storage::keys::after_prefix;
@@ -93,6 +92,7 @@ pub(super) fn plan(
     is_limited: bool,
     hint: Option<&str>,
 ) -> Result<Plan> {
+    debug_assert_eq!((filter.model(), sort.model()), (source.model(), source.model()));
     let plan = choose(source, filter, sort, is_limited, hint)?;
     declare_assumptions(source, &plan.access, plan.is_in_order, filter, sort);
     Ok(plan)
@@ -256,13 +256,14 @@ fn offer(
     // A unique index has null and what is missing in one place, and a sort has not.
     let mut is_vague = false;
     for part in &definition.keys {
-        let said = bounds::of_path(conjuncts, &part.path);
+        let said = bounds::of_path(conjuncts, &part.path, filter.model());
         has_condition |= !said.is_empty();
         let found = chosen(said, index.is_multikey);
-        let found = if definition.unique { found.map(Bounds::with_missing_as_null) } else { found };
+        let found =
+            if definition.unique { found.map(|found| found.with_missing_as_null(filter.model())) } else { found };
         let Some(found) = found.filter(|found| prefixes.len() * found.ranges.len() <= COMBINATIONS) else { break };
         for (covered, test) in covered.iter_mut().zip(conjuncts) {
-            *covered |= bounds::covers(test, &part.path) && (found.are_exact || !definition.unique);
+            *covered |= bounds::covers(test, &part.path, filter.model()) && (found.are_exact || !definition.unique);
         }
         bounds.push((part.clone(), found.ranges.clone()));
         if !found.are_points {
@@ -280,7 +281,7 @@ fn offer(
         prefixes =
             prefixes.iter().flat_map(|prefix| points.iter().map(|point| [&prefix[..], point].concat())).collect();
         equal += 1;
-        is_vague |= definition.unique && !found.are_exact && sort.0.iter().any(|wanted| wanted.path == part.path);
+        is_vague |= definition.unique && !found.are_exact && sort.parts.iter().any(|wanted| wanted.path == part.path);
     }
     let is_one = prefixes.len() == 1;
     let is_bounded = range.is_some() || equal == definition.keys.len();
@@ -288,7 +289,11 @@ fn offer(
     let has_order = is_one && !is_vague && (!definition.unique || definition.keys.len() <= equal + 1);
     let sorts = has_order.then(|| order_given(&definition.keys, equal, sort, index.is_multikey, is_bounded)).flatten();
     if bounds.is_empty() && sorts.is_none() {
-        let is_later = definition.keys.iter().skip(1).any(|part| !bounds::of_path(conjuncts, &part.path).is_empty());
+        let is_later = definition
+            .keys
+            .iter()
+            .skip(1)
+            .any(|part| !bounds::of_path(conjuncts, &part.path, filter.model()).is_empty());
         return Err(if is_later && !has_condition {
             "not_first_path"
         } else if has_condition {
@@ -302,7 +307,7 @@ fn offer(
     let (ranges, are_exact) = key_ranges(&prefixes, range);
     let is_sure = are_exact && !index.is_multikey;
     let rest = conjuncts.iter().zip(&covered).filter(|(_, covered)| !is_sure || !**covered);
-    let rest = Filter(Test::All(rest.map(|(test, _)| (*test).clone()).collect()));
+    let rest = Filter::new(Test::All(rest.map(|(test, _)| (*test).clone()).collect()), filter.model());
     let access = IndexAccess {
         index: index.clone(),
         ranges,
@@ -358,7 +363,7 @@ fn order_given(keys: &[SortPart], equal: usize, sort: &Sort, is_multikey: bool, 
     let (fixed, rest) = keys.split_at(equal);
     // What is the same in all documents decides nothing; of arrays only one element is.
     let is_same = |part: &SortPart| !is_multikey && fixed.iter().any(|fixed| fixed.path == part.path);
-    let mut wanted: Vec<&SortPart> = sort.0.iter().filter(|part| !is_same(part)).collect();
+    let mut wanted: Vec<&SortPart> = sort.parts.iter().filter(|part| !is_same(part)).collect();
     if wanted.last().is_some_and(|part| part.path.is_id() && !part.is_descending) {
         wanted.pop();
     }
@@ -421,13 +426,13 @@ fn shorten((from, to): &mut KeyRange) {
 
 /// What the index by `_id` can do.
 fn primary(conjuncts: &[&Test], sort: &Sort, is_limited: bool) -> std::result::Result<Offer, &'static str> {
-    let said = ids(conjuncts);
-    let is_backward = sort.0.first().is_some_and(|part| part.path.is_id() && part.is_descending);
+    let said = ids(conjuncts, sort.model());
+    let is_backward = sort.parts.first().is_some_and(|part| part.path.is_id() && part.is_descending);
     let sorts = sort.is_by_id() || is_backward;
     let order = if is_backward { Order::Descending } else { Order::Ascending };
     let (has_points, has_range) =
         (said.as_ref().is_some_and(|(points, _)| *points), said.as_ref().is_some_and(|(points, _)| !points));
-    if said.is_none() && (!sorts || sort.0.is_empty()) {
+    if said.is_none() && (!sorts || sort.parts.is_empty()) {
         return Err("no_condition");
     }
     let why = match (has_points, has_range) {
@@ -449,18 +454,18 @@ fn primary(conjuncts: &[&Test], sort: &Sort, is_limited: bool) -> std::result::R
 }
 
 /// Which ids a filter allows, and whether they are single ones.
-fn ids(conjuncts: &[&Test]) -> Option<(bool, Vec<IdRange>)> {
+fn ids(conjuncts: &[&Test], model: ValueModel) -> Option<(bool, Vec<IdRange>)> {
     let mut points: Option<Vec<String>> = None;
     let (mut from, mut to, mut has_range) = (Bound::Unbounded, Bound::Unbounded, false);
     let mut look = |condition: &Condition| match condition {
         Condition::Equal(operand) => {
-            points.get_or_insert_with(|| texts(std::slice::from_ref(operand)));
+            points.get_or_insert_with(|| texts(std::slice::from_ref(operand), model));
         }
         Condition::In(operands) => {
-            points.get_or_insert_with(|| texts(operands));
+            points.get_or_insert_with(|| texts(operands, model));
         }
-        Condition::Compare(comparison, operand) if is_bson() => {
-            let (kind, key) = (operand.kind(), id::key(&operand.0));
+        Condition::Compare(comparison, operand) if model.is_bson() => {
+            let (kind, key) = (operand.kind(), id::key(operand.bytes()));
             if matches!(kind, Kind::MinKey | Kind::MaxKey | Kind::False | Kind::True) || !DocumentId::is_usable(&key) {
                 return;
             }
@@ -473,7 +478,7 @@ fn ids(conjuncts: &[&Test]) -> Option<(bool, Vec<IdRange>)> {
                 if comparison.takes_equal() { Bound::Included(key) } else { Bound::Excluded(key) };
         }
         Condition::Compare(comparison, operand) if operand.kind() == Kind::String => {
-            let text = value::text(&operand.0).into_owned();
+            let text = operand.value().text().into_owned();
             let bound = if comparison.takes_equal() { Bound::Included(text) } else { Bound::Excluded(text) };
             let place =
                 if matches!(comparison, Comparison::Less | Comparison::LessOrEqual) { &mut to } else { &mut from };
@@ -502,14 +507,18 @@ fn ids(conjuncts: &[&Test]) -> Option<(bool, Vec<IdRange>)> {
     }
 }
 
-fn texts(operands: &[Operand]) -> Vec<String> {
-    if is_bson() {
-        return operands.iter().map(|operand| id::key(&operand.0)).filter(|key| DocumentId::is_usable(key)).collect();
+fn texts(operands: &[Operand], model: ValueModel) -> Vec<String> {
+    if model.is_bson() {
+        return operands
+            .iter()
+            .map(|operand| id::key(operand.bytes()))
+            .filter(|key| DocumentId::is_usable(key))
+            .collect();
     }
     operands
         .iter()
         .filter(|operand| operand.kind() == Kind::String)
-        .map(|operand| value::text(&operand.0).into_owned())
+        .map(|operand| operand.value().text().into_owned())
         .collect()
 }
 
@@ -520,13 +529,19 @@ fn union(source: &dyn Source, conjuncts: &[&Test]) -> Option<Vec<Access>> {
         let others = conjuncts.iter().enumerate().filter(|(m, _)| *m != n).map(|(_, test)| (*test).clone());
         let others: Vec<Test> = others.collect();
         let serve = |branch: &Test| {
-            let filter = Filter(Test::All(std::iter::once(branch.clone()).chain(others.iter().cloned()).collect()));
+            let filter = Filter::new(
+                Test::All(std::iter::once(branch.clone()).chain(others.iter().cloned()).collect()),
+                source.model(),
+            );
             let parts = filter.conjuncts();
-            let indexes =
-                source.indexes().iter().filter_map(|index| offer(index, &filter, &parts, &Sort::default(), false).ok());
-            let best = indexes.chain(primary(&parts, &Sort::default(), false)).max_by(|a, b| a.rank.cmp(&b.rank));
+            let indexes = source
+                .indexes()
+                .iter()
+                .filter_map(|index| offer(index, &filter, &parts, &Sort::by_id(source.model()), false).ok());
+            let best =
+                indexes.chain(primary(&parts, &Sort::by_id(source.model()), false)).max_by(|a, b| a.rank.cmp(&b.rank));
             let best = best.filter(|best| best.rank.1 > 0 || best.rank.3)?;
-            declare_assumptions(source, &best.access, false, &filter, &Sort::default());
+            declare_assumptions(source, &best.access, false, &filter, &Sort::by_id(source.model()));
             Some(best.access)
         };
         branches.iter().map(serve).collect()

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::document::ValueModel;
 use crate::document::index::IndexDefinition;
 use crate::error::Result;
 use crate::storage::Order;
@@ -45,6 +46,9 @@ pub type Items<'a, T> = Box<dyn Iterator<Item = Result<T>> + 'a>;
 
 /// A collection at one revision.
 pub trait Source {
+    /// The value model of the documents.
+    fn model(&self) -> ValueModel;
+
     /// Its indexes, beside that by `_id`.
     fn indexes(&self) -> &[Index];
 

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::source::{Entry, Found, Index, Items, Source};
 use super::*;
+use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
 use crate::document::sort::Sort;
@@ -24,6 +25,7 @@ struct Memory {
     documents: BTreeMap<String, Bytes>,
     indexes: Vec<Index>,
     entries: BTreeMap<u64, BTreeSet<(Vec<u8>, String)>>,
+    model: ValueModel,
 }
 
 impl Memory {
@@ -69,6 +71,10 @@ fn in_order<T: 'static>(items: Vec<T>, order: Order) -> Items<'static, T> {
 }
 
 impl Source for Memory {
+    fn model(&self) -> ValueModel {
+        self.model
+    }
+
     fn indexes(&self) -> &[Index] {
         &self.indexes
     }
@@ -212,10 +218,10 @@ proptest! {
     ) {
         let memory = Rc::new(Memory::new(&documents, &INDEXES));
         let text = filter;
-        let filter = Filter::parse(text.as_bytes());
+        let filter = Filter::parse(text.as_bytes(), ValueModel::Json);
         // A numeric range over `_id` is rejected, with or without an index.
         prop_assume!(!filter.as_ref().is_err_and(|error| error.message().starts_with("_id is a string")));
-        let (filter, sort) = (filter.unwrap(), Sort::parse(sort).unwrap());
+        let (filter, sort) = (filter.unwrap(), Sort::parse(sort, ValueModel::Json).unwrap());
         let want = by_looking_at_all(&memory, &filter, &sort);
         let budget = Budget::new(|| Ok(()));
         let hints = std::iter::once(None).chain(memory.indexes.iter().map(|index| Some(index.definition.name.as_str()))).chain([Some("_id")]);
@@ -269,7 +275,7 @@ proptest! {
         model::sort(&mut want, &by);
         let want: Vec<&str> = want.iter().map(|document| document["_id"].as_str().unwrap()).collect();
 
-        let (filter, sort) = (Filter::parse(asked.to_string().as_bytes()).unwrap(), Sort::parse(&by.to_string()).unwrap());
+        let (filter, sort) = (Filter::parse(asked.to_string().as_bytes(), ValueModel::Json).unwrap(), Sort::parse(&by.to_string(), ValueModel::Json).unwrap());
         let budget = Budget::new(|| Ok(()));
         for hint in ["_id", memory.indexes[0].definition.name.as_str()] {
             match find(memory.clone(), &Find { hint: Some(hint), ..Find::of(&filter, &sort) }, &budget) {
@@ -287,8 +293,8 @@ fn a_negative_number_is_found_where_an_index_descends() {
     for index in [r#"{"keys":[["t",-1]]}"#, r#"{"keys":[["t",-1],["b",1]]}"#] {
         let memory = Rc::new(Memory::new(&documents, &[index]));
         for (n, t) in ["-12", "-12.5", "-1200", "-1200.05"].into_iter().enumerate() {
-            let filter = Filter::parse(format!(r#"{{"t":{t},"b":5}}"#).as_bytes()).unwrap();
-            let (sort, budget) = (Sort::default(), Budget::new(|| Ok(())));
+            let filter = Filter::parse(format!(r#"{{"t":{t},"b":5}}"#).as_bytes(), ValueModel::Json).unwrap();
+            let (sort, budget) = (Sort::by_id(ValueModel::Json), Budget::new(|| Ok(())));
             let found = find(memory.clone(), &Find::of(&filter, &sort), &budget).unwrap();
             assert_eq!(memory.ids(found), [format!("{n:03}")], "{t} by {index}");
             assert_eq!(count(memory.clone(), &filter, None, &budget).unwrap(), 1);
@@ -298,12 +304,12 @@ fn a_negative_number_is_found_where_an_index_descends() {
 
 #[test]
 fn an_index_does_not_hide_elem_match_results_in_nested_arrays() {
-    let _model = crate::document::ValueModel::Bson.enter();
+    let model = ValueModel::Bson;
     let documents = [r#"{"a":[[1,7]]}"#, r#"{"a":[{"1":7}]}"#, r#"{"a":[[7,1]]}"#].map(str::to_owned);
-    let filter = Filter::parse(br#"{"a":{"$elemMatch":{"1":7}}}"#).unwrap();
-    for indexes in [&[][..], &[r#"{"field":"a.1"}"#]] {
-        let memory = Rc::new(Memory::new(&documents, indexes));
-        let (sort, budget) = (Sort::default(), Budget::new(|| Ok(())));
+    let filter = Filter::parse(br#"{"a":{"$elemMatch":{"1":7}}}"#, model).unwrap();
+    for indexes in [&[][..], &[r#"{"field":"a.1","model":"bson"}"#]] {
+        let memory = Rc::new(Memory { model, ..Memory::new(&documents, indexes) });
+        let (sort, budget) = (Sort::by_id(model), Budget::new(|| Ok(())));
         let found = find(memory.clone(), &Find::of(&filter, &sort), &budget).unwrap();
         assert_eq!(memory.ids(found), ["000", "001"], "{indexes:?}");
     }
@@ -312,14 +318,14 @@ fn an_index_does_not_hide_elem_match_results_in_nested_arrays() {
 #[test]
 fn what_fails_before_the_offset_is_told() {
     let memory = Rc::new(Memory::new(&vec!["{}".to_owned(); 30], &[]));
-    let (filter, sort) = (Filter::all(), Sort::default());
+    let (filter, sort) = (Filter::all(ValueModel::Json), Sort::by_id(ValueModel::Json));
     let late = Budget::new(|| Err(crate::error::Error::timeout("too late")));
     let query = Find { offset: 25, limit: Some(1), ..Find::of(&filter, &sort) };
     assert!(find(memory, &query, &late).unwrap().next().unwrap().is_err());
 }
 
 fn explained(memory: &Rc<Memory>, filter: &str, sort: &str, hint: Option<&str>) -> Result<Value> {
-    let (filter, sort) = (Filter::parse(filter.as_bytes())?, Sort::parse(sort)?);
+    let (filter, sort) = (Filter::parse(filter.as_bytes(), ValueModel::Json)?, Sort::parse(sort, ValueModel::Json)?);
     let budget = Budget::new(|| Ok(()));
     let query = Find { filter: &filter, sort: &sort, offset: 0, limit: Some(100), after: None, hint };
     let told = explain(find(memory.clone(), &query, &budget)?, &query, 812, || Duration::from_micros(1_700))?;
@@ -361,7 +367,7 @@ fn an_order_that_takes_too_much_says_which_index_would_help() {
     let documents: Vec<String> = (0..40).map(|n| format!(r#"{{"a":"{}{n}"}}"#, "x".repeat(2 << 20))).collect();
     let memory = Rc::new(Memory::new(&documents, &[]));
     let budget = Budget::new(|| Ok(()));
-    let (filter, sort) = (Filter::all(), Sort::parse("a").unwrap());
+    let (filter, sort) = (Filter::all(ValueModel::Json), Sort::parse("a", ValueModel::Json).unwrap());
     let query = Find { filter: &filter, sort: &sort, offset: 0, limit: None, after: None, hint: None };
     let error = find(memory.clone(), &query, &budget).map(|_| ()).unwrap_err();
     assert!(error.message().contains("without an index on (a)"), "{error}");
@@ -381,7 +387,8 @@ fn what_indexes_say_of_what_is_missing_is_what_documents_say() {
         (&nulls, &[r#"{"field":"a,b","unique":true}"#], r#"{"a":null}"#, "a,b"),
     ] {
         let memory = Rc::new(Memory::new(documents, indexes));
-        let (filter, sort) = (Filter::parse(filter.as_bytes()).unwrap(), Sort::parse(sort).unwrap());
+        let (filter, sort) =
+            (Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap(), Sort::parse(sort, ValueModel::Json).unwrap());
         let want = by_looking_at_all(&memory, &filter, &sort);
         let budget = Budget::new(|| Ok(()));
         let (mut all, mut after) = (Vec::new(), None);

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::collections::{Access, Collections, Documents};
 use super::source::{Entry, Found, Index, Items, Source};
 use super::{Budget, Find, find};
-use crate::document::{DatabaseName, Filter, Sort};
+use crate::document::{DatabaseName, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{CollectionView, Halt, Pin, State};
 use crate::storage::Order;
@@ -20,13 +20,14 @@ use crate::storage::keys::CollectionId;
 pub struct Pinned {
     view: Rc<CollectionView>,
     indexes: Vec<Index>,
+    model: ValueModel,
 }
 
 impl Pinned {
     /// What `view` shows.
-    pub fn new(view: CollectionView) -> Self {
+    pub fn new(view: CollectionView, model: ValueModel) -> Self {
         let indexes = view.indexes().iter().map(|index| Index::from(&**index));
-        Pinned { indexes: indexes.collect(), view: Rc::new(view) }
+        Pinned { indexes: indexes.collect(), view: Rc::new(view), model }
     }
 
     /// What it shows.
@@ -47,6 +48,10 @@ impl From<&crate::state::Index> for Index {
 }
 
 impl Source for Pinned {
+    fn model(&self) -> ValueModel {
+        self.model
+    }
+
     fn indexes(&self) -> &[Index] {
         &self.indexes
     }
@@ -75,26 +80,33 @@ impl Source for Pinned {
 }
 
 /// A few documents that are in memory.
-pub struct Held(BTreeMap<String, Bytes>);
+pub struct Held {
+    documents: BTreeMap<String, Bytes>,
+    model: ValueModel,
+}
 
 impl Held {
     /// These documents, by id.
-    pub fn new(documents: impl IntoIterator<Item = (String, Bytes)>) -> Self {
-        Held(documents.into_iter().collect())
+    pub fn new(documents: impl IntoIterator<Item = (String, Bytes)>, model: ValueModel) -> Self {
+        Held { documents: documents.into_iter().collect(), model }
     }
 }
 
 impl Source for Held {
+    fn model(&self) -> ValueModel {
+        self.model
+    }
+
     fn indexes(&self) -> &[Index] {
         &[]
     }
 
     fn count(&self) -> u64 {
-        self.0.len() as u64
+        self.documents.len() as u64
     }
 
     fn document(&self, id: &str) -> Result<Option<Bytes>> {
-        Ok(self.0.get(id).cloned())
+        Ok(self.documents.get(id).cloned())
     }
 
     fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<'static, Found> {
@@ -111,7 +123,7 @@ impl Source for Held {
                     Bound::Unbounded => true,
                 }
         };
-        let found = self.0.iter().filter(|(id, _)| is_inside(id));
+        let found = self.documents.iter().filter(|(id, _)| is_inside(id));
         let mut found: Vec<_> = found.map(|(id, body)| Ok(Found { id: id.clone(), body: body.clone() })).collect();
         if order == Order::Descending {
             found.reverse();
@@ -137,12 +149,18 @@ pub struct Database {
     /// How all others are seen, where that is not as they are stored.
     seen: Option<Seen>,
     sources: RefCell<BTreeMap<String, Rc<dyn Source>>>,
+    model: ValueModel,
 }
 
 impl Database {
     /// What `db` held when `pin` was taken.
-    pub fn new(state: State, db: DatabaseName, pin: Pin) -> Self {
-        Database { state, db, pin, member_overlay: BTreeMap::new(), seen: None, sources: RefCell::default() }
+    pub fn new(state: State, db: DatabaseName, pin: Pin, model: ValueModel) -> Self {
+        Database { state, db, pin, member_overlay: BTreeMap::new(), seen: None, sources: RefCell::default(), model }
+    }
+
+    /// The value model of the database.
+    pub fn model(&self) -> ValueModel {
+        self.model
     }
 
     /// The same with other documents in one collection.
@@ -165,7 +183,7 @@ impl Database {
         }
         let view = || match &self.seen {
             Some(seen) => seen(collection),
-            None => Rc::new(Pinned::new(self.state.collection_at(&self.db, collection, &self.pin))),
+            None => Rc::new(Pinned::new(self.state.collection_at(&self.db, collection, &self.pin), self.model)),
         };
         Rc::clone(self.sources.borrow_mut().entry(collection.to_owned()).or_insert_with(view))
     }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use jettra_client::wire::Diagnosis;
 
 use crate::auth::{Principal, Role};
-use crate::document::{CollectionName, DatabaseName, value};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{By, State};
 
@@ -61,7 +61,7 @@ pub fn visible_findings(principal: &Principal, diagnosis: Diagnosis) -> Diagnosi
 
 /// Whether the user may see a cluster event, given as JSON.
 pub fn is_event_visible(principal: &Principal, event: &[u8]) -> bool {
-    value::member(event, "collection").is_none_or(|path| is_path_visible(principal, &value::text(path)))
+    ValueModel::Json.value(event).member("collection").is_none_or(|path| is_path_visible(principal, &path.text()))
 }
 
 /// `path` is `database/collection`.

@@ -132,7 +132,7 @@ impl Bulk {
     ) -> Result<BulkResult> {
         access::check_write(&context.principal, &self.namespace.0, &self.namespace.1)?;
         let parse = |json: &Bytes| {
-            self.model.scope(|| Document::parse(json, service.config.max_body_bytes)?.with_own_id(documents::fresh_id))
+            Document::parse(json, service.config.max_body_bytes, self.model)?.with_own_id(documents::fresh_id)
         };
         let (mut result, mut pending) = (BulkResult::default(), Vec::new());
         for (n, operation) in operations.into_iter().enumerate() {

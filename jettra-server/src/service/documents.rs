@@ -11,13 +11,13 @@ use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
 use super::shared::{Service, blocking, internal};
 use super::{access, rules, transactions};
 use crate::auth::Principal;
-use crate::document::{DocumentId, IdentifiedDocument};
+use crate::document::{DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{Action, Answer, Doc, Halt, Op, State, Version, Write, WriteResult};
 
-/// Generates a document id that sorts by time, in the current value model.
-pub fn fresh_id() -> Result<DocumentId> {
-    DocumentId::generate()
+/// Generates a document id that sorts by time.
+pub fn fresh_id(model: ValueModel) -> Result<DocumentId> {
+    DocumentId::generate(model)
 }
 
 /// The result of a write or a batch.

@@ -6,7 +6,7 @@ use super::query::spec::{FindSpec, ParsedFind};
 use super::query::view::{self, Head, QueryError, Scope, View};
 use super::shared::Service;
 use super::stream::{Output, Sink};
-use crate::document::{Projection, value};
+use crate::document::{Projection, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::formats::compressed::Packer;
 use crate::formats::table::{ExportOptions, TableWriter};
@@ -41,11 +41,11 @@ pub async fn export(
 ) -> Result<Export> {
     let fields = spec.fields.clone();
     let model = service.model(context, &db).await.unwrap_or_default();
-    let mut query = model.scope(|| ParsedFind::parse(FindSpec { limit: Some(0), ..spec }))?;
-    let mut table = model.scope(|| table_writer(format, csv, fields.as_deref()))?;
+    let mut query = ParsedFind::parse(FindSpec { limit: Some(0), ..spec }, model)?;
+    let mut table = table_writer(format, csv, fields.as_deref(), model)?;
     // Named columns are looked up in the stored document, because a projection drops positions in arrays.
     if table.as_ref().is_some_and(TableWriter::has_given_columns) {
-        query.fields = Projection::default();
+        query.fields = Projection::whole(model);
     }
     let (send_warning, warning) = std::sync::mpsc::channel();
     let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, col.clone())) };
@@ -82,6 +82,7 @@ impl FileWriter {
         // An error before the first document is an error response rather than a truncated file.
         let first = documents.next().transpose()?;
         sink.start(view.head());
+        let model = view.database.model();
         let mut is_first = true;
         for document in first.into_iter().map(Ok).chain(documents) {
             let document = document?;
@@ -89,9 +90,9 @@ impl FileWriter {
                 table.write_row(&document, &mut text)?;
             } else if format == Format::Json {
                 text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
-                text.extend_from_slice(&json::exported(&document));
+                text.extend_from_slice(&json::exported(model.value(&document)));
             } else {
-                text.extend_from_slice(&json::exported(&document));
+                text.extend_from_slice(&json::exported(model.value(&document)));
                 text.push(b'\n');
             }
             is_first = false;
@@ -111,7 +112,12 @@ impl FileWriter {
 }
 
 /// The writer of a CSV export; `None` for the other formats.
-fn table_writer(format: Format, options: ExportOptions, fields: Option<&str>) -> Result<Option<TableWriter>> {
+fn table_writer(
+    format: Format,
+    options: ExportOptions,
+    fields: Option<&str>,
+    model: ValueModel,
+) -> Result<Option<TableWriter>> {
     if format != Format::Csv {
         if options.typed || options.raw {
             return Err(Error::bad_request("typed and raw apply only to format=csv"));
@@ -119,16 +125,21 @@ fn table_writer(format: Format, options: ExportOptions, fields: Option<&str>) ->
         return Ok(None);
     }
     // A typed file holds the projected documents, whatever columns those need.
-    let paths = fields.filter(|_| !options.typed).map(columns).unwrap_or_default();
-    Ok(Some(TableWriter::new(paths, options)))
+    let paths = fields.filter(|_| !options.typed).map(|fields| columns(fields, model)).unwrap_or_default();
+    Ok(Some(TableWriter::new(paths, options, model)))
 }
 
 /// The paths that a projection includes, in its order.
-fn columns(fields: &str) -> Vec<String> {
+fn columns(fields: &str, model: ValueModel) -> Vec<String> {
     if !fields.trim_start().starts_with('{') {
         return fields.split(',').map(|name| name.trim().to_owned()).filter(|name| !name.is_empty()).collect();
     }
-    let projection = crate::document::json::compact(fields.as_bytes()).unwrap_or_default();
-    let is_included = |flag: &[u8]| flag != b"false" && !value::equal(flag, b"0");
-    value::members(&projection).filter(|(_, flag)| is_included(flag)).map(|(name, _)| name.into_owned()).collect()
+    let projection = crate::document::json::compact(fields.as_bytes(), model).unwrap_or_default();
+    let is_included = |flag: Value<'_>| flag != b"false" && !flag.equals(model.value(b"0"));
+    model
+        .value(&projection)
+        .members()
+        .filter(|(_, flag)| is_included(*flag))
+        .map(|(name, _)| name.into_owned())
+        .collect()
 }

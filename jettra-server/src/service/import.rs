@@ -56,13 +56,13 @@ pub async fn import(
         service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
     }
     let model = service.model(context, &db).await.unwrap_or_default();
-    let loader = Loader::new(service.clone(), context.call.clone(), (db, col), spec.mode, spec.skips_errors);
+    let loader = Loader::new(service.clone(), context.call.clone(), (db, col), spec.mode, spec.skips_errors, model);
     let loader = if spec.is_dry_run { loader.dry() } else { loader };
     let (max_document_bytes, reservation) = (service.config.max_body_bytes, Reservation::new(service));
     let (report, (detected, mut warnings)) = blocking(move || {
-        let (_permit, _model) = (permit, model.enter());
+        let _permit = permit;
         let limits = Limits { max_document_bytes, reserve: &|| reservation.acquire() };
-        let mut documents = Documents::open(compressed::reader(&spec.compression, file)?, &spec.file, limits)?;
+        let mut documents = Documents::open(compressed::reader(&spec.compression, file)?, &spec.file, limits, model)?;
         let report = loader.load(&mut documents, &reservation)?;
         Ok((report, documents.finish()))
     })

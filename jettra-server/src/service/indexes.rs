@@ -12,7 +12,7 @@ pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
 use crate::document::names::shown;
 use crate::document::sort::SortPart;
-use crate::document::{IndexDefinition, date_literal};
+use crate::document::{IndexDefinition, ValueModel, date_literal};
 use crate::error::{Error, Result};
 use crate::state::{Answer, Command, Index, IndexBy, IndexState, Op, RequestKey};
 use crate::{feature, limits};
@@ -99,8 +99,8 @@ pub async fn create(
 /// Programs repeat such a request at every start, and it must keep succeeding.
 fn is_untyped_form(existing: &IndexDefinition, wanted: &IndexDefinition) -> bool {
     let untyped = |definition: &IndexDefinition| {
-        let stored = date_literal::stored(&definition.to_json()).ok()?;
-        IndexDefinition::parse(&date_literal::canonical(&stored)).ok()
+        let stored = date_literal::stored(ValueModel::Json.value(&definition.to_json())).ok()?;
+        IndexDefinition::parse(&date_literal::canonical(ValueModel::Json.value(&stored))).ok()
     };
     let has_date = |definition: &IndexDefinition| definition.filter.as_ref().is_some_and(|filter| filter.has_date());
     let (Some(old), Some(new)) = (untyped(existing), untyped(wanted)) else { return false };

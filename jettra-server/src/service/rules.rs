@@ -28,7 +28,12 @@ fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
         Action::Update { id, patch } => {
             let known = service.cluster.state()?.get(&write.db, &write.col, id);
             let Some(known) = known.map_err(|e| Error::internal(e.to_string()))? else { return Ok(None) };
-            Ok(Some(patch.merged_into(&known.body).map_err(|e| Error::bad_request(e.to_string()))?.into()))
+            Ok(Some(
+                patch
+                    .merged_into(ValueModel::Json.value(&known.body))
+                    .map_err(|e| Error::bad_request(e.to_string()))?
+                    .into(),
+            ))
         }
         _ => Ok(None),
     }

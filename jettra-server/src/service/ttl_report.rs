@@ -50,9 +50,9 @@ impl ExpiryReport {
         let permit = service.scan_permit().await?;
         let (state, now_ms) = (service.cluster.state()?, service.cluster.time_ms());
         let scan = tokio::task::spawn_blocking(move || -> Result<ExpiryReport> {
-            let (_permit, _model) = (permit, definition.model.enter());
+            let _permit = permit;
             let (pin, level) = (state.pin(), state.feature_level());
-            let source = Pinned::new(state.collection_at(&db, col.as_str(), &pin));
+            let source = Pinned::new(state.collection_at(&db, col.as_str(), &pin), definition.model);
             let mut report = ExpiryReport { model: definition.model, ..ExpiryReport::default() };
             for found in source.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
                 if Instant::now() > until {

@@ -141,7 +141,7 @@ pub async fn find_and_modify(
     spec: UpdateSpec,
     (image, fields): (Image, &QueryProjection),
 ) -> Result<UpdateResult> {
-    let (model, filter) = (spec.model, spec.modification.condition.filter().clone());
+    let filter = spec.modification.condition.filter().clone();
     if fields.arrays.has_positional() {
         return Err(Error::bad_request(
             "the positional projection $ is not supported when a document is modified: use $elemMatch",
@@ -152,8 +152,7 @@ pub async fn find_and_modify(
         let message = "an earlier attempt of this request was applied in the transaction, and its result was not stored: read the document";
         return Err(Error::conflict(message).with("applied", true));
     }
-    result.document =
-        model.scope(|| result.document.take().map(|document| project_match(fields, &filter, document)).transpose())?;
+    result.document = result.document.take().map(|document| project_match(fields, &filter, document)).transpose()?;
     Ok(result)
 }
 
@@ -202,7 +201,7 @@ async fn read_and_propose(
         let done = blocking(move || {
             let (session, place) = (entered.session(), (db, col));
             let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
-            let source = |name: &str| Ok(session.source(&(place.0.clone(), CollectionName::parse(name)?)));
+            let source = |name: &str| Ok(session.source(&(place.0.clone(), CollectionName::parse(name)?), task.model));
             let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
                 let gathered = task.gather(&Sources(source), &rev_of, &place, now_ms, until, limit)?;
@@ -252,11 +251,11 @@ async fn attempt(
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.config.max_body_bytes);
     let gathered = blocking(move || {
         let _turn = turn;
-        let (pin, _model) = (state.pin(), task.model.enter());
+        let pin = state.pin();
         if let Some(actual) = state.value_model_at(&place.0, &pin).filter(|actual| *actual != task.model) {
             return Err(actual.mismatch(place.0.as_str()));
         }
-        let source = Rc::new(Pinned::new(state.collection_at(&place.0, place.1.as_str(), &pin)));
+        let source = Rc::new(Pinned::new(state.collection_at(&place.0, place.1.as_str(), &pin), task.model));
         let seen = Rc::clone(source.view());
         let rev_of = |id: &str| {
             let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
@@ -339,7 +338,6 @@ impl UpdateSpec {
         until: Instant,
         max_bytes: usize,
     ) -> Result<Gathered> {
-        let _model = self.model.enter();
         let late = || {
             Error::timeout(
                 "the search for matching documents timed out; nothing was written: create an index for the condition, or allow more time with timeout=",
@@ -347,7 +345,7 @@ impl UpdateSpec {
         };
         let budget = Budget::new(|| if Instant::now() > until { Err(late()) } else { Ok(()) });
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
-        let editor = self.modification.change.as_ref().map(Change::editor).transpose()?;
+        let editor = self.modification.change.as_ref().map(|change| change.editor(self.model)).transpose()?;
         let resolved = self
             .modification
             .condition
@@ -359,7 +357,7 @@ impl UpdateSpec {
         condition.check_names(col, &|filter, sample| exists(Rc::clone(&source), filter, sample, &budget))?;
         let sort = &self.modification.sort;
         // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
-        let limit = (!sort.0.is_empty() && !self.modification.is_many && condition.is_plain()).then_some(1);
+        let limit = (!sort.parts.is_empty() && !self.modification.is_many && condition.is_plain()).then_some(1);
         let query = Find { limit, after: self.after.as_ref(), ..Find::of(condition.filter(), sort) };
         for found in find(Rc::clone(&source), &query, &budget)? {
             let found = found?;
@@ -383,8 +381,10 @@ impl UpdateSpec {
             let action = match changed {
                 None => Action::Delete { id },
                 Some(body) if body == found.body => Action::Check { id },
-                Some(body) if is_rewrite => Action::Rewrite(Document::parse(&body, max_bytes)?.with_id(id)?),
-                Some(body) => Action::Save(Document::parse(&body, max_bytes)?.with_id(id)?),
+                Some(body) if is_rewrite => {
+                    Action::Rewrite(Document::parse(&body, max_bytes, self.model)?.with_id(id)?)
+                }
+                Some(body) => Action::Save(Document::parse(&body, max_bytes, self.model)?.with_id(id)?),
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
             if matches!(write.action, Action::Check { .. }) {
@@ -415,9 +415,9 @@ impl UpdateSpec {
             && let Some(editor) = &editor
         {
             let body = editor.upserted(condition.filter(), now_ms)?;
-            let document = Document::parse(&body.into(), max_bytes)?.with_own_id(fresh_id)?;
+            let document = Document::parse(&body.into(), max_bytes, self.model)?.with_own_id(fresh_id)?;
             if source.document(document.id.as_str())?.is_some() {
-                return Err(state::upsert_conflict(&document));
+                return Err(state::upsert_conflict(&document, self.model));
             }
             gathered.document = (self.image == Some(Image::After)).then(|| document.json.clone());
             let condition = Some(state::Condition::Absent);
@@ -438,7 +438,7 @@ impl UpdateSpec {
         let is_split = self.after.is_some() || gathered.next.is_some();
         let is_for_all = (self.modification.is_many && !is_split) || gathered.matched == 0;
         // With a sort, a document that was written meanwhile may come before the one that was found.
-        if (!is_for_all && self.modification.sort.0.is_empty())
+        if (!is_for_all && self.modification.sort.parts.is_empty())
             || gathered.writes.is_empty()
             || state.feature_level() < feature::SEARCHES
         {

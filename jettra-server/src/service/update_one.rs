@@ -21,7 +21,7 @@ pub(super) async fn run(
         return Ok(None);
     }
     let state = service.cluster.state()?;
-    let Some(command) = spec.model.scope(|| command(&state, namespace, spec)) else { return Ok(None) };
+    let Some(command) = command(&state, namespace, spec) else { return Ok(None) };
     let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
     match UpdateResult::of_outcome(committed.outcome, committed.index) {
         Err(error) if error.detail(DECLINED).is_some() => Ok(None),
@@ -42,7 +42,7 @@ fn command(state: &State, (db, col): (&DatabaseName, &CollectionName), spec: &Up
     let update = match &modification.change {
         Some(change) => {
             let (update, array_filters) = change.as_operators()?;
-            Update::parse_filtered(update, array_filters).ok().filter(Update::is_replicable)?;
+            Update::parse_filtered(update, array_filters, spec.model).ok().filter(Update::is_replicable)?;
             Some((Bytes::copy_from_slice(update), Bytes::copy_from_slice(array_filters)))
         }
         None => None,
@@ -51,7 +51,7 @@ fn command(state: &State, (db, col): (&DatabaseName, &CollectionName), spec: &Up
         Some(id) => Access::Id(id.into()),
         None => {
             // Without a sort, a `json` database changes the matching document with the least id.
-            let sort = Some(&modification.sort).filter(|sort| spec.model.is_json() || !sort.0.is_empty());
+            let sort = Some(&modification.sort).filter(|sort| spec.model.is_json() || !sort.parts.is_empty());
             query::locate(state.indexes(db, col).iter().map(|(index, _)| &**index), filter, sort)?
         }
     };
@@ -65,7 +65,7 @@ fn command(state: &State, (db, col): (&DatabaseName, &CollectionName), spec: &Up
         filter: Filter::to_json(filter).into(),
         access,
         update,
-        upsert_id: modification.is_upsert.then(DocumentId::generate).transpose().ok()?,
+        upsert_id: modification.is_upsert.then(|| DocumentId::generate(spec.model)).transpose().ok()?,
         returns: spec.image,
     })
 }

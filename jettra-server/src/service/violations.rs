@@ -9,11 +9,10 @@ use super::context::Context;
 use super::query::rows::QueryResult;
 use super::query::view::{self, Scope, View};
 use super::shared::Service;
-use crate::document::model::is_bson;
 use crate::document::path::Path;
 use crate::document::rule::{Rule, Rules, Work};
-use crate::document::value::{self, Kind};
-use crate::document::{CollectionName, DatabaseName, Filter, Sort, order_key};
+use crate::document::value::Kind;
+use crate::document::{CollectionName, DatabaseName, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::{Budget, Find, find};
 use crate::state::RULES;
@@ -48,7 +47,7 @@ pub async fn check(
     view::compute(service, context, scope, move |view, budget| {
         let mut found = Vec::new();
         let rules = match given {
-            Some(_) if is_bson() => return Err(super::rules::unsupported()),
+            Some(_) if view.database.model().is_bson() => return Err(super::rules::unsupported()),
             Some(rules) => vec![rules],
             None => rules_of(view, budget, &mut found)?,
         };
@@ -59,7 +58,7 @@ pub async fn check(
 }
 
 fn parse(json: &[u8]) -> Result<Rules> {
-    let compact = crate::document::json::compact(json);
+    let compact = crate::document::json::compact(json, ValueModel::Json);
     let compact = compact.map_err(|e| Error::bad_request(format!("the body is not JSON: {e}")))?;
     Rules::check_schemas(&compact)?;
     Rules::parse(&compact)
@@ -67,7 +66,7 @@ fn parse(json: &[u8]) -> Result<Rules> {
 
 /// The stored rules. A document of `_rules` that is not a rule is reported in `broken`.
 fn rules_of(view: &View, budget: &Budget<'_>, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
-    let (all, sort) = (Filter::all(), Sort::default());
+    let (all, sort) = (Filter::all(view.database.model()), Sort::by_id(view.database.model()));
     let mut rules = Vec::new();
     for found in find(view.database.source(RULES), &Find::of(&all, &sort), budget)? {
         let found = found?;
@@ -89,7 +88,7 @@ fn violations(view: &View, budget: &Budget<'_>, rules: &[Rules], broken: &mut Ve
     let mut names: Vec<&str> = rules.iter().flat_map(|rules| rules.all().map(|(name, _)| name)).collect();
     names.sort_unstable();
     names.dedup();
-    let (all, sort) = (Filter::all(), Sort::default());
+    let (all, sort) = (Filter::all(view.database.model()), Sort::by_id(view.database.model()));
     for name in names {
         let of: Vec<&Rule> = rules.iter().flat_map(|rules| rules.of(name)).collect();
         let mut taken: Vec<BTreeMap<Vec<u8>, String>> = of.iter().map(|_| BTreeMap::new()).collect();
@@ -121,12 +120,15 @@ fn repeated(
     (id, document): (&str, &[u8]),
     taken: &mut BTreeMap<Vec<u8>, String>,
 ) -> Result<Option<String>> {
-    let each = |value| if value::kind(value) == Kind::Array { value::elements(value).collect() } else { vec![value] };
     // As an index has it: each element of an array is a value.
-    for value in path.values(document).into_iter().flat_map(each) {
-        let key = order_key::of(value);
+    for value in path
+        .values(ValueModel::Json.value(document))
+        .into_iter()
+        .flat_map(|value| value.elements().chain((value.kind() != Kind::Array).then_some(value)))
+    {
+        let key = value.order_key();
         if let Some(other) = taken.get(&key).filter(|other| **other != id) {
-            let value = String::from_utf8_lossy(value);
+            let value = String::from_utf8_lossy(value.bytes());
             return Ok(Some(format!(
                 "Validation Error: Field '{}' must be unique: {other} has {value} too",
                 path.text()
@@ -142,14 +144,17 @@ fn repeated(
 fn missing(view: &View, budget: &Budget<'_>, rule: &Rule, document: &[u8]) -> Result<Option<String>> {
     let Some((target, path, values)) = rule.refers(document) else { return Ok(None) };
     for value in values {
-        let text = format!(r#"{{"{}":{{"$eq":{}}}}}"#, path.text(), String::from_utf8_lossy(value));
-        let (filter, sort) = (Filter::parse_replicated(text.as_bytes(), crate::feature::LEVEL)?, Sort::default());
+        let text = format!(r#"{{"{}":{{"$eq":{}}}}}"#, path.text(), String::from_utf8_lossy(value.bytes()));
+        let (filter, sort) = (
+            Filter::parse_replicated(text.as_bytes(), crate::feature::LEVEL, ValueModel::Json)?,
+            Sort::by_id(ValueModel::Json),
+        );
         let query = Find { limit: Some(1), ..Find::of(&filter, &sort) };
         let source = view.database.source(target);
         if find(Rc::clone(&source), &query, budget)?.next().transpose()?.is_none() {
-            let shown = match value::kind(value) {
-                Kind::String => value::text(value),
-                _ => String::from_utf8_lossy(value),
+            let shown = match value.kind() {
+                Kind::String => value.text(),
+                _ => String::from_utf8_lossy(value.bytes()),
             };
             return Ok(Some(format!(
                 "Referential Integrity Error: {target} with {}={shown} does not exist.",

@@ -10,8 +10,7 @@ use super::Entered;
 use super::work::{Read, Work};
 use super::writes::Place;
 use crate::document::extended::id::for_client;
-use crate::document::model::is_bson;
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{Action, Halt, Pin, RequestKey, State, Write, WriteResult};
@@ -104,19 +103,21 @@ impl Session {
 
     fn write_one(&self, write: &Write) -> Result<WriteResult> {
         let (place, id) = ((write.db.clone(), write.col.clone()), write.action.id());
-        let _model = self.model(&write.db).enter();
-        let shown_id = for_client(id.as_str(), write.action.document().map(|json| &json[..])).into_owned();
+        let model = self.model(&write.db);
+        let shown_id = for_client(id.as_str(), write.action.document().map(|json| &json[..]), model).into_owned();
         let must_be_read = write.condition.is_some() || matches!(write.action, Action::Update { .. });
         let old = if must_be_read { self.document(&place, id.as_str())? } else { None };
-        write.check(old.as_ref().map(|(rev, _)| *rev))?;
+        write.check(old.as_ref().map(|(rev, _)| *rev), model)?;
         let existed = old.is_some();
         let body = match &write.action {
             Action::Save(document) | Action::Rewrite(document) => Some(document.json.clone()),
             Action::Delete { .. } => None,
             Action::Update { patch, .. } => {
-                let absent = || Error::not_found(format!("there is no document {}; save it first", shown(id.as_str())));
+                let absent = || {
+                    Error::not_found(format!("there is no document {}; save it first", shown_in(id.as_str(), model)))
+                };
                 let (_, old) = old.ok_or_else(absent)?;
-                Some(patch.merged_into(&old).map_err(|e| Error::internal(e.to_string()))?.into())
+                Some(patch.merged_into(model.value(&old)).map_err(|e| Error::internal(e.to_string()))?.into())
             }
             Action::Check { .. } => {
                 return Ok(WriteResult { id: shown_id, rev: old.map_or(0, |(rev, _)| rev), existed });
@@ -125,7 +126,7 @@ impl Session {
                 return Err(Error::bad_request("a version cannot be restored in a transaction: save it as a document"));
             }
         };
-        let is_update = is_bson() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
+        let is_update = model.is_bson() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
         self.work.borrow_mut().write(&place, id.as_str(), body, is_update)?;
         Ok(WriteResult { id: shown_id, rev: 0, existed })
     }

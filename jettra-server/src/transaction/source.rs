@@ -11,6 +11,7 @@ use bytes::Bytes;
 use super::session::{Session, failed};
 use super::work::Read;
 use super::writes::{Documents, Place};
+use crate::document::ValueModel;
 use crate::error::Result;
 use crate::feature;
 use crate::query::Pinned;
@@ -21,13 +22,13 @@ use crate::sys::random::to_hex;
 
 impl Session {
     /// A collection as it is for the transaction; what is read of it is noted.
-    pub fn source(self: &Rc<Self>, place: &Place) -> Rc<dyn Source> {
+    pub fn source(self: &Rc<Self>, place: &Place, model: ValueModel) -> Rc<dyn Source> {
         let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
         // What the system keeps of itself changes all the time, and cannot be written here.
         if place.0.is_system() {
-            return Rc::new(Pinned::new(view));
+            return Rc::new(Pinned::new(view, model));
         }
-        Rc::new(Within::new(Rc::clone(self), place.clone(), view))
+        Rc::new(Within::new(Rc::clone(self), place.clone(), view, model))
     }
 }
 
@@ -57,9 +58,9 @@ impl Noting {
 }
 
 impl Within {
-    pub fn new(session: Rc<Session>, place: Place, view: CollectionView) -> Self {
+    pub fn new(session: Rc<Session>, place: Place, view: CollectionView, model: ValueModel) -> Self {
         let noting = Rc::new(Noting { session, place, mark: view.mark() });
-        let stored = Pinned::new(view);
+        let stored = Pinned::new(view, model);
         let mut work = noting.session.work.borrow_mut();
         let index = |index: &Index| Index {
             is_multikey: index.is_multikey || work.writes.is_multikey(&noting.place, index),
@@ -73,6 +74,10 @@ impl Within {
 }
 
 impl Source for Within {
+    fn model(&self) -> ValueModel {
+        self.stored.model()
+    }
+
     fn indexes(&self) -> &[Index] {
         &self.indexes
     }

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, IndexDefinition, Sort};
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, IndexDefinition, Sort, ValueModel};
 use crate::query::{Budget, Find, count, find};
 use crate::state::{Action, LogEntry, Op, Outcome, Payload, Write};
 use crate::storage::Store;
@@ -24,7 +24,8 @@ fn place() -> (DatabaseName, CollectionName) {
 }
 
 fn save(id: &str, group: u64, n: u64) -> Write {
-    let document = Document::parse(&json!({ "g": group, "n": n }).to_string().into(), 1 << 20).unwrap();
+    let document =
+        Document::parse(&json!({ "g": group, "n": n }).to_string().into(), 1 << 20, ValueModel::Json).unwrap();
     let (db, col) = place();
     Write { db, col, action: Action::Save(document.with_id(DocumentId::parse(id).unwrap()).unwrap()), condition: None }
 }
@@ -93,10 +94,10 @@ fn run(session: &Rc<session::Session>, step: &Step) -> String {
     let place = place();
     let budget = Budget::new(|| Ok(()));
     let found = |filter: &str, limit| {
-        let filter = Filter::parse(filter.as_bytes()).unwrap();
-        let sort = Sort::default();
+        let filter = Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap();
+        let sort = Sort::by_id(ValueModel::Json);
         let query = Find { limit, ..Find::of(&filter, &sort) };
-        let found = find(session.source(&place), &query, &budget).unwrap();
+        let found = find(session.source(&place, ValueModel::Json), &query, &budget).unwrap();
         let found: Vec<_> = found.map(|found| String::from_utf8(found.unwrap().body.to_vec()).unwrap()).collect();
         found.join(",")
     };
@@ -109,7 +110,9 @@ fn run(session: &Rc<session::Session>, step: &Step) -> String {
         Step::Above(group) => found(&format!(r#"{{"g":{{"$gt":{group}}}}}"#), None),
         Step::Between(from, to) => found(&format!(r#"{{"_id":{{"$gt":"{}","$lt":"{}"}}}}"#, id(*from), id(*to)), None),
         Step::First(limit) => found("{}", Some(*limit)),
-        Step::Count => count(session.source(&place), &Filter::all(), None, &budget).unwrap().to_string(),
+        Step::Count => count(session.source(&place, ValueModel::Json), &Filter::all(ValueModel::Json), None, &budget)
+            .unwrap()
+            .to_string(),
         Step::Save(n, group, value) => {
             session.write(&[save(&id(*n), *group, *value)]).unwrap();
             String::new()

@@ -8,10 +8,11 @@ use crate::dialect::parameters::Dollars;
 use crate::dialect::relaxed::{self, Dates, Position};
 use crate::dialect::statement::{Condition, Index, IndexChoice};
 use crate::dialect::text::{Place, Reader};
+use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::names::shown;
 use crate::document::sort::Sort;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Unsupported methods, each with its replacement.
@@ -30,6 +31,7 @@ pub(super) struct Call {
     pub method: String,
     pub place: Place,
     arguments: VecDeque<(Place, Vec<u8>)>,
+    pub model: ValueModel,
 }
 
 impl Call {
@@ -57,12 +59,17 @@ impl Call {
                 return Err(reader.unexpected("',' or ')'"));
             }
         }
-        Ok(Call { method: method.to_owned(), place, arguments })
+        Ok(Call { method: method.to_owned(), place, arguments, model: reader.model })
     }
 
     /// A call whose arguments were given by name, as in `bulkWrite`.
-    pub fn of(method: &str, place: Place, arguments: impl IntoIterator<Item = Vec<u8>>) -> Call {
-        Call { method: method.to_owned(), place, arguments: arguments.into_iter().map(|json| (place, json)).collect() }
+    pub fn of(method: &str, place: Place, arguments: impl IntoIterator<Item = Vec<u8>>, model: ValueModel) -> Call {
+        Call {
+            method: method.to_owned(),
+            place,
+            arguments: arguments.into_iter().map(|json| (place, json)).collect(),
+            model,
+        }
     }
 
     /// Fails where an argument is left: nothing is ignored.
@@ -88,7 +95,7 @@ impl Call {
     pub fn value(&mut self, kinds: &[Kind], wanted: &str) -> Result<(Place, Vec<u8>)> {
         let (place, json) =
             self.arguments.pop_front().ok_or_else(|| self.place.error(format!("{} takes {wanted}", self.method)))?;
-        if kinds.contains(&value::kind(&json)) {
+        if kinds.contains(&self.model.value(&json).kind()) {
             Ok((place, json))
         } else {
             Err(place.error(format!("{} takes {wanted} here", self.method)))
@@ -97,32 +104,32 @@ impl Call {
 
     pub fn text(&mut self, wanted: &str) -> Result<(Place, String)> {
         let (place, json) = self.value(&[Kind::String], &format!("{wanted} in quotes"))?;
-        Ok((place, value::text(&json).into_owned()))
+        Ok((place, self.model.value(&json).text().into_owned()))
     }
 
     pub fn count(&mut self) -> Result<usize> {
         let (place, json) = self.value(&[Kind::Number], "a number")?;
-        let count = value::integer(&json).and_then(|count| usize::try_from(count).ok());
+        let count = self.model.value(&json).integer().and_then(|count| usize::try_from(count).ok());
         count.ok_or_else(|| place.error(format!("{} takes a non-negative integer", self.method)))
     }
 
     /// The next argument, if there is one, read by `parse`.
-    pub fn parsed<T>(&mut self, parse: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
+    pub fn parsed<T>(&mut self, parse: impl FnOnce(Value<'_>) -> Result<T>) -> Result<Option<T>> {
         if self.arguments.is_empty() {
             return Ok(None);
         }
         let (place, json) = self.value(&[Kind::Object], "an object")?;
-        parse(&json).map(Some).map_err(|error| place.named_in(error))
+        parse(self.model.value(&json)).map(Some).map_err(|error| place.named_in(error))
     }
 
     /// The next argument as a filter; none is one that everything passes.
     pub fn filter(&mut self) -> Result<Filter> {
-        Ok(self.parsed(Filter::parse)?.unwrap_or_else(Filter::all))
+        Ok(self.parsed(|json| Filter::parse(&json, json.model()))?.unwrap_or_else(|| Filter::all(self.model)))
     }
 
     /// The next argument as a filter that may not be left out.
     pub fn condition(&mut self) -> Result<Condition> {
-        let filter = self.parsed(Filter::parse)?;
+        let filter = self.parsed(|json| Filter::parse(&json, json.model()))?;
         let missing = || self.place.error(format!("{} takes a filter; {{}} is for all", self.method));
         filter.map(Condition::from).ok_or_else(missing)
     }
@@ -130,10 +137,10 @@ impl Call {
     /// The members of the next argument, if there is one, that are among `known`.
     pub fn options(&mut self, known: &[&'static str]) -> Result<Options> {
         let Some((place, json)) = self.arguments.front().cloned() else {
-            return Ok(Options { place: self.place, json: b"{}".to_vec() });
+            return Ok(Options { place: self.place, json: b"{}".to_vec(), model: self.model });
         };
         self.value(&[Kind::Object], "an object with options")?;
-        if let Some((name, _)) = value::members(&json).find(|(name, _)| !known.contains(&&**name)) {
+        if let Some((name, _)) = self.model.value(&json).members().find(|(name, _)| !known.contains(&&**name)) {
             let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             return Err(place.error(format!(
                 "the option {} of {} is not supported; the options are: {known}",
@@ -141,7 +148,7 @@ impl Call {
                 self.method
             )));
         }
-        Ok(Options { place, json })
+        Ok(Options { place, json, model: self.model })
     }
 
     pub fn documents(&mut self) -> Result<Vec<Vec<u8>>> {
@@ -151,13 +158,13 @@ impl Call {
             _ => (&[Kind::Object, Kind::Array], "a document, or a list of them"),
         };
         let (place, json) = self.value(kinds, wanted)?;
-        if value::kind(&json) == Kind::Object {
+        if self.model.value(&json).kind() == Kind::Object {
             return Ok(vec![json]);
         }
         // One more than the limit is enough for the caller to reject the list.
-        let documents = value::elements(&json).take(crate::limits::BULK_DOCUMENTS + 1);
-        let documents: Vec<Vec<u8>> = documents.map(<[u8]>::to_vec).collect();
-        if documents.is_empty() || documents.iter().any(|document| value::kind(document) != Kind::Object) {
+        let documents = self.model.value(&json).elements().take(crate::limits::BULK_DOCUMENTS + 1);
+        let documents: Vec<Vec<u8>> = documents.map(|document| document.to_vec()).collect();
+        if documents.is_empty() || documents.iter().any(|document| self.model.value(document).kind() != Kind::Object) {
             return Err(place.error(format!("{} takes a non-empty list of documents", self.method)));
         }
         Ok(documents)
@@ -166,9 +173,9 @@ impl Call {
     /// The next argument as the name or the keys of an index.
     pub fn index_choice(&mut self) -> Result<IndexChoice> {
         let (place, index) = self.value(&[Kind::String, Kind::Object], "a name or the keys")?;
-        match value::kind(&index) {
-            Kind::String => Ok(IndexChoice::Name(value::text(&index).into_owned())),
-            _ => Sort::of_json(&index).map(IndexChoice::Keys).map_err(|error| place.named_in(error)),
+        match self.model.value(&index).kind() {
+            Kind::String => Ok(IndexChoice::Name(self.model.value(&index).text().into_owned())),
+            _ => Sort::of_json(self.model.value(&index)).map(IndexChoice::Keys).map_err(|error| place.named_in(error)),
         }
     }
 
@@ -183,7 +190,7 @@ impl Call {
 
     pub fn index(&mut self) -> Result<Index> {
         let place = self.place;
-        let keys = self.parsed(Sort::of_json)?.filter(|keys| !keys.0.is_empty());
+        let keys = self.parsed(Sort::of_json)?.filter(|keys| !keys.parts.is_empty());
         self.with_options(keys.ok_or_else(|| place.error("createIndex takes keys such as {age: 1, name: -1}"))?)
     }
 
@@ -191,12 +198,13 @@ impl Call {
     pub fn indexes(&mut self) -> Result<Vec<Index>> {
         let wanted = format!("a list of 1 to {MAX_INDEXES} keys such as [{{age: 1}}, {{name: -1}}]");
         let (place, json) = self.value(&[Kind::Array], &wanted)?;
-        let keys = value::elements(&json).take(MAX_INDEXES + 1).map(Sort::of_json).collect::<Result<Vec<_>>>();
+        let keys =
+            self.model.value(&json).elements().take(MAX_INDEXES + 1).map(Sort::of_json).collect::<Result<Vec<_>>>();
         let keys = keys.map_err(|error| place.named_in(error))?;
         if !(1..=MAX_INDEXES).contains(&keys.len()) {
             return Err(place.error(format!("createIndexes takes {wanted}")));
         }
-        let shared = self.with_options(Sort::default())?;
+        let shared = self.with_options(Sort::by_id(self.model))?;
         if keys.len() > 1 && (shared.name.is_some() || shared.expire_after_seconds.is_some()) {
             return Err(place.error("name and expireAfterSeconds apply to a single index: use createIndex"));
         }
@@ -208,13 +216,13 @@ impl Call {
         let options = self.options(&["unique", "sparse", "name", "expireAfterSeconds", "partialFilterExpression"])?;
         index.is_unique = options.truth("unique")?;
         index.is_sparse = options.truth("sparse")?;
-        index.name = options.read("name", "a string", |json| {
-            (value::kind(json) == Kind::String).then(|| value::text(json).into_owned())
-        })?;
-        let seconds = |json: &[u8]| value::integer(json)?.try_into().ok();
+        index.name =
+            options.read("name", "a string", |json| (json.kind() == Kind::String).then(|| json.text().into_owned()))?;
+        let seconds = |json: Value<'_>| json.integer()?.try_into().ok();
         index.expire_after_seconds = options.read("expireAfterSeconds", "a non-negative integer", seconds)?;
-        let filter = value::member(&options.json, "partialFilterExpression");
-        let filter = filter.map(|filter| Filter::parse_replicated(filter, crate::feature::LEVEL)).transpose();
+        let filter = self.model.value(&options.json).member("partialFilterExpression");
+        let filter =
+            filter.map(|filter| Filter::parse_replicated(&filter, crate::feature::LEVEL, self.model)).transpose();
         index.filter = filter.map_err(|error| options.place.named_in(error))?;
         Ok(index)
     }
@@ -224,16 +232,17 @@ impl Call {
 pub(super) struct Options {
     pub place: Place,
     pub json: Vec<u8>,
+    model: ValueModel,
 }
 
 impl Options {
-    pub fn read<T>(&self, name: &str, wanted: &str, read: impl FnOnce(&[u8]) -> Option<T>) -> Result<Option<T>> {
-        let Some(json) = value::member(&self.json, name) else { return Ok(None) };
+    pub fn read<T>(&self, name: &str, wanted: &str, read: impl FnOnce(Value<'_>) -> Option<T>) -> Result<Option<T>> {
+        let Some(json) = self.model.value(&self.json).member(name) else { return Ok(None) };
         read(json).map(Some).ok_or_else(|| self.place.error(format!("{name} takes {wanted}")))
     }
 
     pub fn truth(&self, name: &str) -> Result<bool> {
-        let truth = |json: &[u8]| match json {
+        let truth = |json: Value<'_>| match json.bytes() {
             b"true" => Some(true),
             b"false" => Some(false),
             _ => None,

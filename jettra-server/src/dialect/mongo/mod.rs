@@ -7,6 +7,7 @@ use call::Call;
 
 use super::statement::{Find, Statement};
 use super::text::Reader;
+use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
@@ -29,7 +30,7 @@ static METHODS: &[Entry<Method>] = &[
     entry(
         "estimatedDocumentCount",
         "`()`: the number of documents, which is exact and needs no scan",
-        |_, collection| Ok(Statement::Count { collection, filter: Filter::all(), hint: None }),
+        |call, collection| Ok(Statement::Count { collection, filter: Filter::all(call.model), hint: None }),
     ),
     entry("distinct", "`(path, filter?)`: the distinct values, with array elements one by one", distinct),
     entry("aggregate", "`(pipeline)`: the results of the [stages](#pipeline-stages)", |call, collection| {
@@ -116,8 +117,8 @@ pub(super) fn reference() -> [Vec<[String; 2]>; 2] {
 ///
 /// # Errors
 /// `bad_request`, with line and column.
-pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64) -> Result<Statement> {
-    let mut reader = Reader::new(text, parameters);
+pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: ValueModel) -> Result<Statement> {
+    let mut reader = Reader::new(text, parameters, model);
     reader.keyword("db")?;
     let (collection, mut call) = target(&mut reader, now_ms)?;
     let method = table::find(METHODS, &call.method).ok_or_else(|| call.unknown(&table::names(METHODS)))?;
@@ -190,9 +191,9 @@ fn find(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     Ok(Statement::Find(Box::new(Find {
         collection,
         filter: call.filter()?,
-        fields: call.parsed(QueryProjection::of_json)?.unwrap_or_default(),
+        fields: call.parsed(QueryProjection::of_json)?.unwrap_or_else(|| QueryProjection::whole(call.model)),
         hint: None,
-        sort: Sort::default(),
+        sort: Sort::by_id(call.model),
         skip: 0,
         limit: None,
         is_one: call.method == "findOne",
@@ -206,7 +207,7 @@ fn count(call: &mut Call, collection: CollectionName) -> Result<Statement> {
 
 fn distinct(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     let (place, name) = call.text("a path")?;
-    let path = Path::parse(&name).map_err(|error| place.named_in(error))?;
+    let path = Path::parse(&name, call.model).map_err(|error| place.named_in(error))?;
     Ok(Statement::Distinct { collection, path, filter: call.filter()? })
 }
 

@@ -5,7 +5,7 @@ use crate::dialect::{BulkOperation, Change, Modification, Statement};
 use crate::document::compose::ObjectWriter;
 use crate::document::names::shown;
 use crate::document::projection::QueryProjection;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, Sort};
 use crate::error::Result;
 use crate::state::Image;
@@ -27,8 +27,8 @@ fn modification(call: &mut Call, extra: &[&'static str]) -> Result<(Modification
         "deleteOne" | "deleteMany" | "findOneAndDelete" => (None, call.options(extra)?),
         _ => change(call, extra).map(|(change, options)| (Some(change), options))?,
     };
-    let sort = value::member(&options.json, "sort").map(Sort::of_json).transpose();
-    let sort = sort.map_err(|error| options.place.named_in(error))?.unwrap_or_default();
+    let sort = call.model.value(&options.json).member("sort").map(Sort::of_json).transpose();
+    let sort = sort.map_err(|error| options.place.named_in(error))?.unwrap_or_else(|| Sort::by_id(call.model));
     let (is_many, is_upsert) = (method.ends_with("Many"), options.truth("upsert")?);
     Ok((Modification { condition, change, is_many, is_upsert, sort }, options))
 }
@@ -38,8 +38,8 @@ fn change(call: &mut Call, extra: &[&'static str]) -> Result<(Change, Options)> 
     let wanted = if is_replacement { "a document" } else { "operators such as {$set: {a: 1}}" };
     let kinds: &[Kind] = if is_replacement { &[Kind::Object] } else { &[Kind::Object, Kind::Array] };
     let (place, json) = call.value(kinds, wanted)?;
-    let is_pipeline = value::kind(&json) == Kind::Array;
-    let has_operators = value::members(&json).any(|(name, _)| name.starts_with('$'));
+    let is_pipeline = call.model.value(&json).kind() == Kind::Array;
+    let has_operators = call.model.value(&json).members().any(|(name, _)| name.starts_with('$'));
     let (updates, replaces) = match call.method.starts_with("find") {
         true => ("findOneAndUpdate", "findOneAndReplace"),
         false => ("updateOne and updateMany", "replaceOne"),
@@ -52,13 +52,13 @@ fn change(call: &mut Call, extra: &[&'static str]) -> Result<(Change, Options)> 
     }
     let own: &[&'static str] = if has_operators { &["upsert", "arrayFilters"] } else { &["upsert"] };
     let options = call.options(&[own, extra].concat())?;
-    let change = match value::member(&options.json, "arrayFilters") {
+    let change = match call.model.value(&options.json).member("arrayFilters") {
         Some(filters) => Change::Filtered { operators: json, array_filters: filters.to_vec() },
         None if is_pipeline => Change::Pipeline(json),
         None if is_replacement => Change::Replacement(json),
         None => Change::Operators(json),
     };
-    change.editor().map_err(|error| place.named_in(error))?;
+    change.editor(call.model).map_err(|error| place.named_in(error))?;
     Ok((change, options))
 }
 
@@ -75,23 +75,26 @@ pub(super) fn find_and_modify(call: &mut Call, collection: CollectionName) -> Re
         _ => &["sort", "projection", "returnDocument", "returnNewDocument"],
     };
     let (modification, options) = modification(call, extra)?;
-    let image = options.read("returnDocument", "\"before\" or \"after\"", |json| match &*value::text(json) {
+    let image = options.read("returnDocument", "\"before\" or \"after\"", |json| match &*json.text() {
         "before" => Some(Image::Before),
         "after" => Some(Image::After),
         _ => None,
     })?;
     let image = image.unwrap_or(if options.truth("returnNewDocument")? { Image::After } else { Image::Before });
     let fields = options.read("projection", "an object", |json| {
-        (value::kind(json) == Kind::Object).then(|| QueryProjection::of_json(json))
+        (json.kind() == Kind::Object).then(|| QueryProjection::of_json(json))
     })?;
-    let fields = fields.transpose().map_err(|error| options.place.named_in(error))?.unwrap_or_default();
+    let fields = fields
+        .transpose()
+        .map_err(|error| options.place.named_in(error))?
+        .unwrap_or_else(|| QueryProjection::whole(call.model));
     Ok(Statement::FindAndModify { collection, modification: Box::new(modification), image, fields })
 }
 
 pub(super) fn bulk(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     let (place, json) = call.value(&[Kind::Array], "a list of operations")?;
-    let operation = |(n, json): (usize, &[u8])| {
-        let mut members = value::members(json);
+    let operation = |(n, json): (usize, Value<'_>)| {
+        let mut members = json.members();
         let found = members.next().filter(|_| members.next().is_none()).and_then(|(name, arguments)| {
             BULK_OPERATIONS.iter().find(|(known, _)| *known == name).map(|operation| (operation, arguments))
         });
@@ -101,18 +104,18 @@ pub(super) fn bulk(call: &mut Call, collection: CollectionName) -> Result<Statem
         };
         let positional = names.iter().map(|name| {
             let missing = || place.error(format!("operation {n}: {method} requires {}", shown(name)));
-            value::member(arguments, name).map(<[u8]>::to_vec).ok_or_else(missing)
+            arguments.member(name).map(|argument| argument.to_vec()).ok_or_else(missing)
         });
         let mut all = positional.collect::<Result<Vec<_>>>()?;
         all.push(without(arguments, names));
-        bulk_operation(&mut Call::of(method, place, all)).map_err(|error| error.with("operation", n as u64))
+        bulk_operation(&mut Call::of(method, place, all, call.model)).map_err(|error| error.with("operation", n as u64))
     };
-    let operations = value::elements(&json).enumerate().map(operation).collect::<Result<Vec<_>>>()?;
+    let operations = call.model.value(&json).elements().enumerate().map(operation).collect::<Result<Vec<_>>>()?;
     if operations.is_empty() {
         return Err(place.error("bulkWrite takes a non-empty list of operations"));
     }
     let options = call.options(&["ordered"])?;
-    let is_ordered = value::member(&options.json, "ordered").is_none() || options.truth("ordered")?;
+    let is_ordered = call.model.value(&options.json).member("ordered").is_none() || options.truth("ordered")?;
     Ok(Statement::Bulk { collection, operations, is_ordered })
 }
 
@@ -125,11 +128,11 @@ fn bulk_operation(call: &mut Call) -> Result<BulkOperation> {
     Ok(BulkOperation::Insert(document.into()))
 }
 
-fn without(object: &[u8], names: &[&str]) -> Vec<u8> {
+fn without(object: Value<'_>, names: &[&str]) -> Vec<u8> {
     let mut out = Vec::new();
     let mut writer = ObjectWriter::new(&mut out);
-    for (name, value) in value::members(object).filter(|(name, _)| !names.contains(&&**name)) {
-        writer.key(&name).extend_from_slice(value);
+    for (name, value) in object.members().filter(|(name, _)| !names.contains(&&**name)) {
+        writer.key(&name).extend_from_slice(&value);
     }
     writer.end();
     out

@@ -4,12 +4,13 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
-use super::{Scalar, Value};
+use super::{Evaluated, Scalar};
+use crate::document::ValueModel;
 use crate::document::decimal::Decimal;
 use crate::document::json::push_string;
 use crate::document::place::quoted;
 use crate::document::table::Entry;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The result of a strict function, as JSON; `None` is NULL.
@@ -30,7 +31,7 @@ pub(in crate::dialect) enum Body {
     /// Called only if no argument is NULL.
     Strict(fn(&Arguments<'_>) -> Returned),
     /// Evaluates its arguments itself.
-    Lazy(for<'a> fn(&'a [Scalar], &'a [Bytes]) -> Result<Value<'a>>),
+    Lazy(for<'a> fn(&'a [Scalar], &'a [Bytes], ValueModel) -> Result<Evaluated<'a>>),
 }
 
 impl PartialEq for Entry<Definition> {
@@ -44,6 +45,7 @@ pub(in crate::dialect) struct Arguments<'a> {
     /// The function or operator, for error messages.
     pub name: &'static str,
     pub values: Vec<Cow<'a, [u8]>>,
+    pub model: ValueModel,
 }
 
 impl Arguments<'_> {
@@ -51,22 +53,22 @@ impl Arguments<'_> {
         n < self.values.len()
     }
 
-    pub fn value(&self, n: usize) -> &[u8] {
-        self.values.get(n).map_or(b"null", |value| value)
+    pub fn value(&self, n: usize) -> Value<'_> {
+        self.model.value(self.values.get(n).map_or(b"null", |value| value))
     }
 
     pub fn text(&self, n: usize) -> Result<Cow<'_, str>> {
         let json = self.value(n);
-        if value::kind(json) == Kind::String { Ok(value::text(json)) } else { Err(self.wrong_type("text", n)) }
+        if json.kind() == Kind::String { Ok(json.text()) } else { Err(self.wrong_type("text", n)) }
     }
 
     pub fn number(&self, n: usize) -> Result<Decimal> {
         let json = self.value(n);
-        if value::kind(json) == Kind::Number { Decimal::of(json) } else { Err(self.wrong_type("numbers", n)) }
+        if json.kind() == Kind::Number { Decimal::of(&json) } else { Err(self.wrong_type("numbers", n)) }
     }
 
     pub fn integer(&self, n: usize) -> Result<i64> {
-        value::integer(self.value(n)).ok_or_else(|| self.wrong_type("an integer here", n))
+        self.value(n).integer().ok_or_else(|| self.wrong_type("an integer here", n))
     }
 
     pub fn error(&self, message: impl std::fmt::Display) -> Error {

@@ -1,10 +1,11 @@
 //! `CAST`, and numbers as SQL writes them.
 
+use crate::document::ValueModel;
 use crate::document::decimal::{Decimal, Rounding};
 use crate::document::json::{self, push_string};
 use crate::document::number::Number;
 use crate::document::place::quoted;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// What a value is turned into.
@@ -28,20 +29,20 @@ impl Type {
     ///
     /// # Errors
     /// `bad_request` where it says nothing of the kind.
-    pub fn of(self, value: &[u8]) -> Result<Vec<u8>> {
+    pub fn of(self, value: Value<'_>) -> Result<Vec<u8>> {
         let refused = |what: &str| Error::bad_request(format!("CAST: {} is not a {what}", quoted(value)));
-        let as_number = || match value::kind(value) {
+        let as_number = || match value.kind() {
             Kind::Number => Some(value.to_vec()),
-            Kind::String => number(value::text(value).trim()),
+            Kind::String => number(value.text().trim(), value.model()),
             Kind::False => Some(b"0".to_vec()),
             Kind::True => Some(b"1".to_vec()),
             _ => None,
         };
         match self {
             Type::Text(most) => {
-                let text = match value::kind(value) {
-                    Kind::String => value::text(value),
-                    _ => String::from_utf8_lossy(value),
+                let text = match value.kind() {
+                    Kind::String => value.text(),
+                    _ => String::from_utf8_lossy(value.bytes()),
                 };
                 let end = most.and_then(|most| text.char_indices().nth(most)).map_or(text.len(), |(end, _)| end);
                 let mut json = Vec::with_capacity(end + 2);
@@ -66,10 +67,10 @@ impl Type {
                 Ok(rounded)
             }
             Type::Boolean => {
-                let text = value::text(value);
-                let truth = match value::kind(value) {
+                let text = value.text();
+                let truth = match value.kind() {
                     Kind::False | Kind::True => value == b"true",
-                    Kind::Number => !Number::of(value).is_zero(),
+                    Kind::Number => !Number::of(&value).is_zero(),
                     _ if text.trim().eq_ignore_ascii_case("true") => true,
                     _ if text.trim().eq_ignore_ascii_case("false") => false,
                     _ => return Err(refused("boolean")),
@@ -82,7 +83,7 @@ impl Type {
 
 /// A number as people write it, as JSON does: `.5`, `5.`, `007` and `+1` become `0.5`, `5`, `7` and `1`. Others stay as
 /// they are.
-pub(in crate::dialect) fn number(text: &str) -> Option<Vec<u8>> {
+pub(in crate::dialect) fn number(text: &str, model: ValueModel) -> Option<Vec<u8>> {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(digits) => ("-", digits),
         None => ("", text.strip_prefix('+').unwrap_or(text)),
@@ -96,6 +97,7 @@ pub(in crate::dialect) fn number(text: &str) -> Option<Vec<u8>> {
     let (whole, point) = (if whole.is_empty() { "0" } else { whole }, if fraction.is_empty() { "" } else { "." });
     let number = format!("{sign}{whole}{point}{fraction}{exponent}").into_bytes();
     // The grammar of JSON has the last word.
-    let is_number = value::kind(&number) == Kind::Number && json::compact(&number).is_ok_and(|json| *json == *number);
+    let is_number =
+        model.value(&number).kind() == Kind::Number && json::compact(&number, model).is_ok_and(|json| *json == *number);
     is_number.then_some(number)
 }

@@ -6,11 +6,12 @@ use std::fmt::Write;
 
 use super::arguments::{Arguments, Returned, number, text};
 use super::cast;
+use crate::document::ValueModel;
 use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::decimal::{Decimal, Rounding};
 use crate::document::names::shown;
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::Result;
 
 /// The start of 1970, in milliseconds since Julian day 0.
@@ -43,10 +44,10 @@ pub(super) fn julian_day(args: &Arguments<'_>) -> Returned {
 
 /// The time at argument `n`, after the modifiers that follow it.
 pub(super) fn moment(args: &Arguments<'_>, n: usize) -> Result<Option<Moment>> {
-    let is_unix = value::text(args.value(n + 1)).eq_ignore_ascii_case("unixepoch");
+    let is_unix = args.value(n + 1).text().eq_ignore_ascii_case("unixepoch");
     let mut time = if is_unix {
         milliseconds(args.number(n)?, SECOND).and_then(Moment::of_ms)
-    } else if value::kind(args.value(n)) == Kind::Number {
+    } else if args.value(n).kind() == Kind::Number {
         return Err(
             args.error("takes a number only with the modifier 'unixepoch', as seconds: DATETIME(x, 'unixepoch')")
         );
@@ -57,7 +58,7 @@ pub(super) fn moment(args: &Arguments<'_>, n: usize) -> Result<Option<Moment>> {
     };
     for n in n + 1 + usize::from(is_unix)..args.values.len() {
         let written = args.text(n)?;
-        let modifier = Modifier::parse(&written.to_ascii_lowercase()).ok_or_else(|| {
+        let modifier = Modifier::parse(&written.to_ascii_lowercase(), args.model).ok_or_else(|| {
             let known = "'+1 day' and other units, 'start of day', 'start of month', 'start of year' or 'weekday 0'";
             args.error(format_args!("does not support the modifier {}; use {known}", shown(&written)))
         })?;
@@ -82,14 +83,14 @@ enum Modifier {
 }
 
 impl Modifier {
-    fn parse(text: &str) -> Option<Modifier> {
+    fn parse(text: &str, model: ValueModel) -> Option<Modifier> {
         Some(match text.split_once(' ')? {
             ("start", "of day") => Modifier::StartOfDay,
             ("start", "of month") => Modifier::StartOfMonth,
             ("start", "of year") => Modifier::StartOfYear,
             ("weekday", day) => Modifier::Weekday(day.parse().ok().filter(|day| (0..7).contains(day))?),
             (amount, unit) => {
-                let (amount, unit) = (Decimal::of(&cast::number(amount)?).ok()?, unit.trim_start());
+                let (amount, unit) = (Decimal::of(&cast::number(amount, model)?).ok()?, unit.trim_start());
                 match unit.strip_suffix('s').unwrap_or(unit) {
                     "second" => Modifier::Elapsed(amount, SECOND),
                     "minute" => Modifier::Elapsed(amount, MINUTE),

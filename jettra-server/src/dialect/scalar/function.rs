@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use bytes::Bytes;
 
 use super::arguments::{Arguments, Body, Definition};
-use super::{Scalar, Type, Value};
+use super::{Evaluated, Scalar, Type};
 use crate::document::decimal::Decimal;
 use crate::document::table::Entry;
-use crate::document::{numeric_id, value};
+use crate::document::{ValueModel, numeric_id};
 use crate::error::{Error, Result};
 
 /// Computes a value from operands. Except for `CASE` and lazy functions, the result is NULL if an operand is.
@@ -43,31 +43,35 @@ pub(in crate::dialect) enum Operator {
 
 impl Function {
     /// The result for a row.
-    pub fn apply<'a>(&'a self, operands: &'a [Scalar], row: &'a [Bytes]) -> Result<Value<'a>> {
+    pub fn apply<'a>(&'a self, operands: &'a [Scalar], row: &'a [Bytes], model: ValueModel) -> Result<Evaluated<'a>> {
         match (self, operands) {
-            (Function::Case, branches) => first_result(branches, row, |condition| condition.is_true(row)),
+            (Function::Case, branches) => first_result(branches, row, model, |condition| condition.is_true(row, model)),
             (Function::Switch, [branches @ .., operand]) => {
-                let operand = operand.value(row)?;
-                let is_equal = |case: Value<'_>| operand.as_ref().zip(case).is_some_and(|(a, b)| value::equal(a, &b));
-                first_result(branches, row, |case| case.value(row).map(is_equal))
+                let operand = operand.value(row, model)?;
+                let is_equal = |case: Evaluated<'_>| {
+                    operand.as_ref().zip(case).is_some_and(|(a, b)| model.value(a).equals(model.value(&b)))
+                };
+                first_result(branches, row, model, |case| case.value(row, model).map(is_equal))
             }
             (Function::Switch, []) => Ok(None),
             (Function::Named(function), _) => match function.value.body {
-                Body::Lazy(run) => run(operands, row),
-                Body::Strict(run) => strict(function.name, operands, row, run),
+                Body::Lazy(run) => run(operands, row, model),
+                Body::Strict(run) => strict(function.name, operands, row, model, run),
             },
-            (Function::Negated, _) => strict("-", operands, row, |args| Ok(Some(args.number(0)?.negated().to_json()))),
+            (Function::Negated, _) => {
+                strict("-", operands, row, model, |args| Ok(Some(args.number(0)?.negated().to_json())))
+            }
             (Function::AsId, _) => {
-                strict("=", operands, row, |args| Ok(Some(numeric_id::of_each(args.value(0)).into())))
+                strict("=", operands, row, model, |args| Ok(Some(numeric_id::of_each(args.value(0)).into())))
             }
             (Function::Cast { to, is_lenient }, _) => {
-                strict("CAST", operands, row, |args| match to.of(args.value(0)) {
+                strict("CAST", operands, row, model, |args| match to.of(args.value(0)) {
                     Err(_) if *is_lenient => Ok(None),
                     cast => cast.map(Some),
                 })
             }
             (Function::Arithmetic(operators), _) => {
-                strict(operators.first().map_or("+", |first| first.symbol()), operands, row, |args| {
+                strict(operators.first().map_or("+", |first| first.symbol()), operands, row, model, |args| {
                     let mut steps = operators.iter().zip(1..);
                     let result =
                         steps.try_fold(args.number(0)?, |result, (step, n)| step.apply(result, args.number(n)?))?;
@@ -83,32 +87,34 @@ fn strict<'a>(
     name: &'static str,
     operands: &'a [Scalar],
     row: &'a [Bytes],
+    model: ValueModel,
     run: impl FnOnce(&Arguments<'_>) -> Result<Option<Vec<u8>>>,
-) -> Result<Value<'a>> {
+) -> Result<Evaluated<'a>> {
     let mut values = Vec::with_capacity(operands.len());
     for operand in operands {
-        let Some(value) = operand.value(row)? else { return Ok(None) };
+        let Some(value) = operand.value(row, model)? else { return Ok(None) };
         values.push(value);
     }
-    Ok(run(&Arguments { name, values })?.map(Cow::Owned))
+    Ok(run(&Arguments { name, values, model })?.map(Cow::Owned))
 }
 
 /// The result behind the first operand that `is_it`, or the last one.
 fn first_result<'a>(
     branches: &'a [Scalar],
     row: &'a [Bytes],
+    model: ValueModel,
     is_it: impl Fn(&'a Scalar) -> Result<bool>,
-) -> Result<Value<'a>> {
+) -> Result<Evaluated<'a>> {
     let pairs = branches.chunks_exact(2);
     let otherwise = pairs.remainder().first();
     for pair in pairs {
         if let [case, result] = pair
             && is_it(case)?
         {
-            return result.value(row);
+            return result.value(row, model);
         }
     }
-    otherwise.map_or(Ok(None), |otherwise| otherwise.value(row))
+    otherwise.map_or(Ok(None), |otherwise| otherwise.value(row, model))
 }
 
 impl Operator {

@@ -5,12 +5,13 @@ use std::collections::HashSet;
 use bytes::Bytes;
 
 use super::arguments::{Arguments, Body, Definition, Returned, number, text};
-use super::{Scalar, Value, dates};
+use super::{Evaluated, Scalar, dates};
+use crate::document::ValueModel;
 use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::decimal::Rounding;
 use crate::document::table::{Entry, entry};
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::Result;
 
 const MANY: usize = usize::MAX;
@@ -24,7 +25,7 @@ const fn strict(min_arguments: usize, max_arguments: usize, run: Run) -> Definit
 const fn lazy(
     min_arguments: usize,
     max_arguments: usize,
-    run: for<'a> fn(&'a [Scalar], &'a [Bytes]) -> Result<Value<'a>>,
+    run: for<'a> fn(&'a [Scalar], &'a [Bytes], ValueModel) -> Result<Evaluated<'a>>,
 ) -> Definition {
     Definition { min_arguments, max_arguments, time_argument: None, body: Body::Lazy(run) }
 }
@@ -135,7 +136,7 @@ fn trim(args: &Arguments<'_>, at_start: bool, at_end: bool) -> Returned {
 fn concat(args: &Arguments<'_>) -> Returned {
     let mut joined = String::new();
     for (n, value) in args.values.iter().enumerate() {
-        match value::kind(value) {
+        match args.model.value(value).kind() {
             Kind::Number | Kind::False | Kind::True => joined.push_str(&String::from_utf8_lossy(value)),
             _ => joined.push_str(&args.text(n)?),
         }
@@ -163,12 +164,12 @@ fn part(args: &Arguments<'_>, part: fn(Moment) -> i64) -> Returned {
     dates::moment(args, 0)?.map_or(Ok(None), |time| number(part(time)))
 }
 
-fn coalesce<'a>(operands: &'a [Scalar], row: &'a [Bytes]) -> Result<Value<'a>> {
-    operands.iter().find_map(|operand| operand.value(row).transpose()).transpose()
+fn coalesce<'a>(operands: &'a [Scalar], row: &'a [Bytes], model: ValueModel) -> Result<Evaluated<'a>> {
+    operands.iter().find_map(|operand| operand.value(row, model).transpose()).transpose()
 }
 
-fn null_if<'a>(operands: &'a [Scalar], row: &'a [Bytes]) -> Result<Value<'a>> {
+fn null_if<'a>(operands: &'a [Scalar], row: &'a [Bytes], model: ValueModel) -> Result<Evaluated<'a>> {
     let [one, other] = operands else { return Ok(None) };
-    let (one, other) = (one.value(row)?, other.value(row)?);
-    Ok(one.filter(|one| !other.is_some_and(|other| value::equal(one, &other))))
+    let (one, other) = (one.value(row, model)?, other.value(row, model)?);
+    Ok(one.filter(|one| !other.is_some_and(|other| model.value(one).equals(model.value(&other)))))
 }

@@ -6,7 +6,8 @@
 use bytes::Bytes;
 
 use super::Scalar;
-use crate::document::value::{self, Kind};
+use crate::document::ValueModel;
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Bytes in the longest pattern.
@@ -44,35 +45,35 @@ impl Like {
     ///
     /// # Errors
     /// `bad_request` for what is no pattern.
-    pub fn new(pattern: &Scalar, escape: Option<char>, ignores_case: bool) -> Result<Like> {
+    pub fn new(pattern: &Scalar, escape: Option<char>, ignores_case: bool, model: ValueModel) -> Result<Like> {
         let mut like = Like { escape, ignores_case, known: None };
         if let Scalar::Literal(Some(pattern)) = pattern
-            && value::kind(pattern) == Kind::String
+            && model.value(pattern).kind() == Kind::String
         {
-            like.known = Some(like.pattern(&value::text(pattern))?);
+            like.known = Some(like.pattern(&model.value(pattern).text())?);
         }
         Ok(like)
     }
 
     /// Whether `text` fits; only texts do.
-    pub fn holds(&self, text: &[u8], pattern: &Scalar, row: &[Bytes]) -> Result<Option<bool>> {
-        let is_text = |value: &[u8]| value::kind(value) == Kind::String;
+    pub fn holds(&self, text: Value<'_>, pattern: &Scalar, row: &[Bytes]) -> Result<Option<bool>> {
+        let is_text = |value: Value<'_>| value.kind() == Kind::String;
         if let Some(known) = &self.known {
-            return Ok(Some(is_text(text) && known.fits(&value::text(text), self.ignores_case)?));
+            return Ok(Some(is_text(text) && known.fits(&text.text(), self.ignores_case)?));
         }
-        let Some(pattern) = pattern.value(row)? else { return Ok(None) };
+        let Some(pattern) = pattern.value(row, text.model())? else { return Ok(None) };
         let fits = is_text(text)
-            && is_text(&pattern)
-            && self.pattern(&value::text(&pattern))?.fits(&value::text(text), self.ignores_case)?;
+            && is_text(text.model().value(&pattern))
+            && self.pattern(&text.model().value(&pattern).text())?.fits(&text.text(), self.ignores_case)?;
         Ok(Some(fits))
     }
 
     /// What all texts begin with that fit `pattern`.
-    pub fn beginning(&self, pattern: &[u8]) -> String {
+    pub fn beginning(&self, pattern: Value<'_>) -> String {
         if self.ignores_case {
             return String::new();
         }
-        let parts = self.pattern(&value::text(pattern)).map(|pattern| pattern.0).unwrap_or_default();
+        let parts = self.pattern(&pattern.text()).map(|pattern| pattern.0).unwrap_or_default();
         parts.first().into_iter().flat_map(|part| &part.characters).map_while(|one| *one).collect()
     }
 

@@ -28,10 +28,11 @@ pub(super) use superset::superset;
 pub(super) use test::{Constants, Relation, Test};
 
 use crate::document::path::Path;
+use crate::document::{Value, ValueModel};
 use crate::error::Result;
 
 /// What an expression is worth; `None` is NULL.
-pub(super) type Value<'a> = Option<Cow<'a, [u8]>>;
+pub(super) type Evaluated<'a> = Option<Cow<'a, [u8]>>;
 
 /// An expression whose names are resolved. A row has a value for each place: a document, or what was worked out for a
 /// group; an empty one is NULL.
@@ -66,14 +67,16 @@ impl Scalar {
     ///
     /// # Errors
     /// `bad_request` where it cannot be worked out: a text where a number is wanted, a division by 0, too many digits.
-    pub fn value<'a>(&'a self, row: &'a [Bytes]) -> Result<Value<'a>> {
+    pub fn value<'a>(&'a self, row: &'a [Bytes], model: ValueModel) -> Result<Evaluated<'a>> {
         let found = match self {
             Scalar::Literal(value) => value.as_deref(),
-            Scalar::Field { place, path } => row.get(*place).and_then(|document| path.value(document)),
+            Scalar::Field { place, path } => {
+                row.get(*place).and_then(|document| path.value(model.value(document))).map(Value::bytes)
+            }
             Scalar::Whole(place) => row.get(*place).map(|value| &**value).filter(|value| !value.is_empty()),
-            Scalar::Call(function, operands) => return function.apply(operands, row),
+            Scalar::Call(function, operands) => return function.apply(operands, row, model),
             Scalar::Test(test, operands) => {
-                test.holds(operands, row)?.map(|truth| if truth { &b"true"[..] } else { b"false" })
+                test.holds(operands, row, model)?.map(|truth| if truth { &b"true"[..] } else { b"false" })
             }
         };
         Ok(found.filter(|value| *value != b"null").map(Cow::Borrowed))
@@ -81,10 +84,10 @@ impl Scalar {
 
     /// Whether it is true for a row; `None` where that is unknown. A value that is neither true nor false says nothing: so
     /// that `NOT deleted` does not mean documents in which that is a number.
-    pub fn truth(&self, row: &[Bytes]) -> Result<Option<bool>> {
+    pub fn truth(&self, row: &[Bytes], model: ValueModel) -> Result<Option<bool>> {
         match self {
-            Scalar::Test(test, operands) => test.holds(operands, row),
-            other => Ok(other.value(row)?.and_then(|value| match &*value {
+            Scalar::Test(test, operands) => test.holds(operands, row, model),
+            other => Ok(other.value(row, model)?.and_then(|value| match &*value {
                 b"true" => Some(true),
                 b"false" => Some(false),
                 _ => None,
@@ -93,8 +96,8 @@ impl Scalar {
     }
 
     /// Whether it is true for a row, and neither false nor unknown.
-    pub fn is_true(&self, row: &[Bytes]) -> Result<bool> {
-        Ok(self.truth(row)? == Some(true))
+    pub fn is_true(&self, row: &[Bytes], model: ValueModel) -> Result<bool> {
+        Ok(self.truth(row, model)? == Some(true))
     }
 
     fn operands(&self) -> &[Scalar] {
@@ -137,11 +140,11 @@ impl Scalar {
     ///
     /// # Errors
     /// As [`Scalar::value`].
-    pub fn folded(self) -> Result<Scalar> {
+    pub fn folded(self, model: ValueModel) -> Result<Scalar> {
         if matches!(self, Scalar::Literal(_)) || self.reads_row() {
             return Ok(self);
         }
-        let value = self.value(&[])?.map(|value| value.into_owned().into());
+        let value = self.value(&[], model)?.map(|value| value.into_owned().into());
         Ok(Scalar::Literal(value))
     }
 }

@@ -9,56 +9,59 @@ use super::{Constants, Relation, Scalar, Test};
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test as FilterTest};
 use crate::document::json::push_string;
 use crate::document::path::Path;
-use crate::document::value;
+use crate::document::{Value, ValueModel};
 
 /// The longest array of `= ANY(…)` that becomes a filter. Each element then takes far more memory than its text.
 const MAX_ELEMENTS: usize = 100_000;
 
 /// What all documents pass that stand at `place` of a row for which `condition` is true.
-pub(in crate::dialect) fn superset(condition: &Scalar, place: usize) -> Filter {
-    test(condition, place).map_or_else(Filter::all, Filter)
+pub(in crate::dialect) fn superset(condition: &Scalar, place: usize, model: ValueModel) -> Filter {
+    test(condition, place, model).map_or_else(|| Filter::all(model), |test| Filter::new(test, model))
 }
 
-fn test(condition: &Scalar, at: usize) -> Option<FilterTest> {
+fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> {
     let here = |path: &Path, condition| Some(FilterTest::At(path.clone(), condition));
     let field = |scalar| path_at(scalar, at);
     let Scalar::Test(test, operands) = condition else {
-        return here(field(condition)?, Condition::Equal(operand(b"true")));
+        return here(field(condition)?, Condition::Equal(Operand::new(model.value(b"true"))));
     };
     match (test, &operands[..]) {
         (Test::And, operands) => {
             let mut all = Vec::new();
-            operands.iter().filter_map(|operand| self::test(operand, at)).for_each(|test| add(&mut all, test));
+            operands.iter().filter_map(|operand| self::test(operand, at, model)).for_each(|test| add(&mut all, test));
             if all.len() > 1 { Some(FilterTest::All(all)) } else { all.pop() }
         }
         (Test::Or, operands) => {
-            operands.iter().map(|operand| self::test(operand, at)).collect::<Option<_>>().map(FilterTest::Any)
+            operands.iter().map(|operand| self::test(operand, at, model)).collect::<Option<_>>().map(FilterTest::Any)
         }
-        (Test::Compare(relation), [a, b]) => match (field(a), constant(b)) {
+        (Test::Compare(relation), [a, b]) => match (field(a), constant(b, model)) {
             (Some(path), Some(constant)) => here(path, compared(*relation, constant)),
-            _ => here(field(b)?, compared(relation.turned(), constant(a)?)),
+            _ => here(field(b)?, compared(relation.turned(), constant(a, model)?)),
         },
         (Test::Between, [one, low, high]) => {
-            let low = constant(low).map(|low| compared(Relation::GreaterOrEqual, low));
-            let high = constant(high).map(|high| compared(Relation::LessOrEqual, high));
+            let low = constant(low, model).map(|low| compared(Relation::GreaterOrEqual, low));
+            let high = constant(high, model).map(|high| compared(Relation::LessOrEqual, high));
             let bounds: Vec<Condition> = low.into_iter().chain(high).collect();
             if bounds.is_empty() { None } else { here(field(one)?, Condition::All(bounds)) }
         }
-        (Test::In(constants), [one]) => here(field(one)?, among(constants)),
-        (Test::AnyOf(Relation::Equal), [one, array]) => match (constant(one), field(array)) {
-            (Some(constant), Some(path)) => here(path, Condition::Equal(operand(constant))),
+        (Test::In(constants), [one]) => here(field(one)?, among(constants, model)),
+        (Test::AnyOf(Relation::Equal), [one, array]) => match (constant(one, model), field(array)) {
+            (Some(constant), Some(path)) => here(path, Condition::Equal(Operand::new(constant))),
             _ => {
-                let array = constant(array).filter(|array| value::elements(array).nth(MAX_ELEMENTS).is_none())?;
-                let elements = value::elements(array).filter(|element| *element != b"null");
+                let array = constant(array, model).filter(|array| array.elements().nth(MAX_ELEMENTS).is_none())?;
+                let elements = array.elements().filter(|element| *element != b"null");
                 let elements = elements.map(|element| Some(element.into())).collect();
-                here(field(one)?, among(&Constants::new(elements)))
+                here(field(one)?, among(&Constants::new(elements, model), model))
             }
         },
-        (Test::Like(like), [text, pattern]) => here(field(text)?, begins_with(&like.beginning(constant(pattern)?))?),
-        // Below an array there may be values where SQL sees none.
-        (Test::IsNull, [one]) => {
-            here(field(one).filter(|path| path.names().len() == 1)?, Condition::Equal(operand(b"null")))
+        (Test::Like(like), [text, pattern]) => {
+            here(field(text)?, begins_with(&like.beginning(constant(pattern, model)?), model)?)
         }
+        // Below an array there may be values where SQL sees none.
+        (Test::IsNull, [one]) => here(
+            field(one).filter(|path| path.names().len() == 1)?,
+            Condition::Equal(Operand::new(model.value(b"null"))),
+        ),
         (Test::Not, [Scalar::Test(Test::IsNull, operands)]) => here(field(operands.first()?)?, Condition::Exists(true)),
         _ => None,
     }
@@ -69,16 +72,12 @@ fn path_at(scalar: &Scalar, at: usize) -> Option<&Path> {
     if let Scalar::Field { place, path } = scalar { Some(path).filter(|_| *place == at) } else { None }
 }
 
-fn constant(scalar: &Scalar) -> Option<&[u8]> {
-    if let Scalar::Literal(constant) = scalar { constant.as_deref() } else { None }
+fn constant(scalar: &Scalar, model: ValueModel) -> Option<Value<'_>> {
+    if let Scalar::Literal(constant) = scalar { constant.as_deref().map(|json| model.value(json)) } else { None }
 }
 
-fn operand(json: &[u8]) -> Operand {
-    Operand(json.into())
-}
-
-fn among(constants: &Constants) -> Condition {
-    Condition::In(constants.values.iter().map(|constant| operand(constant)).collect())
+fn among(constants: &Constants, model: ValueModel) -> Condition {
+    Condition::In(constants.values.iter().map(|constant| Operand::new(model.value(constant))).collect())
 }
 
 /// Adds a test to those that must all hold: one path has one place, as people write it, so that a range is seen as one.
@@ -116,8 +115,8 @@ fn is_same_operator(a: &Condition, b: &Condition) -> bool {
     }
 }
 
-fn compared(relation: Relation, constant: &[u8]) -> Condition {
-    let operand = operand(constant);
+fn compared(relation: Relation, constant: Value<'_>) -> Condition {
+    let operand = Operand::new(constant);
     match relation {
         Relation::Equal => Condition::Equal(operand),
         Relation::NotEqual => Condition::Exists(true),
@@ -129,11 +128,11 @@ fn compared(relation: Relation, constant: &[u8]) -> Condition {
 }
 
 /// From the text itself up to the next one that does not begin so; `None` where every text begins so.
-fn begins_with(text: &str) -> Option<Condition> {
+fn begins_with(text: &str, model: ValueModel) -> Option<Condition> {
     let bound = |comparison, text: &str| {
         let mut json = Vec::with_capacity(text.len() + 2);
         push_string(&mut json, text);
-        Condition::Compare(comparison, Operand(json.into()))
+        Condition::Compare(comparison, Operand::new(model.value(&json)))
     };
     let mut conditions = vec![bound(Comparison::GreaterOrEqual, Some(text).filter(|text| !text.is_empty())?)];
     let mut next: Vec<char> = text.chars().collect();

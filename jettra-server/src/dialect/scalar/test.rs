@@ -5,7 +5,8 @@ use std::cmp::Ordering;
 use bytes::Bytes;
 
 use super::{Like, Scalar};
-use crate::document::value::{self, Kind};
+use crate::document::ValueModel;
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// What may hold for operands, or not, or be unknown.
@@ -55,17 +56,17 @@ pub(in crate::dialect) struct Constants {
 }
 
 impl Constants {
-    pub fn new(constants: Vec<Option<Box<[u8]>>>) -> Constants {
+    pub fn new(constants: Vec<Option<Box<[u8]>>>, model: ValueModel) -> Constants {
         let count = constants.len();
         let mut values: Vec<Box<[u8]>> = constants.into_iter().flatten().collect();
         let has_null = values.len() < count;
-        values.sort_by(|a, b| value::compare(a, b));
-        values.dedup_by(|a, b| value::equal(a, b));
+        values.sort_by(|a, b| model.value(a).compare(model.value(b)));
+        values.dedup_by(|a, b| model.value(a).equals(model.value(b)));
         Constants { values, has_null }
     }
 
-    fn has(&self, value: &[u8]) -> bool {
-        self.values.binary_search_by(|constant| value::compare(constant, value)).is_ok()
+    fn has(&self, value: Value<'_>) -> bool {
+        self.values.binary_search_by(|constant| value.model().value(constant).compare(value)).is_ok()
     }
 }
 
@@ -82,8 +83,8 @@ impl Relation {
     }
 
     /// Whether `a` is so to `b`. Values of different types are neither equal nor in any order.
-    fn holds(self, a: &[u8], b: &[u8]) -> bool {
-        let order = value::kind(a).is_comparable(value::kind(b)).then(|| value::compare(a, b));
+    fn holds(self, a: Value<'_>, b: Value<'_>) -> bool {
+        let order = a.kind().is_comparable(b.kind()).then(|| a.compare(b));
         match self {
             Relation::Equal => order == Some(Ordering::Equal),
             Relation::NotEqual => order != Some(Ordering::Equal),
@@ -97,43 +98,54 @@ impl Relation {
 
 impl Test {
     /// Whether it holds; `None` where that is unknown.
-    pub fn holds(&self, operands: &[Scalar], row: &[Bytes]) -> Result<Option<bool>> {
+    pub fn holds(&self, operands: &[Scalar], row: &[Bytes], model: ValueModel) -> Result<Option<bool>> {
         match (self, operands) {
-            (Test::And, operands) => decided_by(false, operands, row),
-            (Test::Or, operands) => decided_by(true, operands, row),
-            (Test::Not, [one]) => Ok(one.truth(row)?.map(|truth| !truth)),
-            (Test::IsNull, [one]) => Ok(Some(one.value(row)?.is_none())),
-            (Test::Is(wanted), [one]) => Ok(Some(one.truth(row)? == *wanted)),
+            (Test::And, operands) => decided_by(false, operands, row, model),
+            (Test::Or, operands) => decided_by(true, operands, row, model),
+            (Test::Not, [one]) => Ok(one.truth(row, model)?.map(|truth| !truth)),
+            (Test::IsNull, [one]) => Ok(Some(one.value(row, model)?.is_none())),
+            (Test::Is(wanted), [one]) => Ok(Some(one.truth(row, model)? == *wanted)),
             (Test::Compare(relation), [a, b]) => {
-                let Some(a) = a.value(row)? else { return Ok(None) };
-                Ok(b.value(row)?.map(|b| relation.holds(&a, &b)))
+                let Some(a) = a.value(row, model)? else { return Ok(None) };
+                Ok(b.value(row, model)?.map(|b| relation.holds(model.value(&a), model.value(&b))))
             }
             (Test::Between, [one, low, high]) => {
-                let Some(one) = one.value(row)? else { return Ok(None) };
-                let above = low.value(row)?.map(|low| Relation::GreaterOrEqual.holds(&one, &low));
-                let below = high.value(row)?.map(|high| Relation::LessOrEqual.holds(&one, &high));
+                let Some(one) = one.value(row, model)? else { return Ok(None) };
+                let above = low
+                    .value(row, model)?
+                    .map(|low| Relation::GreaterOrEqual.holds(model.value(&one), model.value(&low)));
+                let below = high
+                    .value(row, model)?
+                    .map(|high| Relation::LessOrEqual.holds(model.value(&one), model.value(&high)));
                 Ok(if above == Some(false) || below == Some(false) { Some(false) } else { above.and(below) })
             }
             (Test::Like(like), [text, pattern]) => {
-                let Some(text) = text.value(row)? else { return Ok(None) };
-                like.holds(&text, pattern, row)
+                let Some(text) = text.value(row, model)? else { return Ok(None) };
+                like.holds(model.value(&text), pattern, row)
             }
             (Test::AnyOf(relation), [one, array]) => {
-                let (Some(one), Some(array)) = (one.value(row)?, array.value(row)?) else { return Ok(None) };
-                let holds = value::elements(&array).any(|element| element != b"null" && relation.holds(&one, element));
-                let has_null =
-                    || value::kind(&array) == Kind::Array && value::elements(&array).any(|element| element == b"null");
+                let (Some(one), Some(array)) = (one.value(row, model)?, array.value(row, model)?) else {
+                    return Ok(None);
+                };
+                let holds = model
+                    .value(&array)
+                    .elements()
+                    .any(|element| element != b"null" && relation.holds(model.value(&one), element));
+                let has_null = || {
+                    model.value(&array).kind() == Kind::Array
+                        && model.value(&array).elements().any(|element| element == b"null")
+                };
                 Ok(if holds || !has_null() { Some(holds) } else { None })
             }
             (Test::In(constants), [one, others @ ..]) => {
-                let Some(one) = one.value(row)? else { return Ok(None) };
-                if constants.has(&one) {
+                let Some(one) = one.value(row, model)? else { return Ok(None) };
+                if constants.has(model.value(&one)) {
                     return Ok(Some(true));
                 }
                 let mut has_null = constants.has_null;
                 for other in others {
-                    match other.value(row)? {
-                        Some(other) if value::equal(&one, &other) => return Ok(Some(true)),
+                    match other.value(row, model)? {
+                        Some(other) if model.value(&one).equals(model.value(&other)) => return Ok(Some(true)),
                         Some(_) => {}
                         None => has_null = true,
                     }
@@ -146,10 +158,10 @@ impl Test {
 }
 
 /// `decisive` as soon as one operand is that; else unknown where one is, else the opposite.
-fn decided_by(decisive: bool, operands: &[Scalar], row: &[Bytes]) -> Result<Option<bool>> {
+fn decided_by(decisive: bool, operands: &[Scalar], row: &[Bytes], model: ValueModel) -> Result<Option<bool>> {
     let mut result = Some(!decisive);
     for operand in operands {
-        match operand.truth(row)? {
+        match operand.truth(row, model)? {
             Some(truth) if truth == decisive => return Ok(Some(decisive)),
             Some(_) => {}
             None => result = None,

@@ -7,9 +7,10 @@ use bytes::Bytes;
 use super::output::Seen;
 use super::{Row, Rows};
 use crate::dialect::scalar::Scalar;
+use crate::document::ValueModel;
 use crate::document::decimal::Decimal;
 use crate::document::order_key;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::Result;
 use crate::query::Budget;
 
@@ -72,7 +73,7 @@ struct Total<'a> {
 
 impl Groups {
     /// A row for each group, in the order in which they were first seen.
-    pub fn rows<'a>(&'a self, rows: Rows<'a>, budget: &'a Budget<'a>) -> Result<Rows<'a>> {
+    pub fn rows<'a>(&'a self, rows: Rows<'a>, budget: &'a Budget<'a>, model: ValueModel) -> Result<Rows<'a>> {
         let mut groups: Vec<Group<'a>> = Vec::new();
         let mut places: HashMap<Vec<u8>, usize> = HashMap::new();
         if self.keys.is_empty() {
@@ -84,13 +85,13 @@ impl Groups {
             let row = row?;
             key.clear();
             for scalar in &self.keys {
-                order_key::push(&mut key, scalar.value(&row)?.as_deref(), false);
+                order_key::push(&mut key, scalar.value(&row, model)?.as_deref(), false, model);
             }
             let place = match places.get(&key) {
                 Some(place) => *place,
                 None => {
                     let value = |scalar: &Scalar| {
-                        Ok(scalar.value(&row)?.map_or_else(Bytes::new, |value| Bytes::copy_from_slice(&value)))
+                        Ok(scalar.value(&row, model)?.map_or_else(Bytes::new, |value| Bytes::copy_from_slice(&value)))
                     };
                     let values = self.keys.iter().map(value).collect::<Result<Row>>()?;
                     let kept: usize = values.iter().map(Bytes::len).sum();
@@ -103,8 +104,8 @@ impl Groups {
             };
             let Some(group) = groups.get_mut(place) else { continue };
             for (aggregate, total) in self.aggregates.iter().zip(&mut group.totals) {
-                if let Some(value) = aggregate.of.value(&row)? {
-                    total.add(aggregate.summary, aggregate.summand(&value), budget)?;
+                if let Some(value) = aggregate.of.value(&row, model)? {
+                    total.add(aggregate.summary, model.value(aggregate.summand(&value)), budget)?;
                 }
             }
         }
@@ -127,10 +128,10 @@ impl Groups {
 }
 
 impl Total<'_> {
-    fn add(&mut self, summary: Summary, value: &[u8], budget: &Budget<'_>) -> Result<()> {
+    fn add(&mut self, summary: Summary, value: Value<'_>, budget: &Budget<'_>) -> Result<()> {
         let is_summed = matches!(summary, Summary::Sum | Summary::Average);
         // What is no number has no part in a sum.
-        if is_summed && value::kind(value) != Kind::Number {
+        if is_summed && value.kind() != Kind::Number {
             return Ok(());
         }
         if let Some(seen) = &mut self.seen
@@ -140,11 +141,11 @@ impl Total<'_> {
         }
         self.count += 1;
         if is_summed {
-            self.sum = self.sum.add(Decimal::of(value)?)?;
+            self.sum = self.sum.add(Decimal::of(&value)?)?;
         }
         let is_extreme = |found: &Vec<u8>| match summary {
-            Summary::Least => value::compare(value, found).is_lt(),
-            Summary::Greatest => value::compare(value, found).is_gt(),
+            Summary::Least => value.compare(value.model().value(found)).is_lt(),
+            Summary::Greatest => value.compare(value.model().value(found)).is_gt(),
             Summary::Count | Summary::Sum | Summary::Average => false,
         };
         let is_sought = matches!(summary, Summary::Least | Summary::Greatest);

@@ -10,7 +10,7 @@ use crate::dialect::scalar::Scalar;
 use crate::document::filter::{Condition, Filter, Operand, Test};
 use crate::document::path::Path;
 use crate::document::sort::Sort;
-use crate::document::{numeric_id, order_key};
+use crate::document::{Value, numeric_id};
 use crate::error::Result;
 use crate::query::collections::Documents;
 use crate::query::{Budget, Collections};
@@ -53,8 +53,9 @@ impl Join {
     /// Whether an index finds the partners of a row.
     pub fn is_indexed(&self, source: &Source, collections: &dyn Collections) -> Result<bool> {
         // Which value it is makes no difference to an index.
-        let any = lookup(self, source, b"0");
-        Ok(self.field.is_id() || collections.access(source.collection.as_str(), &any, &Sort::default())?.is_narrowed)
+        let any = lookup(self, source, source.filter.model().value(b"0"));
+        Ok(self.field.is_id()
+            || collections.access(source.collection.as_str(), &any, &Sort::by_id(source.filter.model()))?.is_narrowed)
     }
 }
 
@@ -87,7 +88,7 @@ impl Joined<'_> {
                 Some(partner) => {
                     self.budget.step()?;
                     let row: Row = current.row.iter().cloned().chain([partner]).collect();
-                    let fits = self.join.condition.is_true(&row)?;
+                    let fits = self.join.condition.is_true(&row, self.partners.source.filter.model())?;
                     current.has_partner |= fits;
                     self.current = Some(current);
                     if fits {
@@ -131,7 +132,8 @@ impl<'a> Partners<'a> {
     }
 
     fn of(&mut self, row: &Row) -> Result<Documents<'a>> {
-        let Some(value) = self.join.value.value(row)? else { return Ok(Box::new(std::iter::empty())) };
+        let model = self.source.filter.model();
+        let Some(value) = self.join.value.value(row, model)? else { return Ok(Box::new(std::iter::empty())) };
         if self.kept.is_none() && self.lookups == 0 {
             match self.keep() {
                 // Then all rows use the index.
@@ -140,24 +142,28 @@ impl<'a> Partners<'a> {
             }
         }
         if let Some(kept) = &self.kept {
-            let partners = kept.get(&order_key::of(&value)).cloned().unwrap_or_default();
+            let partners = kept.get(&model.value(&value).order_key()).cloned().unwrap_or_default();
             return Ok(Box::new(partners.into_iter().map(Ok)));
         }
         self.lookups -= 1;
-        let filter = lookup(self.join, self.source, &value);
-        self.collections.find(self.source.collection.as_str(), &filter, &Sort::default(), self.budget)
+        let filter = lookup(self.join, self.source, model.value(&value));
+        self.collections.find(self.source.collection.as_str(), &filter, &Sort::by_id(model), self.budget)
     }
 
     /// Reads the collection as a whole. What does not fit takes nothing from the budget.
     fn keep(&self) -> Result<HashMap<Vec<u8>, Vec<Bytes>>> {
+        let model = self.source.filter.model();
         let mut kept: HashMap<Vec<u8>, Vec<Bytes>> = HashMap::new();
         let (name, mut taken) = (self.source.collection.as_str(), 0);
         let mut read = || {
-            for document in self.collections.find(name, &self.source.filter, &Sort::default(), self.budget)? {
+            for document in self.collections.find(name, &self.source.filter, &Sort::by_id(model), self.budget)? {
                 let document = document?;
-                let Some(value) = self.join.field.value(&document) else { continue };
-                let key =
-                    if self.join.is_value_id { order_key::of(&numeric_id::of(value)) } else { order_key::of(value) };
+                let Some(value) = self.join.field.value(model.value(&document)) else { continue };
+                let key = if self.join.is_value_id {
+                    model.value(&numeric_id::of(value)).order_key()
+                } else {
+                    value.order_key()
+                };
                 let bytes = document.len() + key.len() + OVERHEAD;
                 self.budget
                     .take(bytes, || format!("JOIN {name} ON {}, which has no usable index,", self.join.field))?;
@@ -177,11 +183,15 @@ impl<'a> Partners<'a> {
 }
 
 /// What passes for one value; `ON` itself looks at it again.
-fn lookup(join: &Join, source: &Source, value: &[u8]) -> Filter {
+fn lookup(join: &Join, source: &Source, value: Value<'_>) -> Filter {
     let condition = match numeric_id::number(value).filter(|_| join.is_value_id) {
-        Some(number) => Condition::In(vec![Operand(number.into()), Operand(value.into())]),
-        None => Condition::Equal(Operand(value.into())),
+        Some(number) => Condition::In(vec![Operand::new(number), Operand::new(value)]),
+        None => Condition::Equal(Operand::new(value)),
     };
     let is_equal = Test::At(join.field.clone(), condition);
-    if source.filter.is_all() { Filter(is_equal) } else { Filter(Test::All(vec![is_equal, source.filter.0.clone()])) }
+    if source.filter.is_all() {
+        Filter::new(is_equal, value.model())
+    } else {
+        Filter::new(Test::All(vec![is_equal, source.filter.test.clone()]), value.model())
+    }
 }

@@ -22,6 +22,7 @@ pub(super) use subquery::{Subqueries, Subquery};
 
 use super::ambiguity::Ambiguity;
 use super::scalar::{Scalar, Test, superset};
+use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::json::push_string;
 use crate::document::names::CollectionName;
@@ -52,6 +53,7 @@ pub struct Select {
     pub(super) limit: Option<usize>,
     pub(super) ambiguities: Vec<Ambiguity>,
     pub(super) subqueries: Subqueries,
+    pub(super) model: ValueModel,
 }
 
 /// A collection that is read.
@@ -74,7 +76,7 @@ impl Select {
             return Ok(Cow::Borrowed(self));
         }
         let mut select = self.clone();
-        std::mem::take(&mut select.subqueries).resolve(select.scalars(), collections, budget)?;
+        std::mem::take(&mut select.subqueries).resolve(select.scalars(), collections, budget, self.model)?;
         select.derive_filters();
         Ok(Cow::Owned(select))
     }
@@ -105,7 +107,11 @@ impl Select {
             // A left join keeps rows without a partner, so `WHERE` applies only after it.
             let condition = self.condition.as_ref().filter(|_| join.as_ref().is_none_or(|join| !join.keeps_all));
             let on = join.as_ref().map(|join| &join.condition);
-            *filter = superset(&Scalar::Test(Test::And, on.into_iter().chain(condition).cloned().collect()), place);
+            *filter = superset(
+                &Scalar::Test(Test::And, on.into_iter().chain(condition).cloned().collect()),
+                place,
+                self.model,
+            );
         }
     }
 
@@ -122,19 +128,20 @@ impl Select {
             }
         }
         if self.sources.len() > 1 {
-            rows = kept(rows, self.condition.as_ref());
+            rows = kept(rows, self.condition.as_ref(), self.model);
         }
         if let Some(groups) = &self.groups {
-            rows = groups.rows(rows, budget)?;
+            rows = groups.rows(rows, budget, self.model)?;
         }
-        rows = kept(rows, self.having.as_ref());
+        rows = kept(rows, self.having.as_ref(), self.model);
 
         let order: &[Order] = if is_in_order { &[] } else { &self.order };
         let shown = rows.map(move |row| {
             let row = row?;
-            Ok((order::key(order, &row)?, self.output.write(&row)?))
+            Ok((order::key(order, &row, self.model)?, self.output.write(&row, self.model)?))
         });
-        let shown: order::Keyed<'a> = if self.is_distinct { output::distinct(shown, budget) } else { Box::new(shown) };
+        let shown: order::Keyed<'a> =
+            if self.is_distinct { output::distinct(shown, budget, self.model) } else { Box::new(shown) };
         if order.is_empty() {
             return Ok(window(shown.map(|row| row.map(|(_, row)| row)), self.offset, self.limit));
         }
@@ -148,10 +155,10 @@ impl Select {
     /// Checks the ambiguous words of the statement against the documents of its collection.
     fn check_names<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<()> {
         let Some(source) = self.sources.first() else { return Ok(()) };
-        let (name, all) = (source.collection.as_str(), Filter::all());
+        let (name, all) = (source.collection.as_str(), Filter::all(self.model));
         let exists = |filter: &Filter, sample: Option<usize>| -> Result<bool> {
             let (scanned, limit) = sample.map_or((filter, 1), |sample| (&all, sample));
-            for document in collections.find_first(name, scanned, &Sort::default(), limit, budget)? {
+            for document in collections.find_first(name, scanned, &Sort::by_id(self.model), limit, budget)? {
                 if filter.matches(&document?)? {
                     return Ok(true);
                 }
@@ -165,8 +172,8 @@ impl Select {
     /// from an index where one gives it.
     pub fn first(&self) -> Option<(&CollectionName, &Filter, Sort)> {
         let first = self.sources.first()?;
-        let order = if self.groups.is_none() { order::as_sort(&self.order) } else { None };
-        Some((&first.collection, &first.filter, order.unwrap_or_default()))
+        let order = if self.groups.is_none() { order::as_sort(&self.order, self.model) } else { None };
+        Some((&first.collection, &first.filter, order.unwrap_or_else(|| Sort::by_id(self.model))))
     }
 
     /// How the other collections are read, as a JSON array: the field that finds their documents, and whether an index has it
@@ -193,7 +200,7 @@ impl Select {
 
     /// How many of those are passed over and wanted, where that is known before they are read.
     pub fn window(&self) -> (usize, Option<usize>) {
-        let is_in_order = self.order.is_empty() || order::as_sort(&self.order).is_some();
+        let is_in_order = self.order.is_empty() || order::as_sort(&self.order, self.model).is_some();
         let is_plain = self.sources.len() == 1 && self.groups.is_none() && !self.is_distinct && is_in_order;
         if is_plain { (self.offset, self.limit) } else { (0, None) }
     }
@@ -202,18 +209,18 @@ impl Select {
     /// collection, `WHERE` has been looked at.
     fn documents<'a>(&'a self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<(Rows<'a>, bool)> {
         let Some((collection, filter, sort)) = self.first() else {
-            return Ok((kept(Box::new(std::iter::once(Ok(Row::new()))), self.condition.as_ref()), true));
+            return Ok((kept(Box::new(std::iter::once(Ok(Row::new()))), self.condition.as_ref(), self.model), true));
         };
         let name = collection.as_str();
-        let is_ordered = !sort.0.is_empty() && collections.access(name, filter, &sort)?.is_ordered;
-        let sort = if is_ordered { sort } else { Sort::default() };
+        let is_ordered = !sort.parts.is_empty() && collections.access(name, filter, &sort)?.is_ordered;
+        let sort = if is_ordered { sort } else { Sort::by_id(self.model) };
         let documents = collections.find(name, filter, &sort, budget)?;
         let mut rows: Rows<'a> = Box::new(documents.map(|document| Ok(vec![document?])));
         let is_alone = self.sources.len() == 1;
         if is_alone {
-            rows = kept(rows, self.condition.as_ref());
+            rows = kept(rows, self.condition.as_ref(), self.model);
         }
-        if sort.0.len() > 1 {
+        if sort.parts.len() > 1 {
             let most = if is_alone && !self.is_distinct { self.most() } else { None };
             rows = order::with_equal_nulls(rows, sort, most, budget);
         }
@@ -227,10 +234,10 @@ impl Select {
 }
 
 /// The rows for which `condition` is true.
-fn kept<'a>(rows: Rows<'a>, condition: Option<&'a Scalar>) -> Rows<'a> {
+fn kept<'a>(rows: Rows<'a>, condition: Option<&'a Scalar>, model: ValueModel) -> Rows<'a> {
     let Some(condition) = condition else { return rows };
     Box::new(rows.filter_map(move |row| {
-        let keep = |row: Row| Ok(condition.is_true(&row)?.then_some(row));
+        let keep = |row: Row| Ok(condition.is_true(&row, model)?.then_some(row));
         row.and_then(keep).transpose()
     }))
 }

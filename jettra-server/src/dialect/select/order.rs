@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::{Row, Rows};
 use crate::dialect::scalar::Scalar;
+use crate::document::ValueModel;
 use crate::document::order_key;
 use crate::document::sort::{self, Sort, SortPart};
 use crate::error::Result;
@@ -27,30 +28,30 @@ pub(in crate::dialect) struct Order {
 }
 
 /// Bytes that sort as `order` says.
-pub(super) fn key(order: &[Order], row: &[Bytes]) -> Result<Vec<u8>> {
+pub(super) fn key(order: &[Order], row: &[Bytes], model: ValueModel) -> Result<Vec<u8>> {
     let mut key = Vec::new();
     for part in order {
         match &part.by {
             Scalar::Field { place, path } => {
                 let document = row.get(*place).map(|document| &**document).unwrap_or_default();
-                part.push(sort::extreme(path, document, part.is_descending), &mut key);
+                part.push(sort::extreme(path, model.value(document), part.is_descending).as_deref(), &mut key, model);
             }
-            scalar => part.push(scalar.value(row)?.as_deref(), &mut key),
+            scalar => part.push(scalar.value(row, model)?.as_deref(), &mut key, model),
         }
     }
     Ok(key)
 }
 
 impl Order {
-    fn push(&self, value: Option<&[u8]>, key: &mut Vec<u8>) {
+    fn push(&self, value: Option<&[u8]>, key: &mut Vec<u8>, model: ValueModel) {
         let value = value.filter(|value| *value != b"null");
         key.push(u8::from(value.is_none() != self.has_nulls_first));
-        order_key::push(key, value, self.is_descending);
+        order_key::push(key, value, self.is_descending, model);
     }
 }
 
 /// The order as one of the first collection's documents, where it is one that an index may give.
-pub(super) fn as_sort(order: &[Order]) -> Option<Sort> {
+pub(super) fn as_sort(order: &[Order], model: ValueModel) -> Option<Sort> {
     let mut parts: Vec<SortPart> = Vec::with_capacity(order.len());
     for part in order {
         // By itself, NULL is the least.
@@ -63,7 +64,7 @@ pub(super) fn as_sort(order: &[Order]) -> Option<Sort> {
             _ => return None,
         }
     }
-    (parts.len() <= sort::MOST).then_some(Sort(parts))
+    (parts.len() <= sort::MOST).then_some(Sort::new(parts, model))
 }
 
 /// A row that waits for its turn: its key, which one it was, and itself.
@@ -108,7 +109,8 @@ pub(super) fn with_equal_nulls<'a>(
     most: Option<usize>,
     budget: &'a Budget<'a>,
 ) -> Rows<'a> {
-    let order: Vec<Order> = sort.0.into_iter().map(of_part).collect();
+    let model = sort.model();
+    let order: Vec<Order> = sort.parts.into_iter().map(of_part).collect();
     let mut rows = rows.peekable();
     let mut together: Box<dyn Iterator<Item = Bytes> + 'a> = Box::new(std::iter::empty());
     let mut next = move || {
@@ -116,13 +118,14 @@ pub(super) fn with_equal_nulls<'a>(
             return Ok(Some(vec![document]));
         }
         let Some(first) = rows.next().transpose()? else { return Ok(None) };
-        let Some(beginning) = up_to_null(&order, &first) else { return Ok(Some(first)) };
-        let belongs =
-            |next: &Result<Row>| next.as_ref().is_ok_and(|next| up_to_null(&order, next).as_ref() == Some(&beginning));
+        let Some(beginning) = up_to_null(&order, &first, model) else { return Ok(Some(first)) };
+        let belongs = |next: &Result<Row>| {
+            next.as_ref().is_ok_and(|next| up_to_null(&order, next, model).as_ref() == Some(&beginning))
+        };
         let others = std::iter::from_fn(|| rows.next_if(belongs));
         let keyed = std::iter::once(Ok(first)).chain(others).map(|row| {
             let row = row?;
-            Ok((key(&order, &row)?, row.into_iter().next().unwrap_or_default()))
+            Ok((key(&order, &row, model)?, row.into_iter().next().unwrap_or_default()))
         });
         together = sorted(keyed, most, budget, "ORDER BY without LIMIT, for the rows whose key is NULL,")?;
         Ok(together.next().map(|document| vec![document]))
@@ -139,15 +142,15 @@ fn of_part(part: SortPart) -> Order {
 }
 
 /// The key of a row up to the first NULL before the last part; `None` where there is none.
-fn up_to_null(order: &[Order], row: &Row) -> Option<Vec<u8>> {
+fn up_to_null(order: &[Order], row: &Row, model: ValueModel) -> Option<Vec<u8>> {
     let document = row.first()?;
     let (_, before_last) = order.split_last()?;
     let is_null = |part: &Order| match &part.by {
         Scalar::Field { path, .. } => {
-            sort::extreme(path, document, part.is_descending).is_none_or(|value| value == b"null")
+            sort::extreme(path, model.value(document), part.is_descending).is_none_or(|value| value == b"null")
         }
         _ => false,
     };
     let at = before_last.iter().position(is_null)?;
-    key(order.get(..=at)?, row).ok()
+    key(order.get(..=at)?, row, model).ok()
 }

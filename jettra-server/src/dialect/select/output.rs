@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::order::Keyed;
 use crate::dialect::scalar::Scalar;
 use crate::document::json::{Fields, push_string};
-use crate::document::order_key;
+use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::query::budget::MEMORY;
@@ -31,7 +31,7 @@ pub(in crate::dialect) enum Column {
 
 impl Output {
     /// The row as a JSON object.
-    pub fn write(&self, row: &[Bytes]) -> Result<Bytes> {
+    pub fn write(&self, row: &[Bytes], model: ValueModel) -> Result<Bytes> {
         let columns = match self {
             Output::Document => return Ok(row.first().cloned().unwrap_or_default()),
             Output::Columns(columns) => columns,
@@ -48,7 +48,7 @@ impl Output {
                     comma(&mut out);
                     push_string(&mut out, name);
                     out.push(b':');
-                    out.extend_from_slice(scalar.value(row)?.as_deref().unwrap_or(b"null"));
+                    out.extend_from_slice(scalar.value(row, model)?.as_deref().unwrap_or(b"null"));
                     if out.len() > MEMORY {
                         let most = MEMORY >> 20;
                         return Err(Error::too_large(format!("a row takes more than {most} MiB: name fewer columns")));
@@ -90,8 +90,8 @@ impl<'a> Seen<'a> {
     }
 
     /// Whether a value was not there before; from now on it was.
-    pub fn is_new(&mut self, value: &[u8]) -> Result<bool> {
-        let is_new = self.hashes.insert(*blake3::hash(&order_key::of(value)).as_bytes());
+    pub fn is_new(&mut self, value: Value<'_>) -> Result<bool> {
+        let is_new = self.hashes.insert(*blake3::hash(&value.order_key()).as_bytes());
         if is_new {
             self.budget.take(2 * size_of::<[u8; 32]>(), || self.clause.to_owned())?;
         }
@@ -103,10 +103,11 @@ impl<'a> Seen<'a> {
 pub(super) fn distinct<'a>(
     rows: impl Iterator<Item = Result<(Vec<u8>, Bytes)>> + 'a,
     budget: &'a Budget<'a>,
+    model: ValueModel,
 ) -> Keyed<'a> {
     let mut seen = Seen::new("SELECT DISTINCT", budget);
     Box::new(rows.filter_map(move |row| {
-        let new = |row: (Vec<u8>, Bytes)| Ok(seen.is_new(&row.1)?.then_some(row));
+        let new = |row: (Vec<u8>, Bytes)| Ok(seen.is_new(model.value(&row.1))?.then_some(row));
         row.and_then(new).transpose()
     }))
 }

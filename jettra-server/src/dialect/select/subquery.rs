@@ -7,7 +7,7 @@ use crate::document::filter::{self, Condition, Filter};
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
-use crate::document::{numeric_id, value};
+use crate::document::{ValueModel, numeric_id};
 use crate::error::{Error, Result};
 use crate::query::{Budget, Collections};
 
@@ -44,9 +44,10 @@ impl Subqueries {
         scalars: impl IntoIterator<Item = &'s mut Scalar>,
         collections: &'a dyn Collections,
         budget: &'a Budget<'a>,
+        model: ValueModel,
     ) -> Result<()> {
         let results = self.0.iter().map(|subquery| subquery.run(collections, budget)).collect::<Result<Vec<_>>>()?;
-        scalars.into_iter().try_for_each(|scalar| substitute(scalar, &results, budget))
+        scalars.into_iter().try_for_each(|scalar| substitute(scalar, &results, budget, model))
     }
 }
 
@@ -62,26 +63,34 @@ impl Subquery {
         let mut values = Vec::new();
         for row in rows {
             let row = row?;
-            let found = value::members(&row).next().map(|(_, value)| value).filter(|value| *value != b"null");
+            let found = self
+                .select
+                .model
+                .value(&row)
+                .members()
+                .next()
+                .map(|(_, value)| value)
+                .filter(|value| *value != b"null");
             let number = found.filter(|_| self.returns_ids).and_then(numeric_id::number);
             for value in std::iter::once(found).chain(number.map(Some)) {
-                charge(budget, value.map_or(0, <[u8]>::len) + VALUE_BYTES)?;
+                charge(budget, value.map_or(0, |value| value.len()) + VALUE_BYTES)?;
                 values.push(value.map(Box::from));
             }
         }
-        Ok(Constants::new(values))
+        Ok(Constants::new(values, self.select.model))
     }
 
     /// In SQL, a column that the inner table lacks belongs to the outer one. Without a schema, only the documents show that.
     fn check_uncorrelated<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<()> {
         let Some(inner) = self.select.sources.first().map(|source| &source.collection) else { return Ok(()) };
         let exists = |collection: &CollectionName, filter: &Filter| -> Result<bool> {
-            let mut found = collections.find_first(collection.as_str(), filter, &Sort::default(), 1, budget)?;
+            let mut found =
+                collections.find_first(collection.as_str(), filter, &Sort::by_id(self.select.model), 1, budget)?;
             Ok(found.next().transpose()?.is_some())
         };
         for (path, place) in &self.unqualified {
-            let has_field = Filter(filter::Test::At(path.clone(), Condition::Exists(true)));
-            if exists(inner, &has_field)? || !exists(inner, &Filter::all())? {
+            let has_field = Filter::new(filter::Test::At(path.clone(), Condition::Exists(true)), self.select.model);
+            if exists(inner, &has_field)? || !exists(inner, &Filter::all(self.select.model))? {
                 continue;
             }
             for outer in &self.outer {
@@ -102,8 +111,8 @@ fn charge(budget: &Budget<'_>, bytes: usize) -> Result<()> {
 }
 
 /// Recursion is limited by the depth of expressions, which the binder checks.
-fn substitute(scalar: &mut Scalar, results: &[Constants], budget: &Budget<'_>) -> Result<()> {
-    scalar.operands_mut().iter_mut().try_for_each(|operand| substitute(operand, results, budget))?;
+fn substitute(scalar: &mut Scalar, results: &[Constants], budget: &Budget<'_>, model: ValueModel) -> Result<()> {
+    scalar.operands_mut().iter_mut().try_for_each(|operand| substitute(operand, results, budget, model))?;
     let Scalar::Test(Test::Subquery(number), operands) = scalar else { return Ok(()) };
     let result = results.get(*number).ok_or_else(|| Error::internal("a subquery has no result"))?;
     let has_rows = result.has_null || !result.values.is_empty();
@@ -112,8 +121,10 @@ fn substitute(scalar: &mut Scalar, results: &[Constants], budget: &Budget<'_>) -
             charge(budget, COPIES * result.values.iter().map(|value| value.len() + VALUE_BYTES).sum::<usize>())?;
             let mut constants = result.clone();
             if operand.is_id() {
-                let ids =
-                    Constants::new(result.values.iter().map(|value| Some(numeric_id::of(value).into())).collect());
+                let ids = Constants::new(
+                    result.values.iter().map(|value| Some(numeric_id::of(model.value(value)).into())).collect(),
+                    model,
+                );
                 constants.values = ids.values;
             }
             Scalar::Test(Test::In(constants), vec![operand])

@@ -11,6 +11,7 @@ use crate::dialect::parameters::Parameters;
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Aggregate, Subqueries};
 use crate::dialect::text::Place;
+use crate::document::ValueModel;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::error::{Error, Result};
@@ -60,6 +61,7 @@ pub(super) struct Binder<'a> {
     unqualified: Vec<(Path, Place)>,
     /// The last place that is known.
     here: Place,
+    pub model: ValueModel,
 }
 
 /// A collection and the name that it has in the statement.
@@ -105,7 +107,7 @@ impl Clause {
 }
 
 impl<'a> Binder<'a> {
-    pub fn new(text: &'a str, parameters: &'a [Vec<u8>], is_jql: bool, now_ms: u64) -> Self {
+    pub fn new(text: &'a str, parameters: &'a [Vec<u8>], is_jql: bool, now_ms: u64, model: ValueModel) -> Self {
         Binder {
             text,
             is_jql,
@@ -127,6 +129,7 @@ impl<'a> Binder<'a> {
             outer: Vec::new(),
             unqualified: Vec::new(),
             here: Place::START,
+            model,
         }
     }
 
@@ -138,7 +141,7 @@ impl<'a> Binder<'a> {
             depth: self.depth,
             subquery_count: self.subquery_count,
             here: self.here,
-            ..Binder::new(self.text, &[], self.is_jql, self.now_ms)
+            ..Binder::new(self.text, &[], self.is_jql, self.now_ms, self.model)
         };
         let result = inside(&mut inner);
         (self.parameters, self.subquery_count) = (inner.parameters, inner.subquery_count);
@@ -292,7 +295,7 @@ impl<'a> Binder<'a> {
 
     fn note_name(&mut self, name: &Ident, usage: Usage) {
         // In a join every field is qualified, so a single word has only one reading.
-        let (Ok(word), [_]) = (Path::parse(&name.value), &self.sources[..]) else { return };
+        let (Ok(word), [_]) = (Path::parse(&name.value, self.model), &self.sources[..]) else { return };
         let is_known = self.ambiguities.iter().any(|known| known.word == word && known.usage == usage);
         if !is_known && self.ambiguities.len() < MAX_AMBIGUITIES {
             let place = Place::of(name.span.start).unwrap_or(self.here);
@@ -303,7 +306,7 @@ impl<'a> Binder<'a> {
     /// Names as a path.
     pub fn path(&self, names: &[Ident]) -> Result<Path> {
         let names: Vec<&str> = names.iter().map(|name| &*name.value).collect();
-        self.placed(Path::parse(&names.join(".")))
+        self.placed(Path::parse(&names.join("."), self.model))
     }
 
     /// The place of a column by its name, where the clause comes after the list.

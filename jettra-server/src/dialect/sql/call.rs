@@ -117,8 +117,9 @@ impl Binder<'_> {
             return Err(self.error(format!("{name} does not take {} values", operands.len())));
         }
         if let Some(position) = function.value.time_argument {
-            let now = date_literal::parse(self.now_ms.to_string().as_bytes()).map_err(|message| self.error(message))?;
-            let now = Scalar::literal(now.to_json());
+            let now = date_literal::parse(self.model.value(self.now_ms.to_string().as_bytes()))
+                .map_err(|message| self.error(message))?;
+            let now = Scalar::literal(now.to_json(self.model));
             match operands.get(position) {
                 None => operands.push(now),
                 Some(Scalar::Literal(Some(text))) if text.eq_ignore_ascii_case(b"\"now\"") => operands[position] = now,

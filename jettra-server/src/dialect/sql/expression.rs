@@ -6,9 +6,8 @@ use super::binder::{Binder, Clause};
 use crate::dialect::ambiguity::Usage;
 use crate::dialect::scalar::{Constants, Function, Like, Operator, Relation, Scalar, Test, number};
 use crate::dialect::text::Place;
-use crate::document::model::is_bson;
 use crate::document::numeric_id;
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::{Error, Result};
 
 impl Binder<'_> {
@@ -98,7 +97,7 @@ impl Binder<'_> {
     }
 
     fn number(&self, digits: &str) -> Result<Scalar> {
-        number(digits).map(Scalar::literal).ok_or_else(|| self.error(format!("invalid number: {digits}")))
+        number(digits, self.model).map(Scalar::literal).ok_or_else(|| self.error(format!("invalid number: {digits}")))
     }
 
     fn unary(&mut self, operator: &UnaryOperator, operand: &Expr) -> Result<Scalar> {
@@ -171,7 +170,9 @@ impl Binder<'_> {
     /// Rejects an ordering comparison of `_id` with a number, which would never be true.
     fn check_id_order(&self, field: &Scalar, bound: &Scalar) -> Result<()> {
         match bound {
-            Scalar::Literal(Some(json)) if field.is_id() && value::kind(json) == Kind::Number && !is_bson() => {
+            Scalar::Literal(Some(json))
+                if field.is_id() && self.model.value(json).kind() == Kind::Number && self.model.is_json() =>
+            {
                 Err(self.error(numeric_id::range_message(json)))
             }
             _ => Ok(()),
@@ -185,7 +186,7 @@ impl Binder<'_> {
     }
 
     fn folded(&self, scalar: Scalar) -> Result<Scalar> {
-        self.placed(scalar.folded())
+        self.placed(scalar.folded(self.model))
     }
 
     /// What stands against `other`: a lone double-quoted word is text where the other one is a field.
@@ -232,7 +233,7 @@ impl Binder<'_> {
                 other => operands.push(other),
             }
         }
-        Ok(Scalar::Test(Test::In(Constants::new(constants)), operands))
+        Ok(Scalar::Test(Test::In(Constants::new(constants, self.model)), operands))
     }
 
     fn like(&mut self, text: &Expr, pattern: &Expr, escape: Option<&Expr>, ignores_case: bool) -> Result<Scalar> {
@@ -247,7 +248,7 @@ impl Binder<'_> {
             }
             Some(_) => return Err(self.error("ESCAPE takes one character: ESCAPE '!'")),
         };
-        let like = self.placed(Like::new(&pattern, escape, ignores_case))?;
+        let like = self.placed(Like::new(&pattern, escape, ignores_case, self.model))?;
         Ok(Scalar::Test(Test::Like(like), vec![text, pattern]))
     }
 

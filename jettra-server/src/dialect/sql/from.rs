@@ -142,8 +142,11 @@ impl Binder<'_> {
     /// The collections with their joins. Their filters are derived later.
     pub fn sources(&self, on: Vec<Join>) -> Vec<Source> {
         let joins = std::iter::once(None).chain(on.into_iter().map(Some));
-        let source =
-            |(source, join): (&Named, _)| Source { collection: source.collection.clone(), filter: Filter::all(), join };
+        let source = |(source, join): (&Named, _)| Source {
+            collection: source.collection.clone(),
+            filter: Filter::all(self.model),
+            join,
+        };
         self.sources.iter().zip(joins).map(source).collect()
     }
 }

@@ -47,7 +47,10 @@ impl Binder<'_> {
         if keys.len() > sort::MOST {
             return Err(self.error(format!("an index takes {} fields at most", sort::MOST)));
         }
-        Ok(Statement::CreateIndex { collection, index: Index { name, is_unique: *unique, ..Index::of(Sort(keys)) } })
+        Ok(Statement::CreateIndex {
+            collection,
+            index: Index { name, is_unique: *unique, ..Index::of(Sort::new(keys, self.model)) },
+        })
     }
 
     fn key(&mut self, column: &IndexColumn) -> Result<SortPart> {

@@ -17,6 +17,7 @@ mod write;
 use sqlparser::ast::{DescribeAlias, Statement as Tree};
 
 use super::statement::Statement;
+use crate::document::ValueModel;
 use crate::error::Result;
 use binder::Binder;
 
@@ -28,9 +29,9 @@ pub(super) use syntax::Way;
 ///
 /// # Errors
 /// `bad_request`, with line and column; what is legal SQL but not served is named.
-pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, way: Way) -> Result<Statement> {
+pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, way: Way, model: ValueModel) -> Result<Statement> {
     let tree = syntax::parse(text, way)?;
-    let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms);
+    let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms, model);
     let statement = match &tree {
         Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
         Tree::Explain { describe_alias, analyze, verbose, query_plan, estimate, statement, format, options } => {

@@ -153,6 +153,7 @@ impl Binder<'_> {
             limit: None,
             ambiguities: Vec::new(),
             subqueries: Subqueries::default(),
+            model: self.model,
         })
     }
 

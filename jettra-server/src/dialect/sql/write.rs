@@ -105,7 +105,7 @@ impl Binder<'_> {
     fn returning(&mut self, statement: Statement, items: Option<&[SelectItem]>) -> Result<Statement> {
         let Some(items) = items else { return Ok(statement) };
         let output = self.within(Clause::Returning, |binder| binder.list(items))?;
-        Ok(Statement::Returning(Box::new(statement), Returning(output)))
+        Ok(Statement::Returning(Box::new(statement), Returning { output, model: self.model }))
     }
 
     fn values<'q>(&mut self, source: Option<&'q Query>) -> Result<&'q [Parens<Vec<Expr>>]> {
@@ -230,7 +230,7 @@ impl Binder<'_> {
             };
             all.push((path, value));
         }
-        Ok(Assignments::new(all).into_change())
+        Ok(Assignments::new(all, self.model).into_change())
     }
 
     pub fn delete(&mut self, delete: &Delete) -> Result<Statement> {
@@ -286,7 +286,7 @@ impl Binder<'_> {
             return Err(self.error(format!("{verb} without a condition; add WHERE, or WHERE TRUE for all")));
         };
         let exact = self.scalar(selection)?;
-        let mut condition = Condition::exact(superset(&exact, 0), exact);
+        let mut condition = Condition::exact(superset(&exact, 0, self.model), exact);
         condition.subqueries = std::mem::take(&mut self.subqueries);
         Ok(condition)
     }

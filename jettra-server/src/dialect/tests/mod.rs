@@ -14,6 +14,7 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 
 use super::*;
+use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::sort::Sort;
 use crate::query::collections::Access;
@@ -35,11 +36,10 @@ impl Memory {
         let mut memory = Memory::default();
         for (name, documents) in collections {
             let documents = documents.iter().map(|document| {
-                let json = json::compact(document.as_bytes())
+                let json = json::compact(document.as_bytes(), ValueModel::Json)
                     .unwrap_or_else(|error| panic!("{document}: {error}"))
                     .into_owned();
-                let id =
-                    crate::document::value::text(crate::document::value::member(&json, "_id").unwrap()).into_owned();
+                let id = ValueModel::Json.value(&json).member("_id").unwrap().text().into_owned();
                 (id, Bytes::from(json))
             });
             memory.collections.insert((*name).to_owned(), documents.collect());
@@ -80,7 +80,7 @@ impl Collections for Memory {
 pub(super) fn parsed(text: &str, parameters: &[&str]) -> Result<Statement> {
     let parameters: Vec<Box<RawValue>> =
         parameters.iter().map(|json| RawValue::from_string((*json).to_owned()).unwrap()).collect();
-    parse(text, &parameters, 0)
+    parse(text, &parameters, 0, ValueModel::Json)
 }
 
 /// The rows of a `SELECT` or a `FIND`, one after the other.
@@ -97,7 +97,7 @@ pub(super) fn run_within(bytes: usize, memory: &Memory, text: &str, parameters: 
     let rows = select.rows(memory, &budget)?.collect::<Result<Vec<Bytes>>>()?;
     let rows: Vec<String> = rows.iter().map(|row| String::from_utf8(row.to_vec()).unwrap()).collect();
     for row in &rows {
-        assert_eq!(json::compact(row.as_bytes()).unwrap(), row.as_bytes(), "{text}");
+        assert_eq!(json::compact(row.as_bytes(), ValueModel::Json).unwrap(), row.as_bytes(), "{text}");
     }
     Ok(rows.join(" "))
 }

@@ -1,6 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::document::ValueModel;
 
 /// Pieces of all three languages, in any order.
 fn command() -> impl Strategy<Value = String> {
@@ -155,7 +156,7 @@ proptest! {
             let budget = Budget::new(|| Ok(()));
             if let Ok(rows) = select.rows(&memory, &budget) {
                 for row in rows.map_while(Result::ok) {
-                    prop_assert!(json::compact(&row).is_ok_and(|json| *json == *row), "{}", command);
+                    prop_assert!(json::compact(&row, ValueModel::Json).is_ok_and(|json| *json == *row), "{}", command);
                 }
             }
         }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
-use super::{Call, Coercion, Node, Prepared, Value, is_true};
+use super::{Call, Coercion, Evaluated, Node, Prepared, is_true};
 use crate::document::compose::{self, ArrayWriter};
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
@@ -11,8 +11,8 @@ use crate::document::number::Number;
 use crate::document::numeric::Numeric;
 use crate::document::pattern::Pattern;
 use crate::document::place::quoted;
-use crate::document::value::{self, Kind};
-use crate::document::{date_literal, numeric_id};
+use crate::document::value::{Kind, Value};
+use crate::document::{ValueModel, date_literal, numeric_id};
 use crate::error::{Error, Result};
 
 /// Bytes that all expressions of a request may go through for one document: loops inside loops have to end in a time.
@@ -47,7 +47,7 @@ impl Operator {
 }
 
 /// Works an operator out.
-pub(super) type Run = for<'a, 'w> fn(Arguments<'a, 'w>) -> Result<Value<'a>>;
+pub(super) type Run = for<'a, 'w> fn(Arguments<'a, 'w>) -> Result<Evaluated<'a>>;
 
 /// What may stand behind an operator's name.
 #[derive(Debug, Clone, Copy)]
@@ -103,14 +103,14 @@ pub(super) struct Variable<'a> {
 /// What is worked on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scope<'a, 'w> {
-    pub document: &'a [u8],
+    pub document: Value<'a>,
     variables: Option<&'a Variable<'a>>,
     /// Bytes gone through.
     work: &'w Cell<usize>,
 }
 
 impl<'a, 'w> Scope<'a, 'w> {
-    pub fn new(document: &'a [u8], work: &'w Cell<usize>) -> Self {
+    pub fn new(document: Value<'a>, work: &'w Cell<usize>) -> Self {
         Scope { document, variables: None, work }
     }
 
@@ -138,6 +138,10 @@ pub(super) struct Arguments<'a, 'w> {
 }
 
 impl<'a, 'w> Arguments<'a, 'w> {
+    pub fn model(&self) -> ValueModel {
+        self.scope.document.model()
+    }
+
     pub fn count(&self) -> usize {
         self.call.arguments.len()
     }
@@ -151,7 +155,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.node(n).is_some()
     }
 
-    pub fn value(&self, n: usize) -> Result<Value<'a>> {
+    pub fn value(&self, n: usize) -> Result<Evaluated<'a>> {
         self.node(n).map_or(Ok(None), |node| node.evaluate(self.scope))
     }
 
@@ -159,32 +163,32 @@ impl<'a, 'w> Arguments<'a, 'w> {
     pub fn comparable<'v>(&self, value: &'v [u8]) -> Cow<'v, [u8]> {
         match self.call.coercion {
             Coercion::None => Cow::Borrowed(value),
-            Coercion::Dates if value::kind(value) == Kind::Number => Cow::Borrowed(value),
-            Coercion::Dates => Cow::Owned(date_literal::canonical(value)),
-            Coercion::Ids => numeric_id::of(value),
+            Coercion::Dates if self.model().value(value).kind() == Kind::Number => Cow::Borrowed(value),
+            Coercion::Dates => Cow::Owned(date_literal::canonical(self.model().value(value))),
+            Coercion::Ids => numeric_id::of(self.model().value(value)),
         }
     }
 
     /// A value that is neither missing nor null.
-    pub fn given(&self, n: usize) -> Result<Value<'a>> {
+    pub fn given(&self, n: usize) -> Result<Evaluated<'a>> {
         Ok(self.value(n)?.filter(|value| &**value != b"null"))
     }
 
     pub fn is_true(&self, n: usize) -> Result<bool> {
-        Ok(is_true(self.value(n)?.as_deref()))
+        Ok(self.value(n)?.is_some_and(|value| is_true(self.model().value(&value))))
     }
 
     /// A value of one type, or none where it is missing or null.
-    fn typed(&self, n: usize, kind: Kind, wanted: &str) -> Result<Value<'a>> {
+    fn typed(&self, n: usize, kind: Kind, wanted: &str) -> Result<Evaluated<'a>> {
         let value = self.given(n)?;
         match &value {
-            Some(found) if value::kind(found) != kind => Err(self.wrong(wanted, Some(found))),
+            Some(found) if self.model().value(found).kind() != kind => Err(self.wrong(wanted, Some(found))),
             _ => Ok(value),
         }
     }
 
     pub fn number(&self, n: usize) -> Result<Option<Numeric>> {
-        self.typed(n, Kind::Number, "numbers")?.map(|value| Numeric::of(&value)).transpose()
+        self.typed(n, Kind::Number, "numbers")?.map(|value| Numeric::of(self.model().value(&value))).transpose()
     }
 
     /// A whole number; of more than 19 digits the nearest there is.
@@ -199,23 +203,23 @@ impl<'a, 'w> Arguments<'a, 'w> {
 
     pub fn text(&self, n: usize) -> Result<Option<Cow<'a, str>>> {
         Ok(self.typed(n, Kind::String, "strings")?.map(|value| match value {
-            Cow::Borrowed(value) => value::text(value),
-            Cow::Owned(value) => Cow::Owned(value::text(&value).into_owned()),
+            Cow::Borrowed(value) => self.model().value(value).text(),
+            Cow::Owned(value) => Cow::Owned(self.model().value(&value).text().into_owned()),
         }))
     }
 
-    pub fn array(&self, n: usize) -> Result<Value<'a>> {
+    pub fn array(&self, n: usize) -> Result<Evaluated<'a>> {
         self.typed(n, Kind::Array, "arrays")
     }
 
-    pub fn object(&self, n: usize) -> Result<Value<'a>> {
+    pub fn object(&self, n: usize) -> Result<Evaluated<'a>> {
         self.typed(n, Kind::Object, "objects")
     }
 
     /// An array that may be neither missing nor null.
     pub fn required_array(&self, n: usize) -> Result<Cow<'a, [u8]>> {
         match self.value(n)? {
-            Some(array) if value::kind(&array) == Kind::Array => Ok(array),
+            Some(array) if self.model().value(&array).kind() == Kind::Array => Ok(array),
             other => Err(self.wrong("arrays", other.as_deref())),
         }
     }
@@ -271,39 +275,44 @@ impl<'a, 'w> Arguments<'a, 'w> {
     /// The same for an argument of a wrong type.
     pub fn wrong(&self, wanted: &str, found: Option<&[u8]>) -> Error {
         let found = found.map_or_else(|| "a missing value".to_owned(), quoted);
-        caused_by(self.error(format_args!("takes {wanted}, not {found}")), self.call.operator.name)
+        caused_by(self.error(format_args!("takes {wanted}, not {found}")), self.call.operator.name, self.model())
     }
 }
 
-pub(super) fn null<'a>() -> Result<Value<'a>> {
+pub(super) fn null<'a>() -> Result<Evaluated<'a>> {
     Ok(Some(Cow::Borrowed(b"null")))
 }
 
-pub(super) fn truth<'a>(value: bool) -> Result<Value<'a>> {
+pub(super) fn truth<'a>(value: bool) -> Result<Evaluated<'a>> {
     Ok(Some(Cow::Borrowed(if value { b"true" } else { b"false" })))
 }
 
-pub(super) fn number<'a>(value: impl Into<Numeric>) -> Result<Value<'a>> {
-    Ok(Some(Cow::Owned(value.into().to_json())))
+pub(super) fn number<'a>(value: Numeric) -> Result<Evaluated<'a>> {
+    Ok(Some(Cow::Owned(value.to_json())))
+}
+
+/// An integer of the narrowest type, which has the same text in both models.
+pub(super) fn integer<'a>(value: i64) -> Result<Evaluated<'a>> {
+    owned(value.to_string().into_bytes())
 }
 
 /// The number of elements or characters.
-pub(super) fn count<'a>(value: usize) -> Result<Value<'a>> {
+pub(super) fn count<'a>(value: usize) -> Result<Evaluated<'a>> {
     Ok(Some(Cow::Owned(value.to_string().into_bytes())))
 }
 
-pub(super) fn text<'a>(value: &str) -> Result<Value<'a>> {
+pub(super) fn text<'a>(value: &str) -> Result<Evaluated<'a>> {
     let mut out = Vec::with_capacity(value.len() + 2);
     push_string(&mut out, value);
     Ok(Some(Cow::Owned(out)))
 }
 
-pub(super) fn owned<'a>(json: Vec<u8>) -> Result<Value<'a>> {
+pub(super) fn owned<'a>(json: Vec<u8>) -> Result<Evaluated<'a>> {
     Ok(Some(Cow::Owned(json)))
 }
 
 /// An array of JSON values.
-pub(super) fn array<'a>(elements: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<Value<'a>> {
+pub(super) fn array<'a>(elements: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<Evaluated<'a>> {
     let mut out = Vec::new();
     let mut writer = ArrayWriter::new(&mut out);
     for element in elements {
@@ -315,6 +324,6 @@ pub(super) fn array<'a>(elements: impl IntoIterator<Item = impl AsRef<[u8]>>) ->
 }
 
 /// The index that a search found, or -1.
-pub(super) fn position<'a>(found: Option<usize>) -> Result<Value<'a>> {
-    found.map_or_else(|| number(-1_i64), count)
+pub(super) fn position<'a>(found: Option<usize>) -> Result<Evaluated<'a>> {
+    found.map_or_else(|| integer(-1), count)
 }

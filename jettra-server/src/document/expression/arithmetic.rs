@@ -1,6 +1,6 @@
 //! Arithmetic on exact decimals. What is null or missing makes the result null.
 
-use super::Value;
+use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number, owned};
 use super::dates::in_range;
 use crate::document::date::Moment;
@@ -8,7 +8,7 @@ use crate::document::date_literal;
 use crate::document::decimal::Rounding;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::Result;
 
 /// Places that a number may be rounded to.
@@ -37,21 +37,22 @@ pub(super) static OPERATORS: &[Operator] = &[
 
 /// A number, or a date string as milliseconds since 1970, and whether it is a date.
 fn term(args: Arguments<'_, '_>, value: &[u8]) -> Result<(Numeric, bool)> {
-    if value::kind(value) == Kind::Number {
-        return Ok((Numeric::of(value)?, false));
+    if args.model().value(value).kind() == Kind::Number {
+        return Ok((Numeric::of(args.model().value(value))?, false));
     }
-    let date = date_literal::instant(value).ok_or_else(|| args.wrong("numbers or dates", Some(value)))?;
-    Ok((Numeric::long(date.ms()), true))
+    let date =
+        date_literal::instant(args.model().value(value)).ok_or_else(|| args.wrong("numbers or dates", Some(value)))?;
+    Ok((Numeric::long(date.ms(), args.model()), true))
 }
 
 /// The date that is `ms` after `date`, both in milliseconds.
-fn later<'a>(args: Arguments<'a, '_>, date: Numeric, ms: Numeric) -> Result<Value<'a>> {
+fn later<'a>(args: Arguments<'a, '_>, date: Numeric, ms: Numeric) -> Result<Evaluated<'a>> {
     let date = date.add(ms.rounded(0, Rounding::HalfUp))?.to_i64().and_then(Moment::of_ms);
-    owned(in_range(args, date)?.to_json())
+    owned(in_range(args, date)?.to_json(args.model()))
 }
 
-fn add<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    let (mut total, mut date) = (Numeric::from(0), None);
+fn add<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    let (mut total, mut date) = (Numeric::of_i64(0, args.model()), None);
     for n in 0..args.count() {
         match args.given(n)?.map(|value| term(args, &value)).transpose()? {
             None => return null(),
@@ -63,17 +64,23 @@ fn add<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     date.map_or_else(|| number(total), |date| later(args, date, total))
 }
 
-fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(a), Some(b)) = (args.given(0)?, args.given(1)?) else { return null() };
     match (term(args, &a)?, term(args, &b)?) {
-        ((_, false), (_, true)) => Err(caused_by(args.error("cannot subtract a date from a number"), "type_mismatch")),
+        ((_, false), (_, true)) => {
+            Err(caused_by(args.error("cannot subtract a date from a number"), "type_mismatch", args.model()))
+        }
         ((date, true), (ms, false)) => later(args, date, ms.negated()),
         ((a, _), (b, _)) => number(a.subtract(b)?),
     }
 }
 
-fn joined<'a>(args: Arguments<'a, '_>, start: i64, step: fn(Numeric, Numeric) -> Result<Numeric>) -> Result<Value<'a>> {
-    let mut total = Numeric::from(start);
+fn joined<'a>(
+    args: Arguments<'a, '_>,
+    start: i64,
+    step: fn(Numeric, Numeric) -> Result<Numeric>,
+) -> Result<Evaluated<'a>> {
+    let mut total = Numeric::of_i64(start, args.model());
     for n in 0..args.count() {
         let Some(value) = args.number(n)? else { return null() };
         total = step(total, value)?;
@@ -85,10 +92,10 @@ fn joined<'a>(args: Arguments<'a, '_>, start: i64, step: fn(Numeric, Numeric) ->
 fn both<'a>(
     args: Arguments<'a, '_>,
     work_out: impl Fn(Numeric, Numeric) -> Result<Option<Numeric>>,
-) -> Result<Value<'a>> {
+) -> Result<Evaluated<'a>> {
     let (Some(a), Some(b)) = (args.given(0)?, args.given(1)?) else { return null() };
-    let operand = |json: &[u8]| match value::kind(json) {
-        Kind::Number => Numeric::of(json),
+    let operand = |json: &[u8]| match args.model().value(json).kind() {
+        Kind::Number => Numeric::of(args.model().value(json)),
         _ => Err(args.wrong("numbers", Some(json))),
     };
     let (a, b) = (operand(&a)?, operand(&b)?);
@@ -97,14 +104,14 @@ fn both<'a>(
         ("$mod", ..) => "modulo_zero",
         _ => "bad_value",
     };
-    number(work_out(a, b)?.ok_or_else(|| caused_by(args.error("cannot divide by 0"), cause))?)
+    number(work_out(a, b)?.ok_or_else(|| caused_by(args.error("cannot divide by 0"), cause, args.model()))?)
 }
 
-fn one<'a>(args: Arguments<'a, '_>, work_out: impl Fn(Numeric) -> Numeric) -> Result<Value<'a>> {
+fn one<'a>(args: Arguments<'a, '_>, work_out: impl Fn(Numeric) -> Numeric) -> Result<Evaluated<'a>> {
     args.number(0)?.map_or_else(null, |value| number(work_out(value)))
 }
 
-fn rounded<'a>(args: Arguments<'a, '_>, how: Rounding) -> Result<Value<'a>> {
+fn rounded<'a>(args: Arguments<'a, '_>, how: Rounding) -> Result<Evaluated<'a>> {
     let places = if args.is_written(1) { args.whole(1)? } else { Some(0) };
     let (Some(value), Some(places)) = (args.number(0)?, places) else { return null() };
     if !PLACES.contains(&places) {

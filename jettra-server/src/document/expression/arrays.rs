@@ -3,19 +3,22 @@
 use std::borrow::Cow;
 
 use super::arguments::{Arguments, MANY, Operator, Takes, array, count, list, named, null, operator, position, truth};
-use super::{Prepared, Value};
+use super::{Evaluated, Prepared};
+use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter};
 use crate::document::sort::ElementOrder;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::Result;
 
 const FIRST_N: &[&str] = &["input", "n"];
 
 pub(super) static OPERATORS: &[Operator] = &[
-    list("$size", 1, 1, "The number of elements", |args| count(value::elements(&args.required_array(0)?).count())),
+    list("$size", 1, 1, "The number of elements", |args| {
+        count(args.model().value(&args.required_array(0)?).elements().count())
+    }),
     list("$arrayElemAt", 2, 2, "`[array, index]`. A negative index counts from the end", element_at),
-    list("$first", 1, 1, "The first element", |args| end(args, |array| value::elements(array).next())),
-    list("$last", 1, 1, "The last element", |args| end(args, |array| value::elements(array).last())),
+    list("$first", 1, 1, "The first element", |args| end(args, |array| array.elements().next())),
+    list("$last", 1, 1, "The last element", |args| end(args, |array| array.elements().last())),
     named("$firstN", FIRST_N, 2, "The first `n` elements", first_n),
     named("$lastN", FIRST_N, 2, "The last `n` elements", last_n),
     named("$minN", FIRST_N, 2, "The `n` least elements, without nulls", |args| extremes(args, false)),
@@ -49,13 +52,13 @@ pub(super) static OPERATORS: &[Operator] = &[
 ];
 
 /// The elements of an array, for operators that need all of them in memory.
-fn collected(array: &[u8]) -> Result<Vec<&[u8]>> {
-    compose::check_count(value::elements(array).count())?;
-    Ok(value::elements(array).collect())
+fn collected(array: Value<'_>) -> Result<Vec<Value<'_>>> {
+    compose::check_count(array.elements().count())?;
+    Ok(array.elements().collect())
 }
 
-fn end<'a>(args: Arguments<'a, '_>, find: fn(&[u8]) -> Option<&[u8]>) -> Result<Value<'a>> {
-    args.array(0)?.map_or_else(null, |array| Ok(taken(array, find)))
+fn end<'a>(args: Arguments<'a, '_>, find: fn(Value<'_>) -> Option<Value<'_>>) -> Result<Evaluated<'a>> {
+    args.array(0)?.map_or_else(null, |array| Ok(taken(array, find, args.model())))
 }
 
 fn input_and_n<'a>(args: Arguments<'a, '_>) -> Result<(Cow<'a, [u8]>, usize)> {
@@ -65,55 +68,63 @@ fn input_and_n<'a>(args: Arguments<'a, '_>) -> Result<(Cow<'a, [u8]>, usize)> {
     }
 }
 
-fn first_n<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn first_n<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (input, n) = input_and_n(args)?;
-    array(value::elements(&input).take(n))
+    array(args.model().value(&input).elements().take(n))
 }
 
-fn last_n<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn last_n<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (input, n) = input_and_n(args)?;
-    array(value::elements(&input).skip(value::elements(&input).count().saturating_sub(n)))
+    let input = args.model().value(&input);
+    array(input.elements().skip(input.elements().count().saturating_sub(n)))
 }
 
-fn extremes<'a>(args: Arguments<'a, '_>, is_descending: bool) -> Result<Value<'a>> {
+fn extremes<'a>(args: Arguments<'a, '_>, is_descending: bool) -> Result<Evaluated<'a>> {
     let (input, n) = input_and_n(args)?;
-    let mut elements = collected(&input)?;
+    let mut elements = collected(args.model().value(&input))?;
     elements.retain(|element| *element != b"null");
     ElementOrder::Whole { is_descending }.sort(&mut elements);
     array(elements.into_iter().take(n))
 }
 
 /// The index of the first element in `range` that equals `wanted`.
-fn search(args: Arguments<'_, '_>, array: &[u8], wanted: Value<'_>, range: std::ops::Range<usize>) -> Option<usize> {
+fn search(
+    args: Arguments<'_, '_>,
+    array: Value<'_>,
+    wanted: Evaluated<'_>,
+    range: std::ops::Range<usize>,
+) -> Option<usize> {
     let wanted = args.comparable(wanted.as_deref()?);
-    let mut elements = value::elements(array).enumerate().take(range.end).skip(range.start);
-    elements.find(|(_, element)| value::equal(&args.comparable(element), &wanted)).map(|(index, _)| index)
+    let mut elements = array.elements().enumerate().take(range.end).skip(range.start);
+    elements
+        .find(|(_, element)| args.model().value(&args.comparable(element)).equals(args.model().value(&wanted)))
+        .map(|(index, _)| index)
 }
 
-fn contains<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    truth(search(args, &args.required_array(1)?, args.value(0)?, 0..usize::MAX).is_some())
+fn contains<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    truth(search(args, args.model().value(&args.required_array(1)?), args.value(0)?, 0..usize::MAX).is_some())
 }
 
-fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(input) = args.array(0)? else { return null() };
-    position(search(args, &input, args.value(1)?, args.index(2, 0)?..args.index(3, usize::MAX)?))
+    position(search(args, args.model().value(&input), args.value(1)?, args.index(2, 0)?..args.index(3, usize::MAX)?))
 }
 
-fn reversed<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn reversed<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(input) = args.array(0)? else { return null() };
-    array(collected(&input)?.into_iter().rev())
+    array(collected(args.model().value(&input))?.into_iter().rev())
 }
 
-fn sorted<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn sorted<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(input), Prepared::Order(order)) = (args.array(0)?, &args.call.prepared) else { return null() };
-    let mut elements = collected(&input)?;
+    let mut elements = collected(args.model().value(&input))?;
     // Sorting reads each element about log n times.
     args.scope.note(input.len() * elements.len().max(1).ilog2() as usize / 4)?;
     order.sort(&mut elements);
     array(elements)
 }
 
-fn range<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn range<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let step = if args.is_written(2) { args.whole(2)? } else { Some(1) };
     let (Some(start), Some(end), Some(step @ (..=-1 | 1..))) = (args.whole(0)?, args.whole(1)?, step) else {
         return Err(args.error("takes integers, and a step other than 0"));
@@ -126,27 +137,28 @@ fn range<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     )
 }
 
-fn zipped<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn zipped<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (inputs, uses_longest, defaults) = (args.required_array(0)?, args.is_true(1)?, args.array(2)?);
-    let inputs = collected(&inputs)?;
-    let defaults = defaults.as_deref().map(collected).transpose()?.unwrap_or_default();
+    let inputs = collected(args.model().value(&inputs))?;
+    let defaults =
+        defaults.as_deref().map(|defaults| collected(args.model().value(defaults))).transpose()?.unwrap_or_default();
     if !defaults.is_empty() && (!uses_longest || defaults.len() != inputs.len()) {
         return Err(args.error("takes defaults only with useLongestLength, and one for each input"));
     }
-    match inputs.iter().find(|input| value::kind(input) != Kind::Array) {
+    match inputs.iter().find(|input| input.kind() != Kind::Array) {
         Some(other) if *other == b"null" => return null(),
         Some(other) => return Err(args.wrong("arrays", Some(other))),
         None => {}
     }
-    let lengths = inputs.iter().map(|input| value::elements(input).count());
+    let lengths = inputs.iter().map(|input| input.elements().count());
     let length = if uses_longest { lengths.max() } else { lengths.min() };
-    let mut columns: Vec<_> = inputs.iter().map(|input| value::elements(input)).collect();
+    let mut columns: Vec<_> = inputs.iter().map(|input| input.elements()).collect();
     let mut out = Vec::new();
     let mut rows = ArrayWriter::new(&mut out);
     for _ in 0..length.unwrap_or(0) {
         let mut row = ArrayWriter::new(rows.element());
         for (n, column) in columns.iter_mut().enumerate() {
-            row.push(column.next().or(defaults.get(n).copied()).unwrap_or(b"null"));
+            row.push(column.next().or(defaults.get(n).copied()).map_or(b"null", Value::bytes));
         }
         row.end();
         compose::check_length(rows.bytes())?;
@@ -156,60 +168,64 @@ fn zipped<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 }
 
 /// An element as long-lived as its array.
-fn taken<'a>(array: Cow<'a, [u8]>, find: impl for<'b> Fn(&'b [u8]) -> Option<&'b [u8]>) -> Value<'a> {
+fn taken<'a>(
+    array: Cow<'a, [u8]>,
+    find: impl for<'b> Fn(Value<'b>) -> Option<Value<'b>>,
+    model: ValueModel,
+) -> Evaluated<'a> {
     match array {
-        Cow::Borrowed(array) => find(array).map(Cow::Borrowed),
-        Cow::Owned(array) => find(&array).map(|element| Cow::Owned(element.to_vec())),
+        Cow::Borrowed(array) => find(model.value(array)).map(Cow::from),
+        Cow::Owned(array) => find(model.value(&array)).map(|element| Cow::Owned(element.to_vec())),
     }
 }
 
 /// Where a place is that counts from the end where it is negative; `None` before the start.
-fn from_start(place: i64, array: &[u8]) -> Option<usize> {
+fn from_start(place: i64, array: Value<'_>) -> Option<usize> {
     if place >= 0 {
         return usize::try_from(place).ok();
     }
-    value::elements(array).count().checked_sub(usize::try_from(place.unsigned_abs()).ok()?)
+    array.elements().count().checked_sub(usize::try_from(place.unsigned_abs()).ok()?)
 }
 
-fn element_at<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn element_at<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(array), Some(place)) = (args.array(0)?, args.whole(1)?) else { return null() };
-    Ok(taken(array, |array| value::elements(array).nth(from_start(place, array)?)))
+    Ok(taken(array, |array| array.elements().nth(from_start(place, array)?), args.model()))
 }
 
 /// The first of an array, or the last where the number is negative; or so many from a place on.
-fn slice<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn slice<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(array), Some(first)) = (args.array(0)?, args.whole(1)?) else { return null() };
     let (start, length) = if args.is_written(2) {
         let Some(length) = args.whole(2)? else { return null() };
         if length < 1 {
             return Err(args.error("takes a positive count as its third value"));
         }
-        (from_start(first, &array).unwrap_or(0), usize::try_from(length).unwrap_or(usize::MAX))
+        (from_start(first, args.model().value(&array)).unwrap_or(0), usize::try_from(length).unwrap_or(usize::MAX))
     } else if first < 0 {
-        (from_start(first, &array).unwrap_or(0), usize::MAX)
+        (from_start(first, args.model().value(&array)).unwrap_or(0), usize::MAX)
     } else {
         (0, usize::try_from(first).unwrap_or(usize::MAX))
     };
     let mut out = Vec::new();
     let mut part = ArrayWriter::new(&mut out);
-    value::elements(&array).skip(start).take(length).for_each(|element| part.push(element));
+    args.model().value(&array).elements().skip(start).take(length).for_each(|element| part.push(&element));
     part.end();
     Ok(Some(Cow::Owned(out)))
 }
 
-fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn joined<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let mut out = Vec::new();
     let mut all = ArrayWriter::new(&mut out);
     for n in 0..args.count() {
         let Some(array) = args.array(n)? else { return null() };
-        value::elements(&array).for_each(|element| all.push(element));
+        args.model().value(&array).elements().for_each(|element| all.push(&element));
         compose::check_length(all.bytes())?;
     }
     all.end();
     Ok(Some(Cow::Owned(out)))
 }
 
-fn filtered<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn filtered<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(array) = args.array(0)? else { return null() };
     let most = match args.whole(2)? {
         Some(limit) if limit < 1 => return Err(args.error("takes a positive limit")),
@@ -217,9 +233,9 @@ fn filtered<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     };
     let (mut out, mut found) = (Vec::new(), 0);
     let mut part = ArrayWriter::new(&mut out);
-    for element in value::elements(&array) {
-        if args.seeing(&args.variable(Some(element))).is_true(1)? {
-            part.push(element);
+    for element in args.model().value(&array).elements() {
+        if args.seeing(&args.variable(Some(&element))).is_true(1)? {
+            part.push(&element);
             found += 1;
             if found == most {
                 break;
@@ -230,12 +246,12 @@ fn filtered<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     Ok(Some(Cow::Owned(out)))
 }
 
-fn mapped<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn mapped<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(array) = args.array(0)? else { return null() };
     let mut out = Vec::new();
     let mut results = ArrayWriter::new(&mut out);
-    for element in value::elements(&array) {
-        let variable = args.variable(Some(element));
+    for element in args.model().value(&array).elements() {
+        let variable = args.variable(Some(&element));
         let out = results.element();
         out.extend_from_slice(args.seeing(&variable).value(1)?.as_deref().unwrap_or(b"null"));
         compose::check_length(out.len())?;
@@ -245,13 +261,13 @@ fn mapped<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 }
 
 /// `in` sees the result so far as `$$value`, and the element as `$$this`.
-fn reduced<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn reduced<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(array) = args.array(0)? else { return null() };
     let mut result = args.value(1)?.map(Cow::into_owned);
-    for element in value::elements(&array) {
+    for element in args.model().value(&array).elements() {
         let so_far = args.variable(result.as_deref());
         let inside = args.seeing(&so_far);
-        let next = inside.seeing(&inside.variable(Some(element))).value(2)?.map(Cow::into_owned);
+        let next = inside.seeing(&inside.variable(Some(&element))).value(2)?.map(Cow::into_owned);
         result = next;
     }
     Ok(result.map(Cow::Owned))

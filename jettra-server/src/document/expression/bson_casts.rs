@@ -6,18 +6,18 @@ use crate::document::decimal::Rounding;
 use crate::document::extended::{Typed, number_text};
 use crate::document::json::push_string;
 use crate::document::numeric::Numeric;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 
 /// Converts a value to the named type; `None` if that is impossible.
-pub(super) fn cast(json: &[u8], target: &str) -> Option<Vec<u8>> {
-    let kind = value::kind(json);
-    let text = (kind == Kind::String).then(|| value::text(json));
+pub(super) fn cast(json: Value<'_>, target: &str) -> Option<Vec<u8>> {
+    let kind = json.kind();
+    let text = (kind == Kind::String).then(|| json.text());
     let integer = || match &text {
         Some(text) => text.parse().ok(),
         None => number(json)?.rounded(0, Rounding::ToZero).to_i64(),
     };
     let typed = match (target, &text) {
-        ("bool", _) => return Some(is_true(Some(json)).to_string().into_bytes()),
+        ("bool", _) => return Some(is_true(json).to_string().into_bytes()),
         ("string", _) => {
             let mut out = Vec::new();
             push_string(&mut out, &string(json)?);
@@ -30,10 +30,10 @@ pub(super) fn cast(json: &[u8], target: &str) -> Option<Vec<u8>> {
         ("decimal", Some(text)) if !text.is_empty() => Typed::Decimal(text.parse().ok()?),
         ("decimal", None) => return Some(Numeric::Decimal(number(json)?.to_decimal()).to_json()),
         ("date", Some(text)) => Typed::Date(Moment::parse_iso(text)?.ms()),
-        ("date", None) if kind == Kind::Number && !matches!(Typed::parse(json), Some(Typed::Int(_))) => {
+        ("date", None) if kind == Kind::Number && !matches!(Typed::parse(json.bytes()), Some(Typed::Int(_))) => {
             Typed::Date(integer()?)
         }
-        ("date", None) => Typed::Date(date_ms(json)?),
+        ("date", None) => Typed::Date(date_ms(&json)?),
         ("objectId", Some(text)) => Typed::ObjectId(text.parse().ok()?),
         ("objectId", None) if kind == Kind::ObjectId => return Some(json.to_vec()),
         _ => return None,
@@ -51,11 +51,11 @@ pub(super) fn date_ms(json: &[u8]) -> Option<i64> {
     }
 }
 
-fn number(json: &[u8]) -> Option<Numeric> {
-    match value::kind(json) {
+fn number(json: Value<'_>) -> Option<Numeric> {
+    match json.kind() {
         Kind::Number => Numeric::of(json).ok(),
         Kind::False | Kind::True => Some(Numeric::Int((json == b"true").into())),
-        Kind::Date => date_ms(json).map(Numeric::Long),
+        Kind::Date => date_ms(&json).map(Numeric::Long),
         _ => None,
     }
 }
@@ -69,21 +69,21 @@ fn double(number: Numeric) -> Option<f64> {
     }
 }
 
-fn string(json: &[u8]) -> Option<String> {
-    Some(match (value::kind(json), Typed::parse(json)) {
-        (Kind::String, _) => value::text(json).into_owned(),
+fn string(json: Value<'_>) -> Option<String> {
+    Some(match (json.kind(), Typed::parse(json.bytes())) {
+        (Kind::String, _) => json.text().into_owned(),
         (_, Some(Typed::ObjectId(id))) => id.to_hex(),
         (_, Some(Typed::Date(ms))) => Moment::of_ms(ms)?.to_string(),
-        (Kind::Number, _) if json.starts_with(b"{") => String::from_utf8_lossy(number_text(json)).into_owned(),
+        (Kind::Number, _) if json.starts_with(b"{") => String::from_utf8_lossy(number_text(json.bytes())).into_owned(),
         (_, Some(Typed::Double(value))) => double_text(value, 16),
-        (Kind::Number | Kind::False | Kind::True, _) => String::from_utf8_lossy(json).into_owned(),
+        (Kind::Number | Kind::False | Kind::True, _) => String::from_utf8_lossy(json.bytes()).into_owned(),
         _ => return None,
     })
 }
 
 /// A number or a date as the string operators read it. A double keeps six digits.
-pub(super) fn coerced_text(json: &[u8]) -> Option<String> {
-    match (value::kind(json), Typed::parse(json)) {
+pub(super) fn coerced_text(json: Value<'_>) -> Option<String> {
+    match (json.kind(), Typed::parse(json.bytes())) {
         (_, Some(Typed::Double(value))) if !value.is_finite() => Some(value.to_string().to_lowercase()),
         (_, Some(Typed::Double(value))) => Some(double_text(format!("{value:.5e}").parse().ok()?, 6)),
         (Kind::Number | Kind::Date, _) => string(json),

@@ -1,11 +1,11 @@
 //! Date arithmetic. Days and longer units follow the local calendar; shorter units are elapsed time.
 
-use super::Value;
-use super::arguments::{Arguments, Operator, Yields, named, null, number, owned};
+use super::Evaluated;
+use super::arguments::{Arguments, Operator, Yields, integer, named, null, number, owned};
 use super::dates::{date, in_range, instant, zone};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::numeric::Numeric;
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::Result;
 
 const SHIFT: &[&str] = &["startDate", "unit", "amount", "timezone"];
@@ -56,7 +56,7 @@ const UNITS: [(&str, Unit); 9] = [
 /// The second argument; `None` if it is null or missing.
 fn unit(args: Arguments<'_, '_>) -> Result<Option<Unit>> {
     let Some(name) = args.given(1)? else { return Ok(None) };
-    let found = UNITS.iter().find(|(known, _)| value::text(&name) == *known).map(|(_, unit)| Some(*unit));
+    let found = UNITS.iter().find(|(known, _)| args.model().value(&name).text() == *known).map(|(_, unit)| Some(*unit));
     found.ok_or_else(|| args.wrong(&format!("one of {} as unit", UNITS.map(|(name, _)| name).join(", ")), Some(&name)))
 }
 
@@ -74,18 +74,22 @@ fn months_since_epoch(local: Moment) -> i64 {
 }
 
 /// A result in the form of the input: milliseconds for a number, otherwise a string.
-fn like<'a>(args: Arguments<'a, '_>, input: &[u8], result: Option<Moment>) -> Result<Value<'a>> {
+fn like<'a>(args: Arguments<'a, '_>, input: &[u8], result: Option<Moment>) -> Result<Evaluated<'a>> {
     let result = in_range(args, result)?;
-    if value::kind(input) == Kind::Number { number(result.ms()) } else { owned(result.to_json()) }
+    if args.model().value(input).kind() == Kind::Number {
+        integer(result.ms())
+    } else {
+        owned(result.to_json(args.model()))
+    }
 }
 
-fn shifted<'a>(args: Arguments<'a, '_>, sign: i64) -> Result<Value<'a>> {
+fn shifted<'a>(args: Arguments<'a, '_>, sign: i64) -> Result<Evaluated<'a>> {
     let (Some(input), Some(unit), Some(amount), Some(zone)) =
         (args.given(0)?, unit(args)?, args.whole(2)?, zone(args, 3)?)
     else {
         return null();
     };
-    let start = instant(args, &input)?;
+    let start = instant(args, args.model().value(&input))?;
     let shift = || match unit {
         _ if amount == 0 => Some(start),
         Unit::Months(months) => {
@@ -97,27 +101,32 @@ fn shifted<'a>(args: Arguments<'a, '_>, sign: i64) -> Result<Value<'a>> {
     like(args, &input, shift())
 }
 
-fn difference<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn difference<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(start), Some(unit), Some(end), Some(zone)) =
         (date(args, 0)?, unit(args)?, date(args, 2)?, zone(args, 4)?)
     else {
         return null();
     };
     let (from, to) = (in_range(args, zone.local(start))?, in_range(args, zone.local(end))?);
-    number(Numeric::long(match unit {
-        Unit::Months(months) => months_since_epoch(to).div_euclid(months) - months_since_epoch(from).div_euclid(months),
-        Unit::Days(days) => {
-            let origin = first_day(args, days)?;
-            (to.ms() - origin).div_euclid(days * DAY) - (from.ms() - origin).div_euclid(days * DAY)
-        }
-        // A change of the offset moves the clock but is not elapsed time.
-        Unit::Milliseconds(ms) => {
-            to.ms().div_euclid(ms) - from.ms().div_euclid(ms) + (zone.offset(start) - zone.offset(end)) / ms
-        }
-    }))
+    number(Numeric::long(
+        match unit {
+            Unit::Months(months) => {
+                months_since_epoch(to).div_euclid(months) - months_since_epoch(from).div_euclid(months)
+            }
+            Unit::Days(days) => {
+                let origin = first_day(args, days)?;
+                (to.ms() - origin).div_euclid(days * DAY) - (from.ms() - origin).div_euclid(days * DAY)
+            }
+            // A change of the offset moves the clock but is not elapsed time.
+            Unit::Milliseconds(ms) => {
+                to.ms().div_euclid(ms) - from.ms().div_euclid(ms) + (zone.offset(start) - zone.offset(end)) / ms
+            }
+        },
+        args.model(),
+    ))
 }
 
-fn truncated<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn truncated<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let size = if args.is_written(2) { args.whole(2)? } else { Some(1) };
     let (Some(input), Some(unit), Some(size), Some(zone)) = (args.given(0)?, unit(args)?, size, zone(args, 4)?) else {
         return null();
@@ -125,7 +134,7 @@ fn truncated<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     if !(1..=1_000_000_000).contains(&size) {
         return Err(args.error("takes a binSize from 1 to 1000000000"));
     }
-    let date = instant(args, &input)?;
+    let date = instant(args, args.model().value(&input))?;
     let origin = first_day(args, if let Unit::Days(days) = unit { days } else { 1 })?;
     let floor = |ms: i64, origin: i64, bin: i64| Moment::of_ms(ms - (ms - origin).rem_euclid(bin));
     let start = || match unit {

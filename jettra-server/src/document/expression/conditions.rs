@@ -2,14 +2,13 @@
 
 use std::cmp::Ordering;
 
-use super::Value;
-use super::arguments::{Arguments, MANY, Operator, Takes, Yields, list, number, operator, truth};
-use crate::document::model::is_bson;
-use crate::document::value::{self, Kind};
+use super::Evaluated;
+use super::arguments::{Arguments, MANY, Operator, Takes, Yields, integer, list, operator, truth};
+use crate::document::value::Kind;
 use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[
-    list("$cmp", 2, 2, "-1, 0 or 1, by the order of all values", |args| number(compared(args)? as i64)),
+    list("$cmp", 2, 2, "-1, 0 or 1, by the order of all values", |args| integer(compared(args)? as i64)),
     list("$eq", 2, 2, "Equal", |args| truth(compared(args)?.is_eq())),
     list("$ne", 2, 2, "Not equal", |args| truth(compared(args)?.is_ne())),
     list("$gt", 2, 2, "Greater", |args| truth(compared(args)?.is_gt())),
@@ -26,16 +25,19 @@ pub(super) static OPERATORS: &[Operator] = &[
     operator("$switch", Takes::Branches, "The value of the first true case", chosen).yielding(Yields::Argument),
 ];
 
-fn conditional<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn conditional<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     args.value(if args.is_true(0)? { 1 } else { 2 })
 }
 
 /// A missing value comes before null. In a `bson` database it equals `undefined`.
 fn compared(args: Arguments<'_, '_>) -> Result<Ordering> {
     Ok(match (args.value(0)?, args.value(1)?) {
-        (Some(a), Some(b)) => value::compare(&args.comparable(&a), &args.comparable(&b)),
-        (a, b) if is_bson() => {
-            let kind = |value: Value<'_>| value.map_or(Kind::Undefined, |value| value::kind(&value)) as u8;
+        (Some(a), Some(b)) => {
+            args.model().value(&args.comparable(&a)).compare(args.model().value(&args.comparable(&b)))
+        }
+        (a, b) if args.model().is_bson() => {
+            let kind =
+                |value: Evaluated<'_>| value.map_or(Kind::Undefined, |value| args.model().value(&value).kind()) as u8;
             kind(a).cmp(&kind(b))
         }
         (a, b) => a.is_some().cmp(&b.is_some()),
@@ -53,7 +55,7 @@ fn is_any(args: Arguments<'_, '_>, wanted: bool) -> Result<bool> {
 }
 
 /// The first value that is neither null nor missing, else the last one.
-fn first_given<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn first_given<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let last = args.count() - 1;
     for n in 0..last {
         if let Some(value) = args.given(n)? {
@@ -63,7 +65,7 @@ fn first_given<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     args.value(last)
 }
 
-fn chosen<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn chosen<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     for n in (1..args.count()).step_by(2) {
         if args.is_true(n)? {
             return args.value(n + 1);

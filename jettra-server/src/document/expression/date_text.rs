@@ -2,12 +2,11 @@
 
 use std::fmt::Write;
 
-use super::Value;
+use super::Evaluated;
 use super::arguments::{Arguments, Operator, Yields, named, null, owned, text};
 use super::dates::{date, in_range, zone};
 use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::value;
 use crate::document::zone::Zone;
 use crate::error::{Error, Result};
 
@@ -48,7 +47,7 @@ pub(super) static OPERATORS: &[Operator] = &[
 ];
 
 /// The result for a null or missing date: `onNull`, the third argument.
-fn on_null<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn on_null<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     if args.is_written(2) { args.value(2) } else { null() }
 }
 
@@ -64,7 +63,7 @@ fn items(format: &str) -> impl Iterator<Item = (char, bool)> {
     })
 }
 
-fn formatted<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn formatted<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (zone, Some(date)) = (zone(args, 3)?, date(args, 0)?) else { return on_null(args) };
     let Some(zone) = zone else { return null() };
     let default = if matches!(zone, Zone::Fixed(0)) { "%Y-%m-%dT%H:%M:%S.%LZ" } else { "%Y-%m-%dT%H:%M:%S.%L" };
@@ -109,7 +108,7 @@ fn write_part(out: &mut String, time: Moment, offset: i64, specifier: char) -> s
     }
 }
 
-fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (zone, format) = (zone(args, 3)?, args.text(1)?);
     let is_unknown = |(c, is_specifier): &(char, bool)| *is_specifier && (*c == ' ' || !PARSED.contains(*c));
     if let Some((specifier, _)) = format.as_deref().and_then(|format| items(format).find(is_unknown)) {
@@ -117,7 +116,7 @@ fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     }
     let Some(input) = args.given(0)? else { return on_null(args) };
     let Some(zone) = zone.filter(|_| format.is_some() || !args.is_written(1)) else { return null() };
-    let text = value::text(&input);
+    let text = args.model().value(&input).text();
     let found = match &format {
         Some(format) => by_format(&text, format),
         None => Moment::parse_stored(&text).map(|time| (time, text.get(10..).is_some_and(has_offset))),
@@ -134,7 +133,7 @@ fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
         };
     match date {
         Err(_) if args.is_written(4) => args.value(4),
-        date => owned(date?.to_json()),
+        date => owned(date?.to_json(args.model())),
     }
 }
 

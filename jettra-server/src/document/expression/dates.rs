@@ -1,15 +1,14 @@
 //! The parts of a date in a time zone. A date is a string in ISO 8601, or a number of milliseconds since 1970.
 
-use super::Value;
-use super::arguments::{Arguments, Operator, Run, Takes, Yields, named, null, number, operator, owned};
+use super::Evaluated;
+use super::arguments::{Arguments, Operator, Run, Takes, Yields, integer, named, null, number, operator, owned};
 use crate::document::compose::ObjectWriter;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::date_literal;
 use crate::document::decimal::Rounding;
 use crate::document::model::caused_by;
-use crate::document::model::is_bson;
 use crate::document::numeric::Numeric;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::document::zone::Zone;
 use crate::error::Result;
 
@@ -39,7 +38,7 @@ pub(super) static OPERATORS: &[Operator] = &[
     part("$dayOfYear", "1 to 366", |args| part_of(args, Moment::day_of_year)),
     part("$week", "0 to 53; week 1 begins on the first Sunday", |args| part_of(args, Moment::sunday_week)),
     part("$isoWeekYear", "The year of the ISO 8601 week", |args| {
-        local(args)?.map_or_else(null, |time| number(Numeric::long(time.week().0)))
+        local(args)?.map_or_else(null, |time| number(Numeric::long(time.week().0, args.model())))
     }),
     part("$isoWeek", "1 to 53", |args| part_of(args, |time| time.week().1)),
     part("$isoDayOfWeek", "1 (Monday) to 7", |args| part_of(args, Moment::iso_day_of_week)),
@@ -59,20 +58,25 @@ pub(super) static OPERATORS: &[Operator] = &[
 ];
 
 /// The instant that a value denotes.
-pub(super) fn instant(args: Arguments<'_, '_>, value: &[u8]) -> Result<Moment> {
-    let found = match value::kind(value) {
-        Kind::Number if !is_bson() => Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms),
-        Kind::ObjectId | Kind::Timestamp => super::bson_casts::date_ms(value).and_then(Moment::of_ms),
+pub(super) fn instant(args: Arguments<'_, '_>, value: Value<'_>) -> Result<Moment> {
+    let found = match value.kind() {
+        Kind::Number if args.model().is_json() => {
+            Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms)
+        }
+        Kind::ObjectId | Kind::Timestamp => super::bson_casts::date_ms(&value).and_then(Moment::of_ms),
         _ => date_literal::instant(value),
     };
     found.ok_or_else(|| {
-        args.wrong(if is_bson() { "dates" } else { "milliseconds since 1970 or an RFC 3339 date" }, Some(value))
+        args.wrong(
+            if args.model().is_bson() { "dates" } else { "milliseconds since 1970 or an RFC 3339 date" },
+            Some(&value),
+        )
     })
 }
 
 /// Argument `n` as an instant; `None` if it is null or missing.
 pub(super) fn date(args: Arguments<'_, '_>, n: usize) -> Result<Option<Moment>> {
-    args.given(n)?.map(|value| instant(args, &value)).transpose()
+    args.given(n)?.map(|value| instant(args, args.model().value(&value))).transpose()
 }
 
 /// Argument `n` as a time zone: UTC if it was not written, `None` if it is null or missing.
@@ -82,7 +86,9 @@ pub(super) fn zone(args: Arguments<'_, '_>, n: usize) -> Result<Option<Zone>> {
     }
     let Some(name) = args.given(n)? else { return Ok(None) };
     let unknown = || args.wrong("a time zone such as \"Europe/Berlin\" or \"+02:00\"", Some(&name));
-    Zone::parse(&value::text(&name)).ok_or_else(|| caused_by(unknown(), "unknown_time_zone")).map(Some)
+    Zone::parse(&args.model().value(&name).text())
+        .ok_or_else(|| caused_by(unknown(), "unknown_time_zone", args.model()))
+        .map(Some)
 }
 
 /// Fails if a computed date is out of range.
@@ -96,11 +102,11 @@ fn local(args: Arguments<'_, '_>) -> Result<Option<Moment>> {
     in_range(args, zone.local(date)).map(Some)
 }
 
-fn part_of<'a>(args: Arguments<'a, '_>, part: impl Fn(Moment) -> i64) -> Result<Value<'a>> {
-    local(args)?.map_or_else(null, |time| number(part(time)))
+fn part_of<'a>(args: Arguments<'a, '_>, part: impl Fn(Moment) -> i64) -> Result<Evaluated<'a>> {
+    local(args)?.map_or_else(null, |time| integer(part(time)))
 }
 
-fn to_parts<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn to_parts<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(time) = local(args)? else { return null() };
     let ((year, month, day), (week_year, week)) = (time.date(), time.week());
     let date = if args.is_true(2)? {
@@ -123,7 +129,7 @@ fn to_parts<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     owned(out)
 }
 
-fn from_parts<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn from_parts<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let is_iso = args.is_written(7);
     let mut other_calendar = if is_iso { 0..3 } else { 7..10 };
     if other_calendar.any(|n| args.is_written(n)) || !(is_iso || args.is_written(0)) {
@@ -148,5 +154,5 @@ fn from_parts<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
         };
         zone.instant(start.plus(((((days * 24 + hour) * 60 + minute) * 60 + second) * 1_000 + ms).try_into().ok()?)?)
     };
-    owned(in_range(args, compose())?.to_json())
+    owned(in_range(args, compose())?.to_json(args.model()))
 }

@@ -44,11 +44,12 @@ use super::number::Number;
 use super::pattern::Pattern;
 use super::place::{Place, Together};
 use super::sort::ElementOrder;
-use super::value::{self, Kind};
+use super::value::Kind;
+use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
 
 /// A value as checked, compact JSON; `None` is missing.
-pub type Value<'a> = Option<Cow<'a, [u8]>>;
+pub type Evaluated<'a> = Option<Cow<'a, [u8]>>;
 
 /// An expression, parsed.
 #[derive(Debug, Clone)]
@@ -57,6 +58,7 @@ pub struct Expression {
     node: Node,
     /// With which others it was parsed.
     together: Arc<Together>,
+    model: ValueModel,
 }
 
 #[derive(Debug, Clone)]
@@ -103,35 +105,45 @@ enum Coercion {
 }
 
 impl Expression {
+    /// The value model of the documents that it applies to.
+    pub fn model(&self) -> ValueModel {
+        self.model
+    }
+
     /// Parses an expression (checked, compact JSON) that stands at `at`.
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`.
-    pub(crate) fn parse(json: &[u8], at: &Place) -> Result<Expression> {
+    pub(crate) fn parse(json: Value<'_>, at: &Place) -> Result<Expression> {
         let loops = at.together.loops.load(Ordering::Relaxed);
         let node = parse::node(json, at)?;
         // Those inside each other are one.
         at.together.loops.fetch_min(loops + 1, Ordering::Relaxed);
-        Ok(Expression { json: json.into(), node, together: Arc::clone(&at.together) })
+        Ok(Expression { json: json.into(), node, together: Arc::clone(&at.together), model: at.model })
     }
 
     /// The path to a field, as the text after the `$` of `"$a.b"`.
     ///
     /// # Errors
     /// `bad_request`, as [`super::path::Path::parse`].
-    pub fn of_path(text: &str) -> Result<Expression> {
+    pub fn of_path(text: &str, model: ValueModel) -> Result<Expression> {
         let mut json = Vec::new();
         super::json::push_string(&mut json, &format!("${text}"));
-        Ok(Expression { node: Node::Path(FieldPath::of_document(text)?), json: json.into(), together: Arc::default() })
+        Ok(Expression {
+            node: Node::Path(FieldPath::of_document(text, model)?),
+            json: json.into(),
+            together: Arc::default(),
+            model,
+        })
     }
 
     /// Its value for a document (checked, compact JSON).
     ///
     /// # Errors
     /// `bad_request` where it cannot be worked out, with the place as `at`; `too_large` where that takes too much.
-    pub fn evaluate<'a>(&'a self, document: &'a [u8]) -> Result<Value<'a>> {
+    pub fn evaluate<'a>(&'a self, document: &'a [u8]) -> Result<Evaluated<'a>> {
         let share = arguments::MOST_WORK / self.together.loops.load(Ordering::Relaxed).max(1);
-        self.node.evaluate(Scope::new(document, &Cell::new(arguments::MOST_WORK - share)))
+        self.node.evaluate(Scope::new(self.model.value(document), &Cell::new(arguments::MOST_WORK - share)))
     }
 
     /// Whether its value counts as true: all do but false, null, zero and what is missing.
@@ -139,7 +151,7 @@ impl Expression {
     /// # Errors
     /// As [`Expression::evaluate`].
     pub fn is_true(&self, document: &[u8]) -> Result<bool> {
-        Ok(is_true(self.evaluate(document)?.as_deref()))
+        Ok(self.evaluate(document)?.is_some_and(|value| is_true(self.model.value(&value))))
     }
 
     /// As it was written.
@@ -148,12 +160,12 @@ impl Expression {
     }
 }
 
-fn is_true(value: Option<&[u8]>) -> bool {
-    value.is_some_and(|value| match value::kind(value) {
+fn is_true(value: Value<'_>) -> bool {
+    match value.kind() {
         Kind::Null | Kind::Undefined | Kind::False => false,
-        Kind::Number => !Number::of(value).is_zero(),
+        Kind::Number => !Number::of(&value).is_zero(),
         _ => true,
-    })
+    }
 }
 
 impl Node {
@@ -174,7 +186,7 @@ impl Node {
     }
 
     /// It recurses no deeper than expressions nest, which was checked.
-    fn evaluate<'a>(&'a self, scope: Scope<'a, '_>) -> Result<Value<'a>> {
+    fn evaluate<'a>(&'a self, scope: Scope<'a, '_>) -> Result<Evaluated<'a>> {
         let value = match self {
             Node::Literal(json) | Node::Date(json) => Some(Cow::Borrowed(&**json)),
             Node::Missing => None,

@@ -7,12 +7,13 @@ use std::sync::atomic::Ordering;
 use super::arguments::{MANY, Operator, Scope, Takes, Yields};
 use super::path::{FieldPath, Start};
 use super::{Call, Coercion, Node, Prepared, operators};
+use crate::document::ValueModel;
 use crate::document::date_literal;
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 use crate::document::pattern::{Pattern, literal_parts, regex};
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::sort::ElementOrder;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Bytes in the longest expression.
@@ -28,7 +29,7 @@ const MAX_VARIABLES: usize = 32;
 const LITERAL: &str = "$literal";
 
 /// Parses an expression.
-pub(super) fn node(json: &[u8], at: &Place) -> Result<Node> {
+pub(super) fn node(json: Value<'_>, at: &Place) -> Result<Node> {
     if json.len() > LONGEST && !at.is_bound {
         return Err(at.error(format!("the expression has {} bytes; the limit is {LONGEST}", json.len())));
     }
@@ -44,7 +45,7 @@ struct Parser {
 }
 
 impl Parser {
-    fn node(&mut self, json: &[u8], at: &Place) -> Result<Node> {
+    fn node(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
         self.nodes += 1;
         if self.nodes > MOST {
             return Err(at.error(format!("the expression has more than {MOST} parts")));
@@ -52,23 +53,21 @@ impl Parser {
         if at.depth - self.depth > 2 * DEEPEST {
             return Err(at.error(format!("the expression nests deeper than {DEEPEST} levels")));
         }
-        match value::kind(json) {
+        match json.kind() {
             Kind::String => self.string(json, at),
             Kind::Array => {
-                let nodes = self.nodes(value::elements(json), at)?;
+                let nodes = self.nodes(json.elements(), at)?;
                 let is_constant = nodes.iter().all(|node| matches!(node, Node::Literal(_)));
-                constant(Node::Array(nodes.into()), is_constant)
+                constant(Node::Array(nodes.into()), is_constant, at.model)
             }
-            Kind::Object if value::members(json).next().is_some_and(|(name, _)| name.starts_with('$')) => {
-                self.call(json, at)
-            }
+            Kind::Object if json.members().next().is_some_and(|(name, _)| name.starts_with('$')) => self.call(json, at),
             Kind::Object => {
-                let members = value::members(json).map(|(name, value)| {
+                let members = json.members().map(|(name, value)| {
                     let here = at.below(&name);
                     if name.starts_with('$') || name.contains('.') {
                         let message = format!(
                             "{} is not a valid field name here: nest objects, or write {{\"$literal\":…}}",
-                            shown(&name)
+                            shown_in(&name, at.model)
                         );
                         return Err(here.error(message));
                     }
@@ -76,23 +75,23 @@ impl Parser {
                 });
                 let members: Box<[(Box<str>, Node)]> = members.collect::<Result<_>>()?;
                 let is_constant = members.iter().all(|(_, node)| matches!(node, Node::Literal(_)));
-                constant(Node::Object(members), is_constant)
+                constant(Node::Object(members), is_constant, at.model)
             }
             _ => Ok(Node::Literal(json.into())),
         }
     }
 
-    fn nodes<'j>(&mut self, values: impl Iterator<Item = &'j [u8]>, at: &Place) -> Result<Vec<Node>> {
+    fn nodes<'j>(&mut self, values: impl Iterator<Item = Value<'j>>, at: &Place) -> Result<Vec<Node>> {
         values.enumerate().map(|(n, value)| self.node(value, &at.below(&n.to_string()))).collect()
     }
 
     /// Text, or a path from the document or from a variable.
-    fn string(&mut self, json: &[u8], at: &Place) -> Result<Node> {
-        let text = value::text(json);
+    fn string(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
+        let text = json.text();
         let placed = |error: Error| at.error(error.message());
         let Some(path) = text.strip_prefix('$') else { return Ok(Node::Literal(json.into())) };
         let Some(variable) = path.strip_prefix('$') else {
-            return FieldPath::of_document(path).map(Node::Path).map_err(placed);
+            return FieldPath::of_document(path, at.model).map(Node::Path).map_err(placed);
         };
         let (name, path) = variable.split_once('.').map_or((variable, None), |(name, path)| (name, Some(path)));
         let mut is_date = false;
@@ -101,42 +100,43 @@ impl Parser {
             "REMOVE" if path.is_none() => return Ok(Node::Missing),
             "NOW" if path.is_none() => {
                 let now_ms = at.together.now_ms.get_or_init(crate::sys::clock::now_ms);
-                let now = date_literal::parse(now_ms.to_string().as_bytes()).map_err(|message| at.error(message))?;
-                return Ok(Node::Date(now.to_json().into()));
+                let now = date_literal::parse(at.model.value(now_ms.to_string().as_bytes()))
+                    .map_err(|message| at.error(message))?;
+                return Ok(Node::Date(now.to_json(at.model).into()));
             }
             name => match self.variables.iter().rev().enumerate().find(|(_, (known, _))| known == name) {
                 Some((later, (_, has_date))) => {
                     is_date = *has_date;
                     Start::Variable(later)
                 }
-                None => return Err(at.error(self.unknown_variable(name))),
+                None => return Err(at.error(self.unknown_variable(name, at.model))),
             },
         };
-        let path = path.map_or_else(|| Ok(FieldPath::whole(start)), |path| FieldPath::parse(start, path));
+        let path = path.map_or_else(|| Ok(FieldPath::whole(start)), |path| FieldPath::parse(start, path, at.model));
         let mut path = path.map_err(placed)?;
         path.is_date = is_date;
         Ok(Node::Path(path))
     }
 
-    fn unknown_variable(&self, name: &str) -> String {
+    fn unknown_variable(&self, name: &str, model: ValueModel) -> String {
         let known: Vec<String> = self.variables.iter().map(|(name, _)| format!("$${name}")).collect();
         let known = ["$$ROOT", "$$CURRENT", "$$NOW", "$$REMOVE"].map(str::to_owned).into_iter().chain(known);
         format!(
             "unknown variable {}; the variables in scope are {}",
-            shown(&format!("$${name}")),
+            shown_in(&format!("$${name}"), model),
             known.collect::<Vec<_>>().join(" ")
         )
     }
 
-    fn call(&mut self, json: &[u8], at: &Place) -> Result<Node> {
-        let mut members = value::members(json);
+    fn call(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
+        let mut members = json.members();
         let Some((name, operand)) = members.next() else { return Ok(Node::Literal(json.into())) };
         let here = at.below(&name);
         if let Some((other, _)) = members.next() {
             return Err(here.error(format!(
                 "{} cannot be combined with {}: an operator must be alone in its object",
-                shown(&other),
-                shown(&name)
+                shown_in(&other, at.model),
+                shown_in(&name, at.model)
             )));
         }
         if name == LITERAL {
@@ -144,7 +144,7 @@ impl Parser {
         }
         if name == "$date" {
             let moment = date_literal::parse(operand).map_err(|message| here.error(message))?;
-            return Ok(Node::Date(moment.to_json().into()));
+            return Ok(Node::Date(moment.to_json(at.model).into()));
         }
         let Some(operator) = operators::all().find(|operator| operator.name == name) else {
             let known: Vec<&str> = operators::all().map(|operator| operator.name).chain([LITERAL]).collect();
@@ -160,9 +160,9 @@ impl Parser {
         Ok(Node::Call(Box::new(Call { operator, at: here.text.into(), arguments, prepared, coercion })))
     }
 
-    fn arguments(&mut self, operator: &Operator, operand: &[u8], at: &Place) -> Result<Box<[Option<Node>]>> {
-        let (is_list, is_object) = (value::kind(operand) == Kind::Array, value::kind(operand) == Kind::Object);
-        let has_names = is_object && value::members(operand).next().is_none_or(|(name, _)| !name.starts_with('$'));
+    fn arguments(&mut self, operator: &Operator, operand: Value<'_>, at: &Place) -> Result<Box<[Option<Node>]>> {
+        let (is_list, is_object) = (operand.kind() == Kind::Array, operand.kind() == Kind::Object);
+        let has_names = is_object && operand.members().next().is_none_or(|(name, _)| !name.starts_with('$'));
         match operator.takes {
             Takes::List(least, most) => self.list(operator, operand, is_list, (least, most), at),
             Takes::Both(names, needed) if !has_names => {
@@ -185,12 +185,12 @@ impl Parser {
     fn list(
         &mut self,
         operator: &Operator,
-        operand: &[u8],
+        operand: Value<'_>,
         is_list: bool,
         (least, most): (usize, usize),
         at: &Place,
     ) -> Result<Box<[Option<Node>]>> {
-        let nodes = if is_list { self.nodes(value::elements(operand), at)? } else { vec![self.node(operand, at)?] };
+        let nodes = if is_list { self.nodes(operand.elements(), at)? } else { vec![self.node(operand, at)?] };
         if (least..=most).contains(&nodes.len()) {
             return Ok(nodes.into_iter().map(Some).collect());
         }
@@ -207,12 +207,12 @@ impl Parser {
     fn members(
         &mut self,
         operator: &Operator,
-        operand: &[u8],
+        operand: Value<'_>,
         (names, needed): (&[&'static str], usize),
         variables: &[&str],
         at: &Place,
     ) -> Result<Box<[Option<Node>]>> {
-        if value::kind(operand) != Kind::Object {
+        if operand.kind() != Kind::Object {
             return Err(at.error(format!(
                 "{} takes an object with {}, not {}",
                 operator.name,
@@ -221,9 +221,9 @@ impl Parser {
             )));
         }
         let mut variables: Vec<String> = variables.iter().map(|name| (*name).to_owned()).collect();
-        let mut renamed = value::member(operand, "as");
+        let mut renamed = operand.member("as");
         if let ([variable], Some(name)) = (&mut variables[..], renamed) {
-            *variable = value::text(name).into_owned();
+            *variable = name.text().into_owned();
             if !is_variable(variable) {
                 return Err(invalid_variable(&quoted(name), &at.below("as")));
             }
@@ -231,7 +231,7 @@ impl Parser {
             renamed = None;
         }
         let mut arguments: Box<[Option<Node>]> = names.iter().map(|_| None).collect();
-        for (name, value) in value::members(operand) {
+        for (name, value) in operand.members() {
             let here = at.below(&name);
             let known = arguments.iter_mut().zip(names).find(|(_, known)| **known == name);
             let Some((argument, _)) = known else {
@@ -241,7 +241,7 @@ impl Parser {
                 return Err(here.error(format!(
                     "{} has no argument {}; it takes {}",
                     operator.name,
-                    shown(&name),
+                    shown_in(&name, at.model),
                     names.join(", ")
                 )));
             };
@@ -261,18 +261,16 @@ impl Parser {
     }
 
     /// The arguments of `$let`. The values do not see each other.
-    fn bindings(&mut self, operand: &[u8], at: &Place) -> Result<Box<[Option<Node>]>> {
-        let variables = value::member(operand, "vars").filter(|variables| value::kind(variables) == Kind::Object);
-        let (Some(variables), Some(body), 2) =
-            (variables, value::member(operand, "in"), value::members(operand).count())
-        else {
+    fn bindings(&mut self, operand: Value<'_>, at: &Place) -> Result<Box<[Option<Node>]>> {
+        let variables = operand.member("vars").filter(|variables| variables.kind() == Kind::Object);
+        let (Some(variables), Some(body), 2) = (variables, operand.member("in"), operand.members().count()) else {
             return Err(at.error("$let takes {\"vars\":{…},\"in\":…}"));
         };
         let (mut arguments, mut names) = (Vec::new(), Vec::new());
-        for (name, value) in value::members(variables) {
+        for (name, value) in variables.members() {
             let here = at.below("vars").below(&name);
             if !is_variable(&name) {
-                return Err(invalid_variable(&shown(&name), &here));
+                return Err(invalid_variable(&shown_in(&name, at.model), &here));
             }
             if self.variables.len() + names.len() >= MAX_VARIABLES {
                 return Err(here.error(format!("more than {MAX_VARIABLES} variables are in scope")));
@@ -289,20 +287,19 @@ impl Parser {
         Ok(arguments.into())
     }
 
-    fn branches(&mut self, operator: &Operator, operand: &[u8], at: &Place) -> Result<Box<[Option<Node>]>> {
+    fn branches(&mut self, operator: &Operator, operand: Value<'_>, at: &Place) -> Result<Box<[Option<Node>]>> {
         let example = "{\"branches\":[{\"case\":…,\"then\":…}],\"default\":…}";
         let wrong = |at: &Place| at.error(format!("{} takes {example}", operator.name));
-        let branches: Vec<&[u8]> = value::member(operand, "branches").into_iter().flat_map(value::elements).collect();
-        let others = value::members(operand).find(|(name, _)| !matches!(&**name, "branches" | "default"));
+        let branches: Vec<Value<'_>> = operand.member("branches").into_iter().flat_map(Value::elements).collect();
+        let others = operand.members().find(|(name, _)| !matches!(&**name, "branches" | "default"));
         if branches.is_empty() || others.is_some() {
             return Err(wrong(at));
         }
-        let default = value::member(operand, "default").map(|default| self.node(default, &at.below("default")));
+        let default = operand.member("default").map(|default| self.node(default, &at.below("default")));
         let mut arguments = vec![default.transpose()?];
         for (n, branch) in branches.into_iter().enumerate() {
             let here = at.below("branches").below(&n.to_string());
-            let (Some(case), Some(then), 2) =
-                (value::member(branch, "case"), value::member(branch, "then"), value::members(branch).count())
+            let (Some(case), Some(then), 2) = (branch.member("case"), branch.member("then"), branch.members().count())
             else {
                 return Err(wrong(&here));
             };
@@ -316,7 +313,7 @@ impl Parser {
 fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Coercion {
     let is_id = |node: &Node| matches!(node, Node::Path(path) if path.is_id());
     let may_be_date = |node: &Node| matches!(node, Node::Call(call) if call.operator.yields == Yields::NumberOrDate);
-    if crate::document::model::is_bson() {
+    if at.model.is_bson() {
         Coercion::None
     } else if arguments.iter().flatten().any(Node::has_date) {
         Coercion::Dates
@@ -331,11 +328,11 @@ fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Coer
 }
 
 /// What is the same for every document is worked out at once.
-fn constant(node: Node, is_constant: bool) -> Result<Node> {
+fn constant(node: Node, is_constant: bool, model: ValueModel) -> Result<Node> {
     if !is_constant {
         return Ok(node);
     }
-    let value = node.evaluate(Scope::new(b"null", &Cell::new(0)))?.map(Cow::into_owned);
+    let value = node.evaluate(Scope::new(model.value(b"null"), &Cell::new(0)))?.map(Cow::into_owned);
     Ok(value.map_or(Node::Missing, |value| Node::Literal(value.into())))
 }
 
@@ -354,23 +351,23 @@ fn pattern(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Resul
     let invalid =
         || at.error(format!("{} takes its regex and options as plain strings, not as expressions", operator.name));
     let constant = |n: usize| match arguments.get(n) {
-        Some(Some(Node::Literal(json))) => Ok(Some(&**json)),
+        Some(Some(Node::Literal(json))) => Ok(Some(at.model.value(json))),
         Some(Some(_)) => Err(invalid()),
         _ => Ok(None),
     };
-    let (written, options) = (constant(1)?.unwrap_or_default(), constant(2)?);
+    let (written, options) = (constant(1)?.unwrap_or(at.model.value(b"")), constant(2)?);
     let (text, flags) = literal_parts(written).unwrap_or((written, None));
     if flags.is_some() && options.is_some() {
         return Err(at.error("the regular expression has flags and options: use only one of them"));
     }
-    let options = flags.or(options).unwrap_or(b"\"\"");
-    if value::kind(text) != Kind::String || value::kind(options) != Kind::String {
+    let options = flags.or(options).unwrap_or(at.model.value(b"\"\""));
+    if text.kind() != Kind::String || options.kind() != Kind::String {
         return Err(invalid());
     }
-    regex(&value::text(text), &value::text(options), at)
+    regex(&text.text(), &options.text(), at)
 }
 
-fn order(operand: &[u8], at: &Place) -> Result<ElementOrder> {
-    let order = ElementOrder::of_json(value::member(operand, "sortBy").unwrap_or_default());
+fn order(operand: Value<'_>, at: &Place) -> Result<ElementOrder> {
+    let order = ElementOrder::of_json(operand.member("sortBy").unwrap_or(at.model.value(b"")));
     order.map_err(|error| at.below("sortBy").error(error.message()))
 }

@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 
-use super::Value;
+use super::Evaluated;
 use super::arguments::Scope;
+use crate::document::ValueModel;
 use crate::document::compose::ArrayWriter;
 use crate::document::path::{Path, place};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::Result;
 
 /// A path with what it starts from. Over an array it collects what its elements yield that are objects; a number names
@@ -39,14 +40,14 @@ impl FieldPath {
         FieldPath { from, names: [].into(), is_date: false }
     }
 
-    pub fn parse(from: Start, text: &str) -> Result<FieldPath> {
-        let path = Path::parse(text)?;
+    pub fn parse(from: Start, text: &str, model: ValueModel) -> Result<FieldPath> {
+        let path = Path::parse(text, model)?;
         let names = path.names().map(|name| Name { text: name.into(), place: place(name) });
         Ok(FieldPath { from, names: names.collect(), is_date: false })
     }
 
-    pub fn of_document(text: &str) -> Result<FieldPath> {
-        FieldPath::parse(Start::Document, text)
+    pub fn of_document(text: &str, model: ValueModel) -> Result<FieldPath> {
+        FieldPath::parse(Start::Document, text, model)
     }
 
     /// Whether it is `"$_id"`.
@@ -54,11 +55,11 @@ impl FieldPath {
         matches!((self.from, &*self.names), (Start::Document, [name]) if &*name.text == "_id")
     }
 
-    pub fn value<'a>(&self, scope: Scope<'a, '_>) -> Result<Value<'a>> {
+    pub fn value<'a>(&self, scope: Scope<'a, '_>) -> Result<Evaluated<'a>> {
         let start = match self.from {
             Start::Document => scope.document,
             Start::Variable(later) => match scope.variable(later) {
-                Some(value) => value,
+                Some(value) => scope.document.model().value(value),
                 None => return Ok(None),
             },
         };
@@ -74,16 +75,16 @@ impl FieldPath {
 }
 
 /// It recurses no deeper than the path has names.
-fn walk<'a>(names: &[Name], value: &'a [u8]) -> Value<'a> {
-    let Some((name, rest)) = names.split_first() else { return Some(Cow::Borrowed(value)) };
-    match value::kind(value) {
-        Kind::Object => walk(rest, value::member(value, &name.text)?),
+fn walk<'a>(names: &[Name], value: Value<'a>) -> Evaluated<'a> {
+    let Some((name, rest)) = names.split_first() else { return Some(Cow::Borrowed(value.bytes())) };
+    match value.kind() {
+        Kind::Object => walk(rest, value.member(&name.text)?),
         Kind::Array => match name.place {
-            Some(place) => walk(rest, value::elements(value).nth(place)?),
+            Some(place) => walk(rest, value.elements().nth(place)?),
             None => {
                 let mut out = Vec::new();
                 let mut array = ArrayWriter::new(&mut out);
-                let objects = value::elements(value).filter(|element| value::kind(element) == Kind::Object);
+                let objects = value.elements().filter(|element| element.kind() == Kind::Object);
                 objects.filter_map(|object| walk(names, object)).for_each(|value| array.push(&value));
                 array.end();
                 Some(Cow::Owned(out))

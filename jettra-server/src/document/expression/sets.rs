@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::arguments::{Arguments, MANY, Operator, array, list, null, truth};
-use super::{Value, is_true};
-use crate::document::{compose, order_key, value};
+use super::{Evaluated, is_true};
+use crate::document::compose;
 use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[
@@ -30,7 +30,7 @@ impl Set {
 
     fn of(args: Arguments<'_, '_>, array: &[u8]) -> Result<Set> {
         let mut set = Set::default();
-        value::elements(array).try_for_each(|element| set.insert(args, element).map(drop))?;
+        args.model().value(array).elements().try_for_each(|element| set.insert(args, &element).map(drop))?;
         Ok(set)
     }
 
@@ -38,7 +38,7 @@ impl Set {
     fn insert(&mut self, args: Arguments<'_, '_>, element: &[u8]) -> Result<bool> {
         args.scope.note(Self::LOOKUP_COST)?;
         let before = self.elements.len();
-        self.elements.entry(order_key::of(&args.comparable(element))).or_insert_with(|| {
+        self.elements.entry(args.model().value(&args.comparable(element)).order_key()).or_insert_with(|| {
             self.bytes += element.len();
             element.into()
         });
@@ -48,16 +48,16 @@ impl Set {
     }
 }
 
-fn union<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn union<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let mut all = Set::default();
     for n in 0..args.count() {
         let Some(input) = args.array(n)? else { return null() };
-        value::elements(&input).try_for_each(|element| all.insert(args, element).map(drop))?;
+        args.model().value(&input).elements().try_for_each(|element| all.insert(args, &element).map(drop))?;
     }
     array(all.elements.into_values())
 }
 
-fn intersection<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn intersection<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let mut common: Option<Set> = None;
     for n in 0..args.count() {
         let Some(input) = args.array(n)? else { return null() };
@@ -70,18 +70,18 @@ fn intersection<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     array(common.unwrap_or_default().elements.into_values())
 }
 
-fn difference<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn difference<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(input), Some(excluded)) = (args.array(0)?, args.array(1)?) else { return null() };
     let (mut seen, mut kept) = (Set::of(args, &excluded)?, Vec::new());
-    for element in value::elements(&input) {
-        if seen.insert(args, element)? {
+    for element in args.model().value(&input).elements() {
+        if seen.insert(args, &element)? {
             kept.push(element);
         }
     }
     array(kept)
 }
 
-fn equals<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn equals<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let first = Set::of(args, &args.required_array(0)?)?;
     for n in 1..args.count() {
         if !Set::of(args, &args.required_array(n)?)?.elements.keys().eq(first.elements.keys()) {
@@ -91,11 +91,11 @@ fn equals<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     truth(true)
 }
 
-fn is_subset<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn is_subset<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (part, whole) = (Set::of(args, &args.required_array(0)?)?, Set::of(args, &args.required_array(1)?)?);
     truth(part.elements.keys().all(|key| whole.elements.contains_key(key)))
 }
 
 fn has(args: Arguments<'_, '_>, wanted: bool) -> Result<bool> {
-    Ok(value::elements(&args.required_array(0)?).any(|element| is_true(Some(element)) == wanted))
+    Ok(args.model().value(&args.required_array(0)?).elements().any(|element| is_true(element) == wanted))
 }

@@ -3,15 +3,16 @@
 use std::borrow::Cow;
 use std::collections::HashSet;
 
-use super::Value;
+use super::Evaluated;
 use super::arguments::{
-    Arguments, MANY, Operator, Takes, count, list, named, null, number, operator, owned, position, text, truth,
+    Arguments, MANY, Operator, Takes, count, integer, list, named, null, operator, owned, position, text, truth,
 };
 use super::bson_casts::coerced_text;
+use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
-use crate::document::model::{caused_by, is_bson};
-use crate::document::value::{self, Kind};
+use crate::document::model::caused_by;
+use crate::document::value::Kind;
 use crate::error::Result;
 
 const TRIM: &[&str] = &["input", "chars"];
@@ -19,8 +20,8 @@ const REPLACE: &[&str] = &["input", "find", "replacement"];
 
 pub(super) static OPERATORS: &[Operator] = &[
     list("$concat", 0, MANY, "Joins strings", joined),
-    list("$toLower", 1, 1, "Lowercase", |args| text(&lowercase(&coerced(args, 0)?))),
-    list("$toUpper", 1, 1, "Uppercase", |args| text(&uppercase(&coerced(args, 0)?))),
+    list("$toLower", 1, 1, "Lowercase", |args| text(&lowercase(&coerced(args, 0)?, args.model()))),
+    list("$toUpper", 1, 1, "Uppercase", |args| text(&uppercase(&coerced(args, 0)?, args.model()))),
     list("$strcasecmp", 2, 2, "-1, 0 or 1, ignoring case", compare_ignoring_case),
     list("$substrCP", 3, 3, "`[string, start, length]`, in characters", part),
     list(
@@ -48,25 +49,27 @@ pub(super) static OPERATORS: &[Operator] = &[
 
 /// A string argument in which null counts as empty. A `bson` database also accepts numbers and dates.
 fn coerced<'a>(args: Arguments<'a, '_>, n: usize) -> Result<Cow<'a, str>> {
-    if !is_bson() {
+    if args.model().is_json() {
         return Ok(args.text(n)?.unwrap_or_default());
     }
     Ok(match args.given(n)? {
         None => Cow::Borrowed(""),
-        Some(json) if value::kind(&json) == Kind::String => value::text(&json).into_owned().into(),
-        Some(json) => coerced_text(&json).ok_or_else(|| args.wrong("strings", Some(&json)))?.into(),
+        Some(json) if args.model().value(&json).kind() == Kind::String => {
+            args.model().value(&json).text().into_owned().into()
+        }
+        Some(json) => coerced_text(args.model().value(&json)).ok_or_else(|| args.wrong("strings", Some(&json)))?.into(),
     })
 }
 
-fn uppercase(text: &str) -> String {
-    if is_bson() { text.to_ascii_uppercase() } else { text.to_uppercase() }
+fn uppercase(text: &str, model: ValueModel) -> String {
+    if model.is_bson() { text.to_ascii_uppercase() } else { text.to_uppercase() }
 }
 
-fn lowercase(text: &str) -> String {
-    if is_bson() { text.to_ascii_lowercase() } else { text.to_lowercase() }
+fn lowercase(text: &str, model: ValueModel) -> String {
+    if model.is_bson() { text.to_ascii_lowercase() } else { text.to_lowercase() }
 }
 
-fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn joined<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let mut all = String::new();
     for n in 0..args.count() {
         let Some(part) = args.text(n)? else { return null() };
@@ -77,13 +80,13 @@ fn joined<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
 }
 
 /// From a character on, so many.
-fn part<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let whole = coerced(args, 0)?;
     let (start, length) = (args.index(1, 0)?, args.index(2, 0)?);
     text(&whole.chars().skip(start).take(length).collect::<String>())
 }
 
-fn split<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn split<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(whole), Some(separator)) = (args.text(0)?, args.text(1)?) else { return null() };
     if separator.is_empty() {
         return Err(args.error("requires a non-empty separator"));
@@ -95,24 +98,24 @@ fn split<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     Ok(Some(Cow::Owned(out)))
 }
 
-fn compare_ignoring_case<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
-    number(uppercase(&coerced(args, 0)?).cmp(&uppercase(&coerced(args, 1)?)) as i64)
+fn compare_ignoring_case<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    integer(uppercase(&coerced(args, 0)?, args.model()).cmp(&uppercase(&coerced(args, 1)?, args.model())) as i64)
 }
 
-fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let whole = coerced(args, 0)?;
     let start = args.index(1, 0)?.min(whole.len());
     let length = args.whole(2)?.ok_or_else(|| args.error("requires a length"))?;
     let end = usize::try_from(length).map_or(whole.len(), |length| start.saturating_add(length).min(whole.len()));
     let cause = if whole.is_char_boundary(start) { "ends_inside_character" } else { "starts_inside_character" };
     text(
-        whole
-            .get(start..end)
-            .ok_or_else(|| caused_by(args.error("would split a UTF-8 character: use $substrCP"), cause))?,
+        whole.get(start..end).ok_or_else(|| {
+            caused_by(args.error("would split a UTF-8 character: use $substrCP"), cause, args.model())
+        })?,
     )
 }
 
-fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(whole) = args.text(0)? else { return null() };
     let (wanted, start, end) = (args.required_text(1)?, args.index(2, 0)?, args.index(3, usize::MAX)?);
     let offset = |index| whole.char_indices().map(|(offset, _)| offset).chain([whole.len()]).nth(index);
@@ -120,7 +123,7 @@ fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     position(range.and_then(|range| Some(start + range[..range.find(&*wanted)?].chars().count())))
 }
 
-fn byte_index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn byte_index_of<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(whole) = args.text(0)? else { return null() };
     let (wanted, start, end) = (args.required_text(1)?, args.index(2, 0)?, args.index(3, usize::MAX)?);
     let from = (start..=whole.len()).find(|offset| whole.is_char_boundary(*offset));
@@ -128,7 +131,7 @@ fn byte_index_of<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
     position(found.filter(|found| found + wanted.len() <= end))
 }
 
-fn trimmed<'a>(args: Arguments<'a, '_>, at_start: bool, at_end: bool) -> Result<Value<'a>> {
+fn trimmed<'a>(args: Arguments<'a, '_>, at_start: bool, at_end: bool) -> Result<Evaluated<'a>> {
     let Some(whole) = args.text(0)? else { return null() };
     let chars: Option<HashSet<char>> = args.text(1)?.map(|chars| chars.chars().collect());
     if chars.is_none() && args.is_written(1) {
@@ -139,23 +142,23 @@ fn trimmed<'a>(args: Arguments<'a, '_>, at_start: bool, at_end: bool) -> Result<
     text(if at_end { rest.trim_end_matches(is_removed) } else { rest })
 }
 
-fn replaced<'a>(args: Arguments<'a, '_>, limit: usize) -> Result<Value<'a>> {
+fn replaced<'a>(args: Arguments<'a, '_>, limit: usize) -> Result<Evaluated<'a>> {
     let (Some(whole), Some(old), Some(new)) = (args.text(0)?, args.text(1)?, args.text(2)?) else { return null() };
     compose::check_length(whole.matches(&*old).take(limit).count().saturating_mul(new.len()))?;
     text(&whole.replacen(&*old, &new, limit))
 }
 
-fn matches<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn matches<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(input) = args.text(0)? else { return truth(false) };
     truth(args.pattern()?.finds(&input)?)
 }
 
-fn find_first<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn find_first<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let found = found(args, 1)?;
     if found.is_empty() { null() } else { owned(found) }
 }
 
-fn find_all<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn find_all<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     owned([b"[".as_slice(), &found(args, usize::MAX)?, b"]"].concat())
 }
 

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
-use super::Value;
+use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number};
 use crate::document::statistics::{Deviation, Sum};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[
@@ -23,13 +23,13 @@ pub(super) static OPERATORS: &[Operator] = &[
 ];
 
 /// Visits each argument, or each element if the only argument is an array. Missing values are skipped.
-pub(super) fn each(args: Arguments<'_, '_>, mut visit: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
+pub(super) fn each(args: Arguments<'_, '_>, mut visit: impl FnMut(Value<'_>) -> Result<()>) -> Result<()> {
     for n in 0..args.count() {
         match args.value(n)? {
-            Some(array) if args.count() == 1 && value::kind(&array) == Kind::Array => {
-                value::elements(&array).try_for_each(&mut visit)?;
+            Some(array) if args.count() == 1 && args.model().value(&array).kind() == Kind::Array => {
+                args.model().value(&array).elements().try_for_each(&mut visit)?;
             }
-            Some(value) => visit(&value)?,
+            Some(value) => visit(args.model().value(&value))?,
             None => {}
         }
     }
@@ -37,17 +37,21 @@ pub(super) fn each(args: Arguments<'_, '_>, mut visit: impl FnMut(&[u8]) -> Resu
 }
 
 fn sum(args: Arguments<'_, '_>) -> Result<Sum> {
-    let mut sum = Sum::default();
-    each(args, |value| if value::kind(value) == Kind::Number { sum.add(value) } else { Ok(()) })?;
+    let mut sum = Sum::new(args.model());
+    each(args, |value| if value.kind() == Kind::Number { sum.add(&value) } else { Ok(()) })?;
     Ok(sum)
 }
 
-fn extreme<'a>(args: Arguments<'a, '_>, wanted: Ordering) -> Result<Value<'a>> {
+fn extreme<'a>(args: Arguments<'a, '_>, wanted: Ordering) -> Result<Evaluated<'a>> {
     // The value, and the form in which it is compared.
     let mut best: Option<(Vec<u8>, Vec<u8>)> = None;
     each(args, |value| {
-        let comparable = args.comparable(value);
-        if value != b"null" && best.as_ref().is_none_or(|(_, best)| value::compare(&comparable, best) == wanted) {
+        let comparable = args.comparable(&value);
+        if value != b"null"
+            && best
+                .as_ref()
+                .is_none_or(|(_, best)| args.model().value(&comparable).compare(args.model().value(best)) == wanted)
+        {
             best = Some((value.to_vec(), comparable.into_owned()));
         }
         args.scope.note(best.as_ref().map_or(0, |(_, best)| best.len()))
@@ -55,13 +59,13 @@ fn extreme<'a>(args: Arguments<'a, '_>, wanted: Ordering) -> Result<Value<'a>> {
     best.map_or_else(null, |(value, _)| Ok(Some(Cow::Owned(value))))
 }
 
-fn deviation<'a>(args: Arguments<'a, '_>, is_sample: bool) -> Result<Value<'a>> {
+fn deviation<'a>(args: Arguments<'a, '_>, is_sample: bool) -> Result<Evaluated<'a>> {
     let mut deviation = Deviation::default();
     each(args, |value| {
-        if value::kind(value) == Kind::Number {
-            deviation.add(value);
+        if value.kind() == Kind::Number {
+            deviation.add(&value);
         }
         Ok(())
     })?;
-    deviation.result(is_sample)?.map_or_else(null, number)
+    deviation.result(is_sample, args.model())?.map_or_else(null, number)
 }

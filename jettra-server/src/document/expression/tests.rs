@@ -1,15 +1,19 @@
 use super::*;
+use crate::document::ValueModel;
 use crate::document::json::compact;
 
 const DOCUMENT: &str = r#"{"_id":"o3","total":12.50,"n":7,"big":9007199254740993,"none":null,"name":"Ann Lee","ok":true,"when":"2024-05-17T13:45:09.250Z",
     "ms":1715953509250,"tags":["a","b","c"],"empty":[],"lines":[{"sku":"b","n":2,"x":{"y":1}},{"sku":"a","n":1},{"n":5},7],"o":{"x":1,"y":2},"a.b":"dotted"}"#;
 
 fn parse(expression: &str) -> Result<Expression> {
-    Expression::parse(&compact(expression.as_bytes()).unwrap(), &Place::default())
+    Expression::parse(
+        ValueModel::Json.value(&compact(expression.as_bytes(), ValueModel::Json).unwrap()),
+        &Place::root(ValueModel::Json),
+    )
 }
 
 fn evaluated(expression: &str) -> Result<Option<String>> {
-    let document = compact(DOCUMENT.as_bytes()).unwrap();
+    let document = compact(DOCUMENT.as_bytes(), ValueModel::Json).unwrap();
     let expression = parse(expression)?;
     let value = expression.evaluate(&document)?;
     Ok(value.map(|value| String::from_utf8(value.into_owned()).unwrap()))
@@ -341,7 +345,7 @@ fn no_expression_takes_too_much() {
 
 #[test]
 fn the_contracts_filter_can_hold_an_expression() {
-    let filter = |text: &str| crate::document::filter::Filter::parse(text.as_bytes());
+    let filter = |text: &str| crate::document::filter::Filter::parse(text.as_bytes(), ValueModel::Json);
     assert!(filter(r#"{"$expr":{"$gt":["$a","$b"]}}"#).unwrap().matches(br#"{"a":2,"b":1}"#).unwrap());
     assert!(!filter(r#"{"$expr":{"$gt":["$a","$b"]}}"#).unwrap().matches(br#"{"a":0,"b":1}"#).unwrap());
     let error = filter(r#"{"$or":[{"$expr":{"$gtt":[1,2]}}]}"#).unwrap_err();

@@ -2,14 +2,14 @@
 
 use std::borrow::Cow;
 
-use super::arguments::{Arguments, Operator, Yields, list, named, null, number, owned, text, truth};
-use super::{Value, dates, is_true};
+use super::arguments::{Arguments, Operator, Yields, integer, list, named, null, owned, text, truth};
+use super::{Evaluated, dates, is_true};
 use crate::document::decimal::{Decimal, Rounding};
 use crate::document::extended::BsonType;
-use crate::document::model::{caused_by, is_bson};
+use crate::document::model::caused_by;
 use crate::document::number::{self as numbers, Number};
 use crate::document::place::quoted;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::document::{date_literal, json};
 use crate::error::Result;
 
@@ -19,7 +19,7 @@ pub(super) static OPERATORS: &[Operator] = &[
         1,
         1,
         "`missing`, `null`, `number`, `string`, `object`, `array` or `bool`; in a `bson` database, the name of the BSON type",
-        |args| text(args.value(0)?.as_deref().map_or("missing", type_name)),
+        |args| text(args.value(0)?.as_deref().map_or("missing", |value| type_name(args.model().value(value)))),
     ),
     list("$isNumber", 1, 1, "Whether the value is a number", |args| is_of_kind(args, Kind::Number)),
     list("$isArray", 1, 1, "Whether the value is an array", |args| is_of_kind(args, Kind::Array)),
@@ -44,7 +44,7 @@ pub(super) static OPERATORS: &[Operator] = &[
 ];
 
 /// Converts a value that is neither null nor missing.
-type Conversion = for<'a, 'w> fn(Arguments<'a, 'w>, Cow<'a, [u8]>) -> Result<Value<'a>>;
+type Conversion = for<'a, 'w> fn(Arguments<'a, 'w>, Cow<'a, [u8]>) -> Result<Evaluated<'a>>;
 
 /// The targets of `$convert`, by BSON type name and number.
 const TARGETS: [(&str, i64, Conversion); 8] = [
@@ -58,63 +58,71 @@ const TARGETS: [(&str, i64, Conversion); 8] = [
     ("decimal", 19, to_double),
 ];
 
-fn is_of_kind<'a>(args: Arguments<'a, '_>, kind: Kind) -> Result<Value<'a>> {
-    truth(args.value(0)?.is_some_and(|value| value::kind(&value) == kind))
+fn is_of_kind<'a>(args: Arguments<'a, '_>, kind: Kind) -> Result<Evaluated<'a>> {
+    truth(args.value(0)?.is_some_and(|value| args.model().value(&value).kind() == kind))
 }
 
-fn cast<'a>(args: Arguments<'a, '_>, target: &str) -> Result<Value<'a>> {
+fn cast<'a>(args: Arguments<'a, '_>, target: &str) -> Result<Evaluated<'a>> {
     args.given(0)?.map_or_else(null, |value| converted(args, value, target))
 }
 
 /// Converts a value to one of the [`TARGETS`].
-fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) -> Result<Value<'a>> {
-    if !is_bson()
+fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) -> Result<Evaluated<'a>> {
+    if args.model().is_json()
         && let Some((.., conversion)) = TARGETS.iter().find(|(name, ..)| *name == target)
     {
         return conversion(args, value);
     }
-    let failed =
-        || caused_by(args.error(format_args!("cannot convert {} to {target}", quoted(&value))), "conversion_failure");
-    owned(super::bson_casts::cast(&value, target).ok_or_else(failed)?)
+    let failed = || {
+        caused_by(
+            args.error(format_args!("cannot convert {} to {target}", quoted(&value))),
+            "conversion_failure",
+            args.model(),
+        )
+    };
+    owned(super::bson_casts::cast(args.model().value(&value), target).ok_or_else(failed)?)
 }
 
-fn convert<'a>(args: Arguments<'a, '_>) -> Result<Value<'a>> {
+fn convert<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(input) = args.given(0)? else { return if args.is_written(3) { args.value(3) } else { null() } };
     let Some(to) = args.given(1)? else { return null() };
-    let target = TARGETS.iter().find(|(name, code, _)| value::text(&to) == *name || value::integer(&to) == Some(*code));
+    let target = TARGETS.iter().find(|(name, code, _)| {
+        args.model().value(&to).text() == *name || args.model().value(&to).integer() == Some(*code)
+    });
     let Some((target, ..)) = target else {
         return Err(args.wrong(&format!("one of {} as to", TARGETS.map(|(name, ..)| name).join(", ")), Some(&to)));
     };
     converted(args, input, target).or_else(|error| if args.is_written(2) { args.value(2) } else { Err(error) })
 }
 
-fn to_bool<'a>(_: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
-    truth(is_true(Some(&value)))
+fn to_bool<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
+    truth(is_true(args.model().value(&value)))
 }
 
-fn to_long<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
-    date_literal::instant(&value).map_or_else(|| to_int(args, value), |date| number(date.ms()))
+fn to_long<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
+    date_literal::instant(args.model().value(&value)).map_or_else(|| to_int(args, value), |date| integer(date.ms()))
 }
 
-fn to_double<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
-    date_literal::instant(&value).map_or_else(|| to_number(args, value).map(Some), |date| number(date.ms()))
+fn to_double<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
+    date_literal::instant(args.model().value(&value))
+        .map_or_else(|| to_number(args, value).map(Some), |date| integer(date.ms()))
 }
 
-fn to_date<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
-    owned(dates::instant(args, &value)?.to_json())
+fn to_date<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
+    owned(dates::instant(args, args.model().value(&value))?.to_json(args.model()))
 }
 
-fn to_object_id<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
-    let id = value::text(&value);
+fn to_object_id<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
+    let id = args.model().value(&value).text();
     if id.len() != 24 || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err(args.wrong("strings of 24 hex digits", Some(&value)));
     }
     text(&id.to_ascii_lowercase())
 }
 
-fn type_name(value: &[u8]) -> &'static str {
-    match value::kind(value) {
-        _ if is_bson() => BsonType::name_of(value),
+fn type_name(value: Value<'_>) -> &'static str {
+    match value.kind() {
+        _ if value.model().is_bson() => BsonType::name_of(value),
         Kind::Null => "null",
         Kind::Number => "number",
         Kind::String => "string",
@@ -124,8 +132,8 @@ fn type_name(value: &[u8]) -> &'static str {
     }
 }
 
-fn to_string<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
-    match value::kind(&value) {
+fn to_string<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
+    match args.model().value(&value).kind() {
         Kind::String => Ok(Some(value)),
         Kind::Object | Kind::Array => Err(args.wrong("strings, numbers and booleans", Some(&value))),
         // What it is written as needs no escapes.
@@ -134,8 +142,8 @@ fn to_string<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<
 }
 
 /// Without its fraction; a string must have none.
-fn to_int<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>> {
-    let is_text = value::kind(&value) == Kind::String;
+fn to_int<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
+    let is_text = args.model().value(&value).kind() == Kind::String;
     let found = to_number(args, value)?;
     if numbers::short(&found).is_some() {
         return Ok(Some(found));
@@ -148,14 +156,17 @@ fn to_int<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Value<'a>
 
 /// A number as it is written, also in a string; 0 and 1 for false and true.
 fn to_number<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Cow<'a, [u8]>> {
-    match value::kind(&value) {
+    match args.model().value(&value).kind() {
         Kind::Number => return Ok(value),
         Kind::False => return Ok(Cow::Borrowed(b"0")),
         Kind::True => return Ok(Cow::Borrowed(b"1")),
         Kind::String => {
-            let text = value::text(&value);
+            let text = args.model().value(&value).text();
             let starts_well = text.starts_with(|c: char| c == '-' || c.is_ascii_digit());
-            if starts_well && text.ends_with(|c: char| c.is_ascii_digit()) && json::compact(text.as_bytes()).is_ok() {
+            if starts_well
+                && text.ends_with(|c: char| c.is_ascii_digit())
+                && json::compact(text.as_bytes(), args.model()).is_ok()
+            {
                 return Ok(Cow::Owned(text.into_owned().into_bytes()));
             }
         }

@@ -12,11 +12,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use bson::oid::ObjectId;
 
 use super::Typed;
+use crate::document::ValueModel;
 use crate::document::json::{self, push_string};
-use crate::document::model::{caused_by, is_bson};
+use crate::document::model::caused_by;
 use crate::document::order_key;
 use crate::document::place::quoted;
-use crate::document::value::{self, Kind};
+use crate::document::value::Kind;
 use crate::error::{Error, Result};
 use crate::sys::random;
 
@@ -32,11 +33,12 @@ pub(crate) fn is_key(id: &str) -> bool {
 
 /// The key of any value, whatever its length.
 pub(crate) fn key(json: &[u8]) -> String {
-    let kind = value::kind(json);
+    let json = ValueModel::Bson.value(json);
+    let kind = json.kind();
     let mut key = String::from(class(kind));
     match kind {
-        Kind::String => key.push_str(&value::text(json)),
-        _ => key.push_str(&random::to_hex(&order_key::of(json)[1..])),
+        Kind::String => key.push_str(&json.text()),
+        _ => key.push_str(&random::to_hex(&json.order_key()[1..])),
     }
     key
 }
@@ -46,14 +48,17 @@ pub(crate) fn key(json: &[u8]) -> String {
 /// # Errors
 /// `bad_request`.
 pub(crate) fn check(json: &[u8]) -> Result<()> {
-    if matches!(value::kind(json), Kind::Array | Kind::Regex | Kind::Undefined) {
+    let json = ValueModel::Bson.value(json);
+    if matches!(json.kind(), Kind::Array | Kind::Regex | Kind::Undefined) {
         let message = format!("_id cannot be an array, a regular expression or undefined: {}", quoted(json));
-        return Err(caused_by(Error::bad_request(message), "invalid_id"));
+        return Err(caused_by(Error::bad_request(message), "invalid_id", ValueModel::Bson));
     }
-    match value::members(json).find(|(name, _)| name.starts_with('$') && !matches!(&**name, "$ref" | "$id" | "$db")) {
-        Some((name, _)) => {
-            Err(caused_by(Error::bad_request(format!("_id cannot contain the field {name}")), "dollar_field"))
-        }
+    match json.members().find(|(name, _)| name.starts_with('$') && !matches!(&**name, "$ref" | "$id" | "$db")) {
+        Some((name, _)) => Err(caused_by(
+            Error::bad_request(format!("_id cannot contain the field {name}")),
+            "dollar_field",
+            ValueModel::Bson,
+        )),
         None => Ok(()),
     }
 }
@@ -75,7 +80,13 @@ pub(crate) fn value_of(key: &str) -> Option<Vec<u8>> {
         }
         bytes if is(Kind::Number) => {
             let text = order_key::number_of(bytes)?;
-            return Some(value::integer(text.as_bytes()).map_or(text, |integer| integer.to_string()).into_bytes());
+            return Some(
+                ValueModel::Bson
+                    .value(text.as_bytes())
+                    .integer()
+                    .map_or(text, |integer| integer.to_string())
+                    .into_bytes(),
+            );
         }
         _ => return None,
     };
@@ -100,7 +111,7 @@ fn reads_as_json(text: &str) -> bool {
 /// `bad_request` for malformed Extended JSON.
 pub(crate) fn parse(text: &str) -> Result<Vec<u8>> {
     if reads_as_json(text) {
-        let json = json::compact(text.as_bytes());
+        let json = json::compact(text.as_bytes(), ValueModel::Bson);
         return json.map(Cow::into_owned).map_err(|error| Error::bad_request(format!("the id is not JSON: {error}")));
     }
     let mut json = Vec::new();
@@ -109,18 +120,20 @@ pub(crate) fn parse(text: &str) -> Result<Vec<u8>> {
 }
 
 /// The text of a stored document's id for a client, in either model. `document` makes it exact for every type.
-pub(crate) fn for_client<'a>(id: &'a str, document: Option<&[u8]>) -> Cow<'a, str> {
-    if !is_bson() || !is_key(id) {
+pub(crate) fn for_client<'a>(id: &'a str, document: Option<&[u8]>, model: ValueModel) -> Cow<'a, str> {
+    if model.is_json() || !is_key(id) {
         return Cow::Borrowed(id);
     }
-    let json =
-        document.and_then(|document| value::member(document, "_id")).map(<[u8]>::to_vec).or_else(|| value_of(id));
+    let json = document
+        .and_then(|document| model.value(document).member("_id"))
+        .map(|id| id.to_vec())
+        .or_else(|| value_of(id));
     json.map_or(Cow::Borrowed(id), |json| Cow::Owned(text(&json).into_owned()))
 }
 
 /// The text of an id in a report for which the value model is unknown. An id that could be a key is taken for one.
 pub(crate) fn for_report<'a>(id: &'a str, document: Option<&[u8]>) -> Cow<'a, str> {
-    crate::document::ValueModel::Bson.scope(|| for_client(id, document))
+    for_client(id, document, ValueModel::Bson)
 }
 
 /// A new ObjectId: four bytes of seconds, five that are random for this process, and a counter.

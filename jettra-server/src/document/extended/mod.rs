@@ -17,5 +17,6 @@ mod typed;
 mod types;
 
 pub(crate) use normalize::{check_name, normalize};
-pub(crate) use typed::{Typed, UNDEFINED, number_text, wrapped_kind};
+pub(super) use typed::wrapper_kind;
+pub(crate) use typed::{Typed, UNDEFINED, number_text};
 pub(crate) use types::BsonType;

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use super::typed::{Typed, dollar_key, kind_of_key};
+use crate::document::ValueModel;
 use crate::document::json::{JsonError, skip_string, skip_value, unquote};
-use crate::document::model::is_bson;
 use crate::document::place::quoted;
 use crate::error::Error;
 
@@ -24,7 +24,7 @@ pub(crate) fn normalize(json: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
                 let end = skip_string(json, at).unwrap_or(json.len());
                 if json.get(end) == Some(&b':') && matches!(json.get(at + 1), Some(b'$' | b'\\')) {
                     let key = unquote(&json[at..end]).unwrap_or_default();
-                    check_name(&key).map_err(|error| JsonError::new(error.message(), at))?;
+                    check_name(&key, ValueModel::Bson).map_err(|error| JsonError::new(error.message(), at))?;
                 }
                 at = end;
                 continue;
@@ -77,8 +77,8 @@ fn write_stored(value: &[u8], at: usize, out: &mut Vec<u8>) -> Result<(), JsonEr
 ///
 /// # Errors
 /// `bad_request`.
-pub(crate) fn check_name(name: &str) -> crate::error::Result<()> {
-    if name.starts_with('$') && is_bson() && kind_of_key(name.as_bytes()).is_some() {
+pub(crate) fn check_name(name: &str, model: ValueModel) -> crate::error::Result<()> {
+    if name.starts_with('$') && model.is_bson() && kind_of_key(name.as_bytes()).is_some() {
         return Err(Error::bad_request(format!("the field name {name} is reserved for Extended JSON")));
     }
     Ok(())

@@ -3,10 +3,10 @@ use crate::document::expression::Expression;
 use crate::document::json::compact;
 use crate::document::place::Place;
 use crate::document::update::Update;
-use crate::document::{DocumentId, Filter, ValueModel, order_key, value};
+use crate::document::{DocumentId, Filter, ValueModel, value};
 
 fn stored(json: &str) -> Result<String, String> {
-    let compacted = compact(json.as_bytes()).map_err(|error| error.what)?;
+    let compacted = compact(json.as_bytes(), ValueModel::Bson).map_err(|error| error.what)?;
     Ok(String::from_utf8(compacted.into_owned()).unwrap())
 }
 
@@ -50,12 +50,11 @@ const ASCENDING: &[&str] = &[
 
 #[test]
 fn values_sort_keys_and_id_keys_have_mongodbs_order() {
-    let _model = ValueModel::Bson.enter();
     for (n, a) in ASCENDING.iter().enumerate() {
         assert_eq!(stored(a).as_deref(), Ok(*a));
         for (m, b) in ASCENDING.iter().enumerate() {
-            let (x, y) = (a.as_bytes(), b.as_bytes());
-            let orders = [value::compare(x, y), order_key::of(x).cmp(&order_key::of(y)), id::key(x).cmp(&id::key(y))];
+            let (x, y) = (ValueModel::Bson.value(a.as_bytes()), ValueModel::Bson.value(b.as_bytes()));
+            let orders = [x.compare(y), x.order_key().cmp(&y.order_key()), id::key(&x).cmp(&id::key(&y))];
             assert_eq!(orders, [n.cmp(&m); 3], "{a} {b}");
         }
     }
@@ -63,7 +62,6 @@ fn values_sort_keys_and_id_keys_have_mongodbs_order() {
 
 #[test]
 fn the_keys_are_those_on_disk() {
-    let _model = ValueModel::Bson.enter();
     for (json, key) in [
         ("1", "\u{4}03810b00"),
         ("1.0", "\u{4}03810b00"),
@@ -79,7 +77,6 @@ fn the_keys_are_those_on_disk() {
 
 #[test]
 fn every_spelling_becomes_the_stored_form_or_an_error() {
-    let _model = ValueModel::Bson.enter();
     for (written, expected) in [
         (r#"[1.50, 1e2, -0, -0.0, 1e21, 1e-7, 3000000000]"#, "[1.5,100.0,0,-0.0,1e21,1e-7,3000000000]"),
         (r#"{"a":{"$numberInt":"5"},"b":{"$numberDouble":"5"}}"#, r#"{"a":5,"b":5.0}"#),
@@ -104,15 +101,15 @@ fn every_spelling_becomes_the_stored_form_or_an_error() {
 #[test]
 fn a_json_database_sees_wrappers_as_objects() {
     let json = r#"{"$oid":"not one"}"#;
-    assert_eq!((stored(json).as_deref(), value::kind(json.as_bytes())), (Ok(json), value::Kind::Object));
+    assert_eq!(compact(json.as_bytes(), ValueModel::Json).unwrap(), json.as_bytes());
+    assert_eq!(ValueModel::Json.value(json.as_bytes()).kind(), value::Kind::Object);
 }
 
 #[test]
 fn an_id_is_found_again_by_its_text() {
-    let _model = ValueModel::Bson.enter();
     for json in [r#""ann""#, r#""5""#, r#""""#, r#""{""#, "5", "-120", r#"{"$oid":"507f1f77bcf86cd799439011"}"#] {
         let key = DocumentId::of_value(json.as_bytes()).unwrap();
-        assert_eq!(DocumentId::of_text(&id::text(json.as_bytes())).unwrap(), key, "{json}");
+        assert_eq!(DocumentId::of_text(&id::text(json.as_bytes()), ValueModel::Bson).unwrap(), key, "{json}");
         assert_eq!(id::value_of(key.as_str()).unwrap(), json.as_bytes());
     }
     assert!(DocumentId::of_value(b"[1]").is_err());
@@ -120,11 +117,10 @@ fn an_id_is_found_again_by_its_text() {
 
 #[test]
 fn arithmetic_widens_types_as_mongodb_does() {
-    let _model = ValueModel::Bson.enter();
     let increased = |old: &str, by: &str| {
-        let update = Update::parse(format!(r#"{{"$inc":{{"n":{by}}}}}"#).as_bytes()).unwrap();
+        let update = Update::parse(format!(r#"{{"$inc":{{"n":{by}}}}}"#).as_bytes(), ValueModel::Bson).unwrap();
         let document = update.apply(format!(r#"{{"n":{old}}}"#).as_bytes(), 0).ok()?;
-        let number = value::member(&document, "n").unwrap();
+        let number = ValueModel::Bson.value(&document).member("n").unwrap();
         Some((String::from_utf8(number.to_vec()).unwrap(), BsonType::name_of(number)))
     };
     for (old, by, sum, name) in [
@@ -141,7 +137,6 @@ fn arithmetic_widens_types_as_mongodb_does() {
 
 #[test]
 fn null_nan_and_positions_match_as_in_mongodb() {
-    let _model = ValueModel::Bson.enter();
     for (filter, document, expected) in [
         (r#"{"a.b":null}"#, r#"{"a":[{"b":1},{"c":1}]}"#, true),
         (r#"{"a.b":null}"#, r#"{"a":[]}"#, false),
@@ -157,14 +152,13 @@ fn null_nan_and_positions_match_as_in_mongodb() {
         (r#"{"a":{"$type":"long"}}"#, r#"{"a":[1,3000000000]}"#, true),
         (r#"{"a":{"$regularExpression":{"pattern":"^x","options":"i"}}}"#, r#"{"a":"Xy"}"#, true),
     ] {
-        let matches = Filter::parse(filter.as_bytes()).unwrap().matches(document.as_bytes()).unwrap();
+        let matches = Filter::parse(filter.as_bytes(), ValueModel::Bson).unwrap().matches(document.as_bytes()).unwrap();
         assert_eq!(matches, expected, "{filter} {document}");
     }
 }
 
 #[test]
 fn expressions_give_mongodbs_values() {
-    let _model = ValueModel::Bson.enter();
     for (expression, expected) in [
         (r#"{"$sum":[2.5,{"$numberDecimal":"-1.5"}]}"#, r#"{"$numberDecimal":"1.0"}"#),
         (r#"{"$sum":[0.1,{"$numberDecimal":"2.0"}]}"#, r#"{"$numberDecimal":"2.100000000000000005551115123125783"}"#),
@@ -184,7 +178,8 @@ fn expressions_give_mongodbs_values() {
         (r#"{"$toLower":1234567.0}"#, r#""1.23457e+06""#),
         (r#"{"$getField":{"field":"a","input":null}}"#, "null"),
     ] {
-        let parsed = Expression::parse(expression.as_bytes(), &Place::default()).unwrap();
+        let parsed =
+            Expression::parse(ValueModel::Bson.value(expression.as_bytes()), &Place::root(ValueModel::Bson)).unwrap();
         assert_eq!(String::from_utf8_lossy(&parsed.evaluate(b"{}").unwrap().unwrap()), expected, "{expression}");
     }
 }

@@ -10,7 +10,6 @@ use bson::oid::ObjectId;
 
 use crate::document::date::Moment;
 use crate::document::json::{Fields, push_string, unquote};
-use crate::document::model::is_bson;
 use crate::document::number::Number;
 use crate::document::value::Kind;
 
@@ -83,10 +82,10 @@ pub(super) fn dollar_key(object: &[u8]) -> Option<&[u8]> {
     Some(&rest[..rest.iter().position(|byte| *byte == b'"')?])
 }
 
-/// The type of a wrapped value. `None` for any other value, and for every value of a `json` database.
+/// The BSON type that an Extended JSON object stands for.
 #[inline]
-pub(crate) fn wrapped_kind(value: &[u8]) -> Option<Kind> {
-    if value.get(2) == Some(&b'$') && is_bson() { dollar_key(value).and_then(kind_of_key) } else { None }
+pub(in crate::document) fn wrapper_kind(value: &[u8]) -> Option<Kind> {
+    dollar_key(value).and_then(kind_of_key)
 }
 
 /// The digits of a wrapped number, or `NaN`, `Infinity` or `-Infinity`.

@@ -1,7 +1,7 @@
 //! The BSON types by name and number, as `$type` and `$convert` use them.
 
 use super::Typed;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 
 /// A BSON type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,15 +38,15 @@ const TYPES: [(&str, i64, Kind); 21] = [
 
 impl BsonType {
     /// The type that a JSON string or number names.
-    pub fn named(json: &[u8]) -> Option<BsonType> {
-        let (text, integer) = (value::text(json), value::integer(json));
+    pub fn named(json: Value<'_>) -> Option<BsonType> {
+        let (text, integer) = (json.text(), json.integer());
         let found = TYPES.iter().find(|(name, number, _)| *name == text || integer == Some(*number));
         found.map(|&(name, number, kind)| BsonType { name, number, kind })
     }
 
     /// The name of a value's type.
-    pub fn name_of(json: &[u8]) -> &'static str {
-        match (value::kind(json), Typed::parse(json)) {
+    pub fn name_of(json: Value<'_>) -> &'static str {
+        match (json.kind(), Typed::parse(json.bytes())) {
             (_, Some(Typed::Int(_))) => "int",
             (_, Some(Typed::Long(_))) => "long",
             (_, Some(Typed::Decimal(_))) => "decimal",

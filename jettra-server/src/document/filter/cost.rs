@@ -31,8 +31,8 @@ impl Cost {
     /// A binary search among operands.
     fn of_operands(operands: &[Operand]) -> Cost {
         let comparisons = u64::from(usize::BITS - operands.len().leading_zeros());
-        let longest = operands.iter().map(|operand| operand.0.len() as u64).max().unwrap_or(0);
-        let depth = operands.iter().map(|operand| Shape::of(&operand.0).depth).max().unwrap_or(0);
+        let longest = operands.iter().map(|operand| operand.bytes().len() as u64).max().unwrap_or(0);
+        let depth = operands.iter().map(|operand| Shape::of(operand.bytes()).depth).max().unwrap_or(0);
         Cost { walks: 1, scans: 1 + comparisons * (1 + depth), per_value: comparisons * (COMPARE_STEPS + longest) }
     }
 
@@ -84,12 +84,12 @@ impl Filter {
     /// # Errors
     /// `too_large`.
     pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
-        let conditions = conditions(&self.0);
+        let conditions = conditions(&self.test);
         budget.charge(
             conditions.iter().map(|(path, cost)| cost.walks.max(1) * shape.walk(path) + cost.per_value).sum(),
         )?;
         for same_path in conditions.chunk_by(|a, b| a.0 == b.0) {
-            let found = Shape::at(same_path[0].0, document);
+            let found = Shape::at(same_path[0].0, self.model.value(document));
             let cost = same_path.iter().fold(Cost::default(), |all, (_, cost)| all.plus(*cost));
             budget.charge(found.scan() * cost.scans + found.values * cost.per_value)?;
         }

@@ -2,7 +2,7 @@
 
 use super::{Comparison, Operand, is_in};
 use crate::document::date::Moment;
-use crate::document::{date_literal, value};
+use crate::document::{Value, date_literal};
 
 /// A condition with at least one date literal.
 #[derive(Debug, Clone)]
@@ -26,12 +26,14 @@ pub(crate) struct DateOperands {
 
 impl DateCondition {
     /// Whether one value satisfies the condition.
-    pub(super) fn is_met_by(&self, value: &[u8]) -> bool {
+    pub(super) fn is_met_by(&self, value: Value<'_>) -> bool {
         match self {
             DateCondition::Compare(comparison, bound) => {
                 date_literal::instant(value).is_some_and(|instant| comparison.accepts(instant.cmp(bound)))
             }
-            DateCondition::In(set) => is_in(&set.plain, value) || is_in(&set.dated, &date_literal::canonical(value)),
+            DateCondition::In(set) => {
+                is_in(&set.plain, value) || is_in(&set.dated, value.model().value(&date_literal::canonical(value)))
+            }
         }
     }
 
@@ -48,11 +50,11 @@ impl DateCondition {
                 own.is_below() == wanted.is_below() && is_inside
             }
             (DateCondition::In(own), DateCondition::In(wanted)) => {
-                own.plain.iter().all(|operand| is_in(&wanted.plain, &operand.0))
-                    && own.dated.iter().all(|operand| is_in(&wanted.dated, &operand.0))
+                own.plain.iter().all(|operand| is_in(&wanted.plain, operand.value()))
+                    && own.dated.iter().all(|operand| is_in(&wanted.dated, operand.value()))
             }
             (DateCondition::In(own), wanted) => {
-                own.plain.iter().chain(&own.dated).all(|operand| wanted.is_met_by(&operand.0))
+                own.plain.iter().chain(&own.dated).all(|operand| wanted.is_met_by(operand.value()))
             }
             (DateCondition::Compare(..), DateCondition::In(_)) => false,
         }
@@ -61,7 +63,7 @@ impl DateCondition {
 
 /// Sorts operands and removes duplicates.
 pub(crate) fn sorted(mut operands: Vec<Operand>) -> Vec<Operand> {
-    operands.sort_by(|a, b| value::compare(&a.0, &b.0));
-    operands.dedup_by(|a, b| value::equal(&a.0, &b.0));
+    operands.sort_by(|a, b| a.value().compare(b.value()));
+    operands.dedup_by(|a, b| a.value().equals(b.value()));
     operands
 }

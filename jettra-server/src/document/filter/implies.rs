@@ -4,6 +4,7 @@
 use std::cmp::Ordering;
 
 use super::{Comparison, Condition, Filter, Operand, Test};
+use crate::document::ValueModel;
 use crate::document::path::Path;
 use crate::document::value;
 
@@ -11,26 +12,26 @@ impl Filter {
     /// Whether every document that passes this filter surely passes `other`.
     pub fn implies(&self, other: &Filter) -> bool {
         let own = self.conjuncts();
-        other.conjuncts().into_iter().all(|wanted| implied(&own, wanted))
+        self.model == other.model && other.conjuncts().into_iter().all(|wanted| implied(&own, wanted, self.model))
     }
 
     /// Whether every document that passes has something at one of these paths.
     pub(crate) fn needs_one_of(&self, paths: &[Path]) -> bool {
         self.conjuncts().into_iter().any(|test| match test {
-            Test::At(path, condition) => paths.contains(path) && condition.excludes_missing(),
+            Test::At(path, condition) => paths.contains(path) && condition.excludes_missing(self.model),
             _ => false,
         })
     }
 }
 
-fn implied(own: &[&Test], wanted: &Test) -> bool {
+fn implied(own: &[&Test], wanted: &Test, model: ValueModel) -> bool {
     match wanted {
         Test::At(path, Condition::All(conditions)) => {
-            conditions.iter().all(|condition| is_narrower(own, path, condition))
+            conditions.iter().all(|condition| is_narrower(own, path, condition, model))
         }
-        Test::At(path, condition) => is_narrower(own, path, condition),
+        Test::At(path, condition) => is_narrower(own, path, condition, model),
         Test::Any(tests) => {
-            tests.iter().any(|test| test.conjuncts().into_iter().all(|test| implied(own, test)))
+            tests.iter().any(|test| test.conjuncts().into_iter().all(|test| implied(own, test, model)))
                 || is_there(own, wanted)
         }
         other => is_there(own, other),
@@ -42,31 +43,33 @@ fn is_there(own: &[&Test], wanted: &Test) -> bool {
     own.iter().any(|test| test.to_json() == wanted)
 }
 
-fn is_narrower(own: &[&Test], path: &Path, wanted: &Condition) -> bool {
+fn is_narrower(own: &[&Test], path: &Path, wanted: &Condition, model: ValueModel) -> bool {
     own.iter().any(|test| match test {
-        Test::At(at, Condition::All(conditions)) if at == path => conditions.iter().any(|own| own.implies(wanted)),
-        Test::At(at, condition) => at == path && condition.implies(wanted),
+        Test::At(at, Condition::All(conditions)) if at == path => {
+            conditions.iter().any(|own| own.implies(wanted, model))
+        }
+        Test::At(at, condition) => at == path && condition.implies(wanted, model),
         _ => false,
     })
 }
 
 impl Condition {
-    fn implies(&self, wanted: &Condition) -> bool {
-        let json = |condition: &Condition| Test::At(any_path(), condition.clone()).to_json();
+    fn implies(&self, wanted: &Condition, model: ValueModel) -> bool {
+        let json = |condition: &Condition| Test::At(any_path(model), condition.clone()).to_json();
         match (self, wanted) {
-            (_, Condition::Exists(true)) => self.excludes_missing(),
-            (Condition::Equal(value), Condition::Equal(wanted)) => value::equal(&value.0, &wanted.0),
+            (_, Condition::Exists(true)) => self.excludes_missing(model),
+            (Condition::Equal(value), Condition::Equal(wanted)) => value.value().equals(wanted.value()),
             (Condition::Equal(value), Condition::In(wanted)) => contains(wanted, value),
             (Condition::In(values), Condition::In(wanted)) => values.iter().all(|value| contains(wanted, value)),
             (Condition::In(values), Condition::Equal(wanted)) => {
-                !values.is_empty() && values.iter().all(|value| value::equal(&value.0, &wanted.0))
+                !values.is_empty() && values.iter().all(|value| value.value().equals(wanted.value()))
             }
             // Elements of an array are looked at one by one, so a value inside a range implies the range.
             (Condition::Equal(value), Condition::Compare(comparison, bound)) if !value.is_null() => {
-                comparison.holds(&value.0, bound)
+                comparison.holds(value.value(), bound)
             }
             (Condition::In(values), Condition::Compare(comparison, bound)) => {
-                values.iter().all(|value| !value.is_null() && comparison.holds(&value.0, bound))
+                values.iter().all(|value| !value.is_null() && comparison.holds(value.value(), bound))
             }
             (Condition::Compare(own, value), Condition::Compare(wanted, bound))
                 if !value.is_null() && !bound.is_null() =>
@@ -79,19 +82,19 @@ impl Condition {
     }
 
     /// Whether what is missing does not pass.
-    pub(crate) fn excludes_missing(&self) -> bool {
+    pub(crate) fn excludes_missing(&self, model: ValueModel) -> bool {
         match self {
             Condition::Equal(value) => !value.is_null(),
             Condition::In(values) => !values.iter().any(Operand::is_null),
-            Condition::Compare(comparison, value) => !comparison.holds(b"null", value),
+            Condition::Compare(comparison, value) => !comparison.holds(model.value(b"null"), value),
             Condition::Date(date) => !date.accepts_null(),
             Condition::Exists(wanted) => *wanted,
-            Condition::All(conditions) => conditions.iter().any(Condition::excludes_missing),
-            Condition::Any(conditions) => conditions.iter().all(Condition::excludes_missing),
+            Condition::All(conditions) => conditions.iter().any(|condition| condition.excludes_missing(model)),
+            Condition::Any(conditions) => conditions.iter().all(|condition| condition.excludes_missing(model)),
             Condition::Not(condition) => match &**condition {
                 Condition::Exists(wanted) => !wanted,
                 // A path through an empty array has no value and is not null either.
-                _ if crate::document::model::is_bson() => false,
+                _ if model.is_bson() => false,
                 Condition::Equal(value) => value.is_null(),
                 Condition::In(values) => values.iter().any(Operand::is_null),
                 _ => false,
@@ -105,22 +108,22 @@ impl Condition {
     }
 }
 
-fn any_path() -> Path {
+fn any_path(model: ValueModel) -> Path {
     #[allow(clippy::expect_used)]
-    Path::parse("x").expect("a path")
+    Path::parse("x", model).expect("a path")
 }
 
 fn contains(values: &[Operand], value: &Operand) -> bool {
-    values.iter().any(|one| value::equal(&one.0, &value.0))
+    values.iter().any(|one| one.value().equals(value.value()))
 }
 
 /// Whether what passes `own value` passes `wanted bound`; both look the same way.
 fn is_inside(own: Comparison, value: &Operand, wanted: Comparison, bound: &Operand) -> bool {
-    let is_nan = |operand: &Operand| operand.kind() == value::Kind::Number && super::is_nan(&operand.0);
+    let is_nan = |operand: &Operand| operand.kind() == value::Kind::Number && super::is_nan(operand.bytes());
     if !value.kind().is_comparable(bound.kind()) || is_nan(value) != is_nan(bound) {
         return false;
     }
-    match value::compare(&value.0, &bound.0) {
+    match value.value().compare(bound.value()) {
         Ordering::Equal => wanted.takes_equal() || !own.takes_equal(),
         order => order.is_lt() == own.is_below(),
     }

@@ -27,17 +27,20 @@ use super::compose::ObjectWriter;
 use super::decimal::Rounding;
 use super::expression::Expression;
 use super::extended::BsonType;
-use super::model::is_bson;
 use super::names::DocumentId;
 use super::number::Number;
 use super::numeric::Numeric;
 use super::path::Path;
 use super::value::{self, Kind};
+use crate::document::{Value, ValueModel};
 use crate::error::Result;
 
 /// A filter, parsed.
 #[derive(Debug, Clone)]
-pub struct Filter(pub(crate) Test);
+pub struct Filter {
+    pub(crate) test: Test,
+    model: ValueModel,
+}
 
 /// What a document must be like.
 #[derive(Debug, Clone)]
@@ -105,7 +108,10 @@ pub(crate) enum Comparison {
 
 /// A value that others are compared with: checked, compact JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Operand(pub Box<[u8]>);
+pub(crate) struct Operand {
+    bytes: Box<[u8]>,
+    model: ValueModel,
+}
 
 /// A type by its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,14 +128,24 @@ pub(crate) enum TypeName {
 }
 
 impl Filter {
+    /// A filter of `test`, whose operands and expressions must be of `model`.
+    pub(crate) fn new(test: Test, model: ValueModel) -> Filter {
+        Filter { test, model }
+    }
+
+    /// The value model of the documents that it applies to.
+    pub fn model(&self) -> ValueModel {
+        self.model
+    }
+
     /// The filter that every document passes.
-    pub fn all() -> Filter {
-        Filter(Test::All(Vec::new()))
+    pub fn all(model: ValueModel) -> Filter {
+        Filter::new(Test::All(Vec::new()), model)
     }
 
     /// Whether every document passes.
     pub fn is_all(&self) -> bool {
-        matches!(&self.0, Test::All(tests) if tests.is_empty())
+        matches!(&self.test, Test::All(tests) if tests.is_empty())
     }
 
     /// Whether a document (checked, compact JSON) passes.
@@ -137,51 +153,51 @@ impl Filter {
     /// # Errors
     /// `bad_request` where an expression in it cannot be worked out, such as a sum of more than 34 digits.
     pub fn matches(&self, document: &[u8]) -> Result<bool> {
-        self.0.holds(document)
+        self.test.holds(self.model.value(document))
     }
 
     /// What must all hold, one by one.
     pub(crate) fn conjuncts(&self) -> Vec<&Test> {
-        self.0.conjuncts()
+        self.test.conjuncts()
     }
 
     /// The id of the only document that can pass, if the filter is nothing but an equality on `_id`.
     pub(crate) fn only_id(&self) -> Option<DocumentId> {
-        let Test::At(path, Condition::Equal(operand)) = &self.0 else { return None };
+        let Test::At(path, Condition::Equal(operand)) = &self.test else { return None };
         match path.is_id() {
-            true if is_bson() => DocumentId::of_value(&operand.0).ok(),
-            true => DocumentId::parse(&value::text(&operand.0)).ok(),
+            true if self.model.is_bson() => DocumentId::of_value(operand.bytes()).ok(),
+            true => DocumentId::parse(&operand.value().text()).ok(),
             false => None,
         }
     }
 
     /// Whether it looks for a regular expression.
     pub fn has_regex(&self) -> bool {
-        self.0.has(|condition| matches!(condition, Condition::Regex(_)))
+        self.test.has(|condition| matches!(condition, Condition::Regex(_)))
     }
 
     /// Whether it has a date literal outside `$expr`.
     pub fn has_date(&self) -> bool {
-        self.0.has(|condition| matches!(condition, Condition::Date(_)))
+        self.test.has(|condition| matches!(condition, Condition::Date(_)))
     }
 
     /// Whether it works an expression out, which may fail.
     pub fn has_expression(&self) -> bool {
-        self.0.has_expression()
+        self.test.has_expression()
     }
 
     /// The conjuncts that `apply` can evaluate at feature level `level`. The result matches every document that this
     /// filter matches.
     pub fn replicable(&self, level: u64) -> Filter {
-        let parts = self.conjuncts().into_iter().map(|test| Filter(test.clone()));
+        let parts = self.conjuncts().into_iter().map(|test| Filter::new(test.clone(), self.model));
         let parts = parts.filter(|part| !part.has_regex() && !part.has_expression());
         let parts = parts.filter(|part| level >= crate::feature::DATES || !part.has_date());
-        Filter(Test::All(parts.map(|part| part.0).collect()))
+        Filter::new(Test::All(parts.map(|part| part.test).collect()), self.model)
     }
 }
 
 impl Test {
-    pub fn holds(&self, document: &[u8]) -> Result<bool> {
+    pub fn holds(&self, document: Value<'_>) -> Result<bool> {
         Ok(match self {
             Test::All(tests) => {
                 for test in tests {
@@ -201,7 +217,7 @@ impl Test {
             }
             Test::Not(test) => !test.holds(document)?,
             Test::At(path, condition) => condition.holds_at(path, document)?,
-            Test::Expression(expression) => expression.is_true(document)?,
+            Test::Expression(expression) => expression.is_true(&document)?,
         })
     }
 
@@ -233,7 +249,7 @@ impl Test {
 }
 
 /// Shows values until its argument returns true, and returns whether that did.
-type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(&'a [u8]) -> bool) -> bool + 'f;
+type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(Value<'a>) -> bool) -> bool + 'f;
 
 impl Condition {
     fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
@@ -263,16 +279,16 @@ impl Condition {
     }
 
     /// Whether the values at `path` are so.
-    fn holds_at<'a>(&self, path: &Path, document: &'a [u8]) -> Result<bool> {
-        let is_missing = |has_no_value| if is_bson() { path.has_gap(document) } else { has_no_value };
+    fn holds_at<'a>(&self, path: &Path, document: Value<'a>) -> Result<bool> {
+        let is_missing = |has_no_value| if document.model().is_bson() { path.has_gap(document) } else { has_no_value };
         let elements = Cell::new(true);
-        if !is_bson() || !path.ends_in_position() {
+        if document.model().is_json() || !path.ends_in_position() {
             return self.holds(&mut |visit| path.any(document, visit), &elements, &is_missing);
         }
         // MongoDB does not look into an array that the path names by its position in another array.
-        let mut any = |visit: &mut dyn FnMut(&'a [u8]) -> bool| {
+        let mut any = |visit: &mut dyn FnMut(Value<'a>) -> bool| {
             path.any(document, &mut |value| {
-                elements.set(value::is_member(document, value));
+                elements.set(value::is_member(&document, &value));
                 visit(value)
             })
         };
@@ -280,7 +296,7 @@ impl Condition {
     }
 
     /// Whether one value, such as an array's element, is so; or, where `elements` count, an element of it.
-    fn holds_for(&self, value: &[u8], elements: bool) -> Result<bool> {
+    fn holds_for(&self, value: Value<'_>, elements: bool) -> Result<bool> {
         self.holds(&mut |visit| visit(value), &Cell::new(elements), &|_| false)
     }
 
@@ -317,7 +333,7 @@ impl Condition {
             Condition::In(operands) if has_null(operands) => {
                 none_or(any, elements, is_missing, |value| is_in(operands, value))
             }
-            Condition::Compare(comparison, operand) if comparison.holds(b"null", operand) => {
+            Condition::Compare(comparison, operand) if comparison.holds(operand.model.value(b"null"), operand) => {
                 none_or(any, elements, is_missing, |value| comparison.holds(value, operand))
             }
             Condition::Date(date) if date.accepts_null() => {
@@ -325,7 +341,7 @@ impl Condition {
             }
             Condition::Regex(pattern) => one(any, |value| pattern.holds(value, elements.get()))?,
             Condition::Element(test) => one(any, |value| {
-                for element in value::elements(value) {
+                for element in value.elements() {
                     if test.matches(element)? {
                         return Ok(true);
                     }
@@ -337,7 +353,7 @@ impl Condition {
     }
 
     /// Whether a value is so, or, where `elements` count, an element of it.
-    fn is_met_by(&self, value: &[u8], elements: bool) -> bool {
+    fn is_met_by(&self, value: Value<'_>, elements: bool) -> bool {
         let itself = match self {
             Condition::Equal(operand) => operand.equals(value),
             Condition::In(operands) => is_in(operands, value),
@@ -345,12 +361,14 @@ impl Condition {
             Condition::Date(date) => date.is_met_by(value),
             Condition::Type(names) => names.iter().any(|name| name.is_of(value)),
             Condition::Size(size) => {
-                return value::kind(value) == Kind::Array && value::elements(value).count() as u64 == *size;
+                return value.kind() == Kind::Array && value.elements().count() as u64 == *size;
             }
             Condition::Remainder { divisor, remainder } => {
-                let whole = match value::kind(value) {
-                    Kind::Number if is_bson() => truncated(value).map(|whole| whole.wrapping_rem(*divisor)),
-                    Kind::Number => Number::of(value).remainder(*divisor),
+                let whole = match value.kind() {
+                    Kind::Number if value.model().is_bson() => {
+                        truncated(value).map(|whole| whole.wrapping_rem(*divisor))
+                    }
+                    Kind::Number => Number::of(&value).remainder(*divisor),
                     _ => None,
                 };
                 whole == Some(*remainder)
@@ -362,10 +380,7 @@ impl Condition {
             | Condition::Any(_)
             | Condition::Not(_) => false,
         };
-        itself
-            || (elements
-                && value::kind(value) == Kind::Array
-                && value::elements(value).any(|one| self.is_met_by(one, false)))
+        itself || (elements && value.kind() == Kind::Array && value.elements().any(|one| self.is_met_by(one, false)))
     }
 }
 
@@ -380,33 +395,33 @@ impl ElementTest {
     }
 
     /// Whether an element satisfies `$elemMatch`. MongoDB reads a nested array as an object whose names are the positions.
-    pub fn matches(&self, element: &[u8]) -> Result<bool> {
+    pub fn matches(&self, element: Value<'_>) -> Result<bool> {
         match self {
-            ElementTest::Object(test) if is_bson() && value::kind(element) == Kind::Array => {
+            ElementTest::Object(test) if element.model().is_bson() && element.kind() == Kind::Array => {
                 let mut json = Vec::with_capacity(2 * element.len());
                 let mut object = ObjectWriter::new(&mut json);
-                for (position, value) in value::elements(element).enumerate() {
-                    object.key(&position.to_string()).extend_from_slice(value);
+                for (position, value) in element.elements().enumerate() {
+                    object.key(&position.to_string()).extend_from_slice(&value);
                 }
                 object.end();
-                test.holds(&json)
+                test.holds(element.model().value(&json))
             }
             _ => self.holds(element, false),
         }
     }
 
     /// Whether an element is so; or, where `elements` count, one of its own.
-    pub fn holds(&self, element: &[u8], elements: bool) -> Result<bool> {
+    pub fn holds(&self, element: Value<'_>, elements: bool) -> Result<bool> {
         match self {
             ElementTest::Value(condition) => condition.holds_for(element, elements),
-            ElementTest::Object(_) if value::kind(element) != Kind::Object => Ok(false),
+            ElementTest::Object(_) if element.kind() != Kind::Object => Ok(false),
             ElementTest::Object(test) => test.holds(element),
         }
     }
 }
 
 /// Whether one of the values that are shown is so, where finding that out may fail.
-fn one<'a>(any: &mut AnyOf<'_, 'a>, mut test: impl FnMut(&'a [u8]) -> Result<bool>) -> Result<bool> {
+fn one<'a>(any: &mut AnyOf<'_, 'a>, mut test: impl FnMut(Value<'a>) -> Result<bool>) -> Result<bool> {
     let mut failed = None;
     let found = any(&mut |value| {
         test(value).unwrap_or_else(|error| {
@@ -422,12 +437,12 @@ fn none_or<'a>(
     any: &mut AnyOf<'_, 'a>,
     elements: &Cell<bool>,
     is_missing: &dyn Fn(bool) -> bool,
-    test: impl Fn(&[u8]) -> bool,
+    test: impl Fn(Value<'_>) -> bool,
 ) -> bool {
     let mut has_no_value = true;
     any(&mut |value| {
         has_no_value = false;
-        test(value) || (elements.get() && value::elements(value).any(&test))
+        test(value) || (elements.get() && value.elements().any(&test))
     }) || is_missing(has_no_value)
 }
 
@@ -437,12 +452,12 @@ pub(crate) fn has_null(operands: &[Operand]) -> bool {
 }
 
 /// The integer part of a number, as MongoDB's `$mod` uses it.
-fn truncated(number: &[u8]) -> Option<i64> {
+fn truncated(number: Value<'_>) -> Option<i64> {
     Numeric::of(number).ok()?.rounded(0, Rounding::ToZero).to_i64()
 }
 
-fn is_in(operands: &[Operand], value: &[u8]) -> bool {
-    operands.binary_search_by(|operand| value::compare(&operand.0, value)).is_ok()
+fn is_in(operands: &[Operand], value: Value<'_>) -> bool {
+    operands.binary_search_by(|operand| operand.value().compare(value)).is_ok()
 }
 
 /// Whether a number is NaN, which is neither less nor greater than another.
@@ -451,16 +466,28 @@ pub(crate) fn is_nan(number: &[u8]) -> bool {
 }
 
 impl Operand {
+    pub fn new(value: Value<'_>) -> Operand {
+        Operand { bytes: value.into(), model: value.model() }
+    }
+
+    pub fn value(&self) -> Value<'_> {
+        self.model.value(&self.bytes)
+    }
+
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
     pub fn is_null(&self) -> bool {
-        &*self.0 == b"null"
+        self.value().is_null()
     }
 
     pub fn kind(&self) -> Kind {
-        value::kind(&self.0)
+        self.value().kind()
     }
 
-    fn equals(&self, value: &[u8]) -> bool {
-        value::equal(&self.0, value)
+    fn equals(&self, value: Value<'_>) -> bool {
+        self.value().equals(value)
     }
 }
 
@@ -475,13 +502,13 @@ impl Comparison {
         matches!(self, Comparison::Less | Comparison::LessOrEqual)
     }
 
-    fn holds(self, value: &[u8], operand: &Operand) -> bool {
-        let is_comparable = match (value::kind(value), operand.kind()) {
-            (Kind::Number, Kind::Number) => is_nan(value) == is_nan(&operand.0),
+    fn holds(self, value: Value<'_>, operand: &Operand) -> bool {
+        let is_comparable = match (value.kind(), operand.kind()) {
+            (Kind::Number, Kind::Number) => is_nan(&value) == is_nan(operand.bytes()),
             (_, Kind::MinKey | Kind::MaxKey) => true,
             (kind, other) => kind.is_comparable(other),
         };
-        is_comparable && self.accepts(value::compare(value, &operand.0))
+        is_comparable && self.accepts(value.compare(operand.value()))
     }
 
     /// Whether a value with this order relative to the operand passes.
@@ -505,14 +532,14 @@ impl TypeName {
         ("array", TypeName::Array),
     ];
 
-    fn is_of(self, value: &[u8]) -> bool {
-        let kind = value::kind(value);
+    fn is_of(self, value: Value<'_>) -> bool {
+        let kind = value.kind();
         match self {
             TypeName::Bson(wanted) => kind.is_comparable(wanted.kind) && BsonType::name_of(value) == wanted.name,
             TypeName::Null => kind == Kind::Null,
             TypeName::Bool => matches!(kind, Kind::False | Kind::True),
             TypeName::Number => kind == Kind::Number,
-            TypeName::Int => kind == Kind::Number && Number::of(value).is_whole(),
+            TypeName::Int => kind == Kind::Number && Number::of(&value).is_whole(),
             TypeName::String => kind == Kind::String,
             TypeName::Object => kind == Kind::Object,
             TypeName::Array => kind == Kind::Array,

@@ -3,15 +3,14 @@
 use super::{Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Test, TypeName, sorted};
 use crate::document::expression::Expression;
 use crate::document::extended::BsonType;
-use crate::document::model::is_bson;
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 use crate::document::number::Number;
 use crate::document::path::Path;
 use crate::document::pattern::{literal_parts, regex};
 use crate::document::place::{Place, cut, quoted, unknown};
 use crate::document::table::{self, Entry, entry};
-use crate::document::value::{self, Kind};
-use crate::document::{date_literal, json, numeric_id};
+use crate::document::value::{Kind, Value};
+use crate::document::{ValueModel, date_literal, json, numeric_id};
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -27,16 +26,16 @@ const BSON_BYTES: usize = 4 << 20;
 const BSON_VALUES: usize = 100_000;
 
 /// An operator that takes the place of a path.
-type LogicalOperator = Entry<fn(&mut Parser, &[u8], &Place) -> Result<Test>>;
+type LogicalOperator = Entry<fn(&mut Parser, Value<'_>, &Place) -> Result<Test>>;
 /// An operator below a path.
 type FieldOperator = Entry<fn(&mut Parser, Use<'_>) -> Result<Condition>>;
 
 /// One use of a [`FieldOperator`].
 #[derive(Clone, Copy)]
 struct Use<'a> {
-    operand: &'a [u8],
+    operand: Value<'a>,
     /// The object that contains the operator.
-    object: &'a [u8],
+    object: Value<'a>,
     /// The position of that object.
     at: &'a Place,
     /// The position of the operator.
@@ -56,7 +55,7 @@ static LOGICAL: &[LogicalOperator] = &[
 
 static FIELD: &[FieldOperator] = &[
     entry("$eq", "Equal to the value, which is data even if it contains `$` names", |_, op| {
-        Ok(Condition::Equal(Operand(op.operand.into())))
+        Ok(Condition::Equal(Operand::new(op.operand)))
     }),
     entry("$ne", "Not equal to the value", |_, op| equal(without_regex(op.operand, op.here)?, op.here).map(not)),
     entry("$gt", "Greater than the value, and of the same type", |_, op| compared(Comparison::Greater, op)),
@@ -72,21 +71,21 @@ static FIELD: &[FieldOperator] = &[
         |_, op| type_names(op.operand, op.here).map(Condition::Type),
     ),
     entry("$regex", "A string matches the pattern, given as a string or as `/regex/`", |_, op| {
-        pattern(op.operand, value::member(op.object, "$options"), op.here)
+        pattern(op.operand, op.object.member("$options"), op.here)
     }),
     entry("$options", "The flags of the adjacent `$regex`: `i`, `m`, `s`, `x`", |_, op| {
         Err(op.here.error(format!("$options{} requires a $regex in the same object", op.at.said())))
     }),
     entry("$all", "`[value or /regex/, …]`: the array contains all of them", |_, op| all_of(op)),
     entry("$size", "The array has this many elements", |_, op| size(op)),
-    entry("$elemMatch", "One element satisfies all of the conditions", |parser, op| match value::kind(op.operand) {
+    entry("$elemMatch", "One element satisfies all of the conditions", |parser, op| match op.operand.kind() {
         Kind::Object => Ok(Condition::Element(Box::new(parser.element(op.operand, op.here)?))),
         _ => Err(op.invalid("$elemMatch", "an object")),
     }),
     entry("$mod", "`[divisor, remainder]`: a whole number has this remainder", |_, op| remainder(op)),
     entry("$not", "The operators or the `/regex/` do not match", |parser, op| match is_operators(op.operand) {
         true => parser.operators(op.operand, op.here).map(not),
-        false if value::kind(op.operand) == Kind::Regex => pattern(op.operand, None, op.here).map(not),
+        false if op.operand.kind() == Kind::Regex => pattern(op.operand, None, op.here).map(not),
         false => Err(op.invalid("$not", "an object of operators")),
     }),
 ];
@@ -108,31 +107,31 @@ impl Filter {
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`.
-    pub fn parse(text: &[u8]) -> Result<Filter> {
-        Filter::parse_beside(text, &Place { has_text_ids: !is_bson(), ..Place::default() })
+    pub fn parse(text: &[u8], model: ValueModel) -> Result<Filter> {
+        Filter::parse_beside(text, &Place { has_text_ids: model.is_json(), ..Place::root(model) })
     }
 
     /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.
     ///
     /// # Errors
     /// As [`Filter::parse`].
-    pub fn parse_replicated(text: &[u8], level: u64) -> Result<Filter> {
+    pub fn parse_replicated(text: &[u8], level: u64, model: ValueModel) -> Result<Filter> {
         Filter::parse_beside(
             text,
-            &Place { is_legacy: level < feature::DATES, is_replicated: true, ..Place::default() },
+            &Place { is_legacy: level < feature::DATES, is_replicated: true, ..Place::root(model) },
         )
     }
 
     /// The same for one that stands beside others, such as a stage's; its own places begin anew.
     pub(crate) fn parse_beside(text: &[u8], others: &Place) -> Result<Filter> {
-        let longest = if is_bson() { BSON_BYTES } else { LONGEST };
+        let longest = if others.model.is_bson() { BSON_BYTES } else { LONGEST };
         if text.len() > longest && !others.is_bound {
             return Err(Error::bad_request(format!("the filter has {} bytes; the limit is {longest}", text.len())));
         }
-        let json =
-            json::compact(text).map_err(|error| Error::bad_request(format!("the filter is not JSON: {error}")))?;
+        let json = json::compact(text, others.model)
+            .map_err(|error| Error::bad_request(format!("the filter is not JSON: {error}")))?;
         let top = Place { text: String::new(), depth: 0, ..others.clone() };
-        Parser { conditions: 0 }.filter(&json, &top).map(Filter)
+        Parser { conditions: 0 }.filter(others.model.value(&json), &top).map(|test| Filter::new(test, others.model))
     }
 }
 
@@ -156,13 +155,13 @@ impl Parser {
         Ok(())
     }
 
-    fn filter(&mut self, json: &[u8], at: &Place) -> Result<Test> {
+    fn filter(&mut self, json: Value<'_>, at: &Place) -> Result<Test> {
         Self::check_depth(at)?;
-        if value::kind(json) != Kind::Object {
+        if json.kind() != Kind::Object {
             return Err(at.error(format!("a filter is a JSON object, not {}{}", quoted(json), at.said())));
         }
         let mut tests = Vec::new();
-        for (name, operand) in value::members(json) {
+        for (name, operand) in json.members() {
             let here = at.below(&name);
             if name == "$comment" && !at.is_replicated {
                 continue;
@@ -177,7 +176,7 @@ impl Parser {
                 }
                 name if name.starts_with('$') => return Err(unknown(name, at, &here, &table::names(LOGICAL))),
                 name => {
-                    let path = Path::parse(name).map_err(|error| here.error(error.message()))?;
+                    let path = Path::parse(name, at.model).map_err(|error| here.error(error.message()))?;
                     let condition = self.condition(operand, &here)?;
                     let condition = if at.has_text_ids && path.is_id() { on_id(condition, &here)? } else { condition };
                     Test::At(path, condition)
@@ -187,36 +186,36 @@ impl Parser {
         Ok(if tests.len() == 1 { tests.remove(0) } else { Test::All(tests) })
     }
 
-    fn filters(&mut self, json: &[u8], at: &Place) -> Result<Vec<Test>> {
+    fn filters(&mut self, json: Value<'_>, at: &Place) -> Result<Vec<Test>> {
         let filters = list(json, at, "filters")?;
         if filters.is_empty() {
             return Err(at.error(format!("{} requires at least one filter", at.text)));
         }
-        filters.iter().enumerate().map(|(n, filter)| self.filter(filter, &at.below(&n.to_string()))).collect()
+        filters.iter().enumerate().map(|(n, filter)| self.filter(*filter, &at.below(&n.to_string()))).collect()
     }
 
     /// What stands under a path: a value, or operators.
-    fn condition(&mut self, json: &[u8], at: &Place) -> Result<Condition> {
+    fn condition(&mut self, json: Value<'_>, at: &Place) -> Result<Condition> {
         if is_operators(json) && !is_date(json, at) {
             return self.operators(json, at);
         }
         self.count(at)?;
-        if value::kind(json) == Kind::Regex { pattern(json, None, at) } else { equal(json, at) }
+        if json.kind() == Kind::Regex { pattern(json, None, at) } else { equal(json, at) }
     }
 
-    fn operators(&mut self, json: &[u8], at: &Place) -> Result<Condition> {
+    fn operators(&mut self, json: Value<'_>, at: &Place) -> Result<Condition> {
         let mut conditions = Vec::new();
-        for (name, operand) in value::members(json) {
+        for (name, operand) in json.members() {
             let here = at.below(&name);
             if !name.starts_with('$') {
                 return Err(here.error(format!(
                     "{} cannot be combined with operators{}: an object has either names or operators",
-                    shown(&name),
+                    shown_in(&name, at.model),
                     at.said()
                 )));
             }
             self.count(&here)?;
-            if name == "$options" && value::member(json, "$regex").is_some() {
+            if name == "$options" && json.member("$regex").is_some() {
                 continue;
             }
             let Some(operator) = table::find(FIELD, &name) else {
@@ -230,7 +229,7 @@ impl Parser {
         Ok(if conditions.len() == 1 { conditions.remove(0) } else { Condition::All(conditions) })
     }
 
-    fn expression(&mut self, json: &[u8], at: &Place) -> Result<Test> {
+    fn expression(&mut self, json: Value<'_>, at: &Place) -> Result<Test> {
         if at.is_replicated {
             return Err(at.error("the filter of an index cannot contain $expr"));
         }
@@ -238,9 +237,9 @@ impl Parser {
         Ok(Test::Expression(Box::new(Expression::parse(json, at)?)))
     }
 
-    fn element(&mut self, json: &[u8], at: &Place) -> Result<ElementTest> {
-        let of_filters = value::members(json).next().is_some_and(|(name, _)| table::find(LOGICAL, &name).is_some());
-        Ok(if (is_operators(json) && !of_filters) || value::kind(json) == Kind::Regex {
+    fn element(&mut self, json: Value<'_>, at: &Place) -> Result<ElementTest> {
+        let of_filters = json.members().next().is_some_and(|(name, _)| table::find(LOGICAL, &name).is_some());
+        Ok(if (is_operators(json) && !of_filters) || json.kind() == Kind::Regex {
             ElementTest::Value(self.condition(json, at)?)
         } else {
             ElementTest::Object(self.filter(json, &Place { has_text_ids: false, ..at.clone() })?)
@@ -250,58 +249,59 @@ impl Parser {
 
 impl ElementTest {
     /// Parses what `$elemMatch` takes: a checked, compact object.
-    pub fn parse(json: &[u8], at: &Place) -> Result<ElementTest> {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<ElementTest> {
         Parser { conditions: 0 }.element(json, at)
     }
 }
 
 /// Whether an object's first member is an operator.
-fn is_operators(json: &[u8]) -> bool {
-    value::members(json).next().is_some_and(|(name, _)| name.starts_with('$') && !(name == "$ref" && is_bson()))
+fn is_operators(json: Value<'_>) -> bool {
+    json.members().next().is_some_and(|(name, _)| name.starts_with('$') && !(name == "$ref" && json.model().is_bson()))
 }
 
 /// A value that is to be compared with. Names that start with `$` are data below `$eq` only: elsewhere they are meant as
 /// operators, and would be ignored.
-fn literal(json: &[u8], at: &Place) -> Result<Operand> {
-    if let Some(name) = dollar(json).filter(|_| !is_bson() || is_operators(json)) {
+fn literal(json: Value<'_>, at: &Place) -> Result<Operand> {
+    if let Some(name) = dollar(json).filter(|_| at.model.is_json() || is_operators(json)) {
         return Err(at.error(format!(
             "{} is inside a value{}, where it would be data: use a dotted path before it, or write {{\"$eq\":…}}",
             cut(&name),
             at.said()
         )));
     }
-    Ok(Operand(json.into()))
+    Ok(Operand::new(json))
 }
 
 /// A name in a value that starts with `$`.
-fn dollar(json: &[u8]) -> Option<String> {
-    match value::kind(json) {
-        Kind::Object => value::members(json)
+fn dollar(json: Value<'_>) -> Option<String> {
+    match json.kind() {
+        Kind::Object => json
+            .members()
             .find_map(|(name, value)| if name.starts_with('$') { Some(name.into_owned()) } else { dollar(value) }),
-        Kind::Array => value::elements(json).find_map(dollar),
+        Kind::Array => json.elements().find_map(dollar),
         _ => None,
     }
 }
 
-fn is_date(json: &[u8], at: &Place) -> bool {
+fn is_date(json: Value<'_>, at: &Place) -> bool {
     !at.is_legacy && date_literal::operand(json).is_some()
 }
 
-fn has_date(json: &[u8], at: &Place) -> bool {
+fn has_date(json: Value<'_>, at: &Place) -> bool {
     !at.is_legacy && date_literal::occurs_in(json)
 }
 
 /// An operand with its date literals replaced by canonical strings.
-fn dated_literal(json: &[u8], at: &Place) -> Result<Operand> {
-    literal(&date_literal::stored(json).map_err(|message| at.error(message))?, at)
+fn dated_literal(json: Value<'_>, at: &Place) -> Result<Operand> {
+    literal(at.model.value(&date_literal::stored(json).map_err(|message| at.error(message))?), at)
 }
 
-fn equal(json: &[u8], at: &Place) -> Result<Condition> {
+fn equal(json: Value<'_>, at: &Place) -> Result<Condition> {
     if has_date(json, at) { among(&[json], at) } else { literal(json, at).map(Condition::Equal) }
 }
 
-fn without_regex<'a>(json: &'a [u8], at: &Place) -> Result<&'a [u8]> {
-    if is_bson() && value::kind(json) == Kind::Regex {
+fn without_regex<'a>(json: Value<'a>, at: &Place) -> Result<Value<'a>> {
+    if at.model.is_bson() && json.kind() == Kind::Regex {
         return Err(at.error(format!("a regular expression cannot be compared{}: use $regex or $not", at.said())));
     }
     Ok(json)
@@ -319,30 +319,30 @@ fn compared(comparison: Comparison, Use { operand, here: at, .. }: Use<'_>) -> R
     Ok(Condition::Date(DateCondition::Compare(comparison, moment)))
 }
 
-fn among(values: &[&[u8]], at: &Place) -> Result<Condition> {
+fn among(values: &[Value<'_>], at: &Place) -> Result<Condition> {
     let (mut plain, mut dated) = (Vec::new(), Vec::new());
     for value in values {
-        if has_date(value, at) {
-            dated.push(Operand(date_literal::canonical(&dated_literal(value, at)?.0).into()));
+        if has_date(*value, at) {
+            dated.push(Operand::new(at.model.value(&date_literal::canonical(dated_literal(*value, at)?.value()))));
         } else {
-            plain.push(literal(value, at)?);
+            plain.push(literal(*value, at)?);
         }
     }
     if dated.is_empty() {
         return Ok(Condition::In(sorted(plain)));
     }
-    let written = values.iter().map(|value| Operand((*value).into())).collect();
+    let written = values.iter().map(|value| Operand::new(*value)).collect();
     Ok(Condition::Date(DateCondition::In(DateOperands { written, plain: sorted(plain), dated: sorted(dated) })))
 }
 
 /// Adapts a condition on the `_id` of a stored document, which is a string: a number stands for its text.
 fn on_id(condition: Condition, at: &Place) -> Result<Condition> {
-    let id = |operand: &Operand| Operand(numeric_id::of(&operand.0).into());
+    let id = |operand: &Operand| Operand::new(at.model.value(&numeric_id::of(operand.value())));
     Ok(match condition {
         Condition::Equal(operand) => Condition::Equal(id(&operand)),
         Condition::In(operands) => Condition::In(sorted(operands.iter().map(id).collect())),
         Condition::Compare(_, operand) if operand.kind() == Kind::Number => {
-            return Err(at.error(numeric_id::range_message(&operand.0)));
+            return Err(at.error(numeric_id::range_message(operand.bytes())));
         }
         Condition::Remainder { .. } => {
             return Err(at.error("_id is a string, so $mod never matches it: convert it with $toInt in $expr"));
@@ -358,40 +358,40 @@ fn on_id(condition: Condition, at: &Place) -> Result<Condition> {
     })
 }
 
-fn list<'a>(json: &'a [u8], at: &Place, of: &str) -> Result<Vec<&'a [u8]>> {
-    if value::kind(json) != Kind::Array {
+fn list<'a>(json: Value<'a>, at: &Place, of: &str) -> Result<Vec<Value<'a>>> {
+    if json.kind() != Kind::Array {
         return Err(at.error(format!("{} takes a list of {of}, not {}", at.text, quoted(json))));
     }
-    let values: Vec<&[u8]> = value::elements(json).collect();
-    let limit = if is_bson() { BSON_VALUES } else { MOST };
+    let values: Vec<Value<'_>> = json.elements().collect();
+    let limit = if at.model.is_bson() { BSON_VALUES } else { MOST };
     if values.len() > limit {
         return Err(at.error(format!("{} has {} {of}; the limit is {limit}", at.text, values.len())));
     }
     Ok(values)
 }
 
-fn type_names(json: &[u8], at: &Place) -> Result<Vec<TypeName>> {
-    let named = |json: &[u8]| {
-        let name = value::text(json);
-        if is_bson() && name != "number" {
+fn type_names(json: Value<'_>, at: &Place) -> Result<Vec<TypeName>> {
+    let named = |json: Value<'_>| {
+        let name = json.text();
+        if at.model.is_bson() && name != "number" {
             let unknown =
                 || at.error(format!("{} takes the name or number of a BSON type, not {}", at.text, quoted(json)));
             return BsonType::named(json).map(TypeName::Bson).ok_or_else(unknown);
         }
-        let found = TypeName::ALL.iter().find(|(known, _)| value::kind(json) == Kind::String && *known == name);
+        let found = TypeName::ALL.iter().find(|(known, _)| json.kind() == Kind::String && *known == name);
         found.map(|(_, name)| *name).ok_or_else(|| {
             let all: Vec<&str> = TypeName::ALL.iter().map(|(name, _)| *name).collect();
             at.error(format!("{} takes one of {}, or a list of them, not {}", at.text, all.join(", "), quoted(json)))
         })
     };
-    if value::kind(json) == Kind::Array {
+    if json.kind() == Kind::Array {
         list(json, at, "types")?.into_iter().map(named).collect()
     } else {
         Ok(vec![named(json)?])
     }
 }
 
-fn pattern(json: &[u8], options: Option<&[u8]>, at: &Place) -> Result<Condition> {
+fn pattern(json: Value<'_>, options: Option<Value<'_>>, at: &Place) -> Result<Condition> {
     let (json, options) = match literal_parts(json).filter(|_| !at.is_legacy) {
         Some((_, Some(_))) if options.is_some() => {
             return Err(at.error("the regular expression has flags and $options: use only one of them"));
@@ -399,14 +399,14 @@ fn pattern(json: &[u8], options: Option<&[u8]>, at: &Place) -> Result<Condition>
         Some((text, flags)) => (text, flags.or(options)),
         None => (json, options),
     };
-    if value::kind(json) != Kind::String || options.is_some_and(|options| value::kind(options) != Kind::String) {
+    if json.kind() != Kind::String || options.is_some_and(|options| options.kind() != Kind::String) {
         return Err(at.error(format!("{} takes a string, and so does $options", at.text)));
     }
-    let options = options.map(value::text).unwrap_or_default();
-    regex(&value::text(json), &options, at).map(Condition::Regex)
+    let options = options.map(Value::text).unwrap_or_default();
+    regex(&json.text(), &options, at).map(Condition::Regex)
 }
 
-fn is_pattern(json: &[u8], at: &Place) -> bool {
+fn is_pattern(json: Value<'_>, at: &Place) -> bool {
     !at.is_legacy && literal_parts(json).is_some()
 }
 
@@ -416,7 +416,7 @@ fn not(condition: Condition) -> Condition {
 
 fn any_of(Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
     let (patterns, values): (Vec<_>, Vec<_>) =
-        list(operand, here, "values")?.into_iter().partition(|value| is_pattern(value, here));
+        list(operand, here, "values")?.into_iter().partition(|value| is_pattern(*value, here));
     let values = among(&values, here);
     if patterns.is_empty() {
         return values;
@@ -436,21 +436,21 @@ fn all_of(Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
 }
 
 fn exists(op: Use<'_>) -> Result<Condition> {
-    match value::kind(op.operand) {
+    match op.operand.kind() {
         kind @ (Kind::True | Kind::False) => Ok(Condition::Exists(kind == Kind::True)),
-        Kind::Number if !op.at.is_legacy => Ok(Condition::Exists(!Number::of(op.operand).is_zero())),
+        Kind::Number if !op.at.is_legacy => Ok(Condition::Exists(!Number::of(op.operand.bytes()).is_zero())),
         _ => Err(op.invalid("$exists", "true or false")),
     }
 }
 
 fn size(op: Use<'_>) -> Result<Condition> {
-    let size = value::integer(op.operand).and_then(|size| u64::try_from(size).ok());
+    let size = op.operand.integer().and_then(|size| u64::try_from(size).ok());
     size.map(Condition::Size).ok_or_else(|| op.invalid("$size", "a non-negative integer"))
 }
 
 fn remainder(op: Use<'_>) -> Result<Condition> {
-    let integer = if is_bson() { super::truncated } else { value::integer };
-    match value::elements(op.operand).map(integer).collect::<Vec<_>>()[..] {
+    let integer = |value: Value<'_>| if op.at.model.is_bson() { super::truncated(value) } else { value.integer() };
+    match op.operand.elements().map(integer).collect::<Vec<_>>()[..] {
         [Some(divisor), Some(remainder)] if divisor != 0 => Ok(Condition::Remainder { divisor, remainder }),
         _ => Err(op.invalid("$mod", "[divisor, remainder], two integers with a non-zero divisor")),
     }

@@ -2,7 +2,7 @@
 
 use super::{Condition, Filter, Test};
 use crate::document::path::{Path, place};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// A condition that one element can satisfy, with the path to its operand inside the element.
@@ -14,7 +14,7 @@ impl Filter {
     ///
     /// # Errors
     /// `bad_request` if the filter has no such condition, or if no single element satisfies all of them.
-    pub(crate) fn position(&self, path: &str, array: &[u8]) -> Result<usize> {
+    pub(crate) fn position(&self, path: &str, array: Value<'_>) -> Result<usize> {
         let mut conditions = Vec::new();
         for test in self.conjuncts() {
             let Test::At(tested, condition) = test else { continue };
@@ -22,7 +22,7 @@ impl Filter {
             match rest.strip_prefix('.') {
                 None if rest.is_empty() => collect(None, condition, &mut conditions),
                 Some(inner) if inner.split('.').next().and_then(place).is_none() => {
-                    collect(Some(&Path::parse(inner)?), condition, &mut conditions);
+                    collect(Some(&Path::parse(inner, self.model)?), condition, &mut conditions);
                 }
                 _ => {}
             }
@@ -32,7 +32,7 @@ impl Filter {
                 "the positional operator $ requires a condition on the elements of {path} in the filter"
             )));
         }
-        for (index, element) in value::elements(array).enumerate() {
+        for (index, element) in array.elements().enumerate() {
             if satisfies(element, &conditions)? {
                 return Ok(index);
             }
@@ -52,10 +52,10 @@ fn collect<'a>(inner: Option<&Path>, condition: &'a Condition, found: &mut Vec<E
     }
 }
 
-fn satisfies(element: &[u8], conditions: &[ElementCondition<'_>]) -> Result<bool> {
+fn satisfies(element: Value<'_>, conditions: &[ElementCondition<'_>]) -> Result<bool> {
     for condition in conditions {
         let holds = match condition {
-            (Some(path), condition) => value::kind(element) == Kind::Object && condition.holds_at(path, element)?,
+            (Some(path), condition) => element.kind() == Kind::Object && condition.holds_at(path, element)?,
             (None, Condition::Element(test)) => test.matches(element)?,
             (None, condition) => condition.holds_for(element, false)?,
         };

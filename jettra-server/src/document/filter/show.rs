@@ -6,7 +6,7 @@ use crate::document::json::push_string;
 impl Filter {
     /// The filter as compact JSON.
     pub fn to_json(&self) -> Vec<u8> {
-        self.0.to_json()
+        self.test.to_json()
     }
 }
 
@@ -51,7 +51,7 @@ fn show(test: &Test, out: &mut Vec<u8>) {
 
 fn show_condition(condition: &Condition, out: &mut Vec<u8>) {
     match condition {
-        Condition::Equal(operand) if operand.0.first() != Some(&b'{') => out.extend_from_slice(&operand.0),
+        Condition::Equal(operand) if operand.bytes().first() != Some(&b'{') => out.extend_from_slice(operand.bytes()),
         condition => object(out, &parts(condition), |part, out| operator_of(part, out)),
     }
 }
@@ -69,16 +69,16 @@ fn parts(condition: &Condition) -> Vec<&Condition> {
 fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
     let operand = |name: &str, out: &mut Vec<u8>, json: &[u8]| member(name, out, |out| out.extend_from_slice(json));
     match condition {
-        Condition::Equal(value) => operand("$eq", out, &value.0),
+        Condition::Equal(value) => operand("$eq", out, value.bytes()),
         Condition::In(values) => {
-            member("$in", out, |out| list(values, out, |value, out| out.extend_from_slice(&value.0)))
+            member("$in", out, |out| list(values, out, |value, out| out.extend_from_slice(value.bytes())))
         }
-        Condition::Compare(comparison, value) => operand(comparison_name(*comparison), out, &value.0),
+        Condition::Compare(comparison, value) => operand(comparison_name(*comparison), out, value.bytes()),
         Condition::Date(DateCondition::Compare(comparison, moment)) => {
             operand(comparison_name(*comparison), out, format!("{{\"$date\":\"{moment}\"}}").as_bytes());
         }
         Condition::Date(DateCondition::In(set)) => {
-            member("$in", out, |out| list(&set.written, out, |value, out| out.extend_from_slice(&value.0)));
+            member("$in", out, |out| list(&set.written, out, |value, out| out.extend_from_slice(value.bytes())));
         }
         Condition::Exists(wanted) => operand("$exists", out, wanted.to_string().as_bytes()),
         Condition::Type(names) => {
@@ -102,7 +102,7 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
         Condition::All(conditions) => member("$all", out, |out| {
             list(conditions, out, |condition, out| {
                 if let Condition::Equal(value) = condition {
-                    out.extend_from_slice(&value.0);
+                    out.extend_from_slice(value.bytes());
                 }
             });
         }),
@@ -111,9 +111,9 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
             list(&values, out, |value, out| out.extend_from_slice(value));
         }),
         Condition::Not(condition) => match &**condition {
-            Condition::Equal(value) => operand("$ne", out, &value.0),
+            Condition::Equal(value) => operand("$ne", out, value.bytes()),
             Condition::In(values) => {
-                member("$nin", out, |out| list(values, out, |value, out| out.extend_from_slice(&value.0)));
+                member("$nin", out, |out| list(values, out, |value, out| out.extend_from_slice(value.bytes())));
             }
             condition => member("$not", out, |out| object(out, &parts(condition), |part, out| operator_of(part, out))),
         },
@@ -123,8 +123,8 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
 /// The entries that a condition contributes to the list of an `$in`.
 fn alternatives(condition: &Condition) -> Vec<Vec<u8>> {
     match condition {
-        Condition::In(values) => values.iter().map(|value| value.0.to_vec()).collect(),
-        Condition::Date(DateCondition::In(set)) => set.written.iter().map(|value| value.0.to_vec()).collect(),
+        Condition::In(values) => values.iter().map(|value| value.bytes().to_vec()).collect(),
+        Condition::Date(DateCondition::In(set)) => set.written.iter().map(|value| value.bytes().to_vec()).collect(),
         pattern => {
             let mut out = Vec::new();
             show_condition(pattern, &mut out);

@@ -1,8 +1,9 @@
 use super::*;
+use crate::document::ValueModel;
 
 fn passes(filter: &str, document: &str) -> bool {
-    let filter = Filter::parse(filter.as_bytes()).unwrap_or_else(|error| panic!("{filter}: {error}"));
-    let again = Filter::parse(&filter.to_json()).unwrap();
+    let filter = Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap_or_else(|error| panic!("{filter}: {error}"));
+    let again = Filter::parse(&filter.to_json(), ValueModel::Json).unwrap();
     let passes = filter.matches(document.as_bytes()).unwrap();
     assert_eq!(again.matches(document.as_bytes()).unwrap(), passes, "{}", String::from_utf8_lossy(&filter.to_json()));
     assert!(filter.implies(&filter) && again.implies(&filter));
@@ -13,7 +14,9 @@ fn passes(filter: &str, document: &str) -> bool {
 fn conditions_are_those_of_the_contract() {
     let document = r#"{"_id":"o3","total":12.50,"big":9007199254740993,"none":null,"name":"Ann\u0061","ok":true,
         "tags":["a","b"],"empty":[],"lines":[{"sku":"b","n":2},{"sku":"a","n":1}],"o":{"x":1,"y":2},"deep":[[1,2],3]}"#;
-    let document = &String::from_utf8(super::super::json::compact(document.as_bytes()).unwrap().into_owned()).unwrap();
+    let document =
+        &String::from_utf8(super::super::json::compact(document.as_bytes(), ValueModel::Json).unwrap().into_owned())
+            .unwrap();
     for yes in [
         "{}",
         r#"{"total":12.5}"#,
@@ -125,19 +128,21 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (r#"{"a..b":1}"#, "a..b", "no path"),
         (&many, "a.$in", "the limit is 1000"),
     ] {
-        let error = Filter::parse(filter.as_bytes()).unwrap_err();
+        let error = Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap_err();
         assert!(error.message().contains(told), "{filter}: {error}");
         assert_eq!(error.detail("at").and_then(|at| at.as_str()), Some(at), "{filter}");
     }
     for filter in ["[]", "5", "{", "", &deep, &format!("{{\"a\":\"{}\"}}", "x".repeat(70_000))] {
-        assert!(Filter::parse(filter.as_bytes()).is_err());
+        assert!(Filter::parse(filter.as_bytes(), ValueModel::Json).is_err());
     }
 }
 
 #[test]
 fn a_filter_implies_those_that_are_no_narrower() {
     let implies = |own: &str, other: &str| {
-        Filter::parse(own.as_bytes()).unwrap().implies(&Filter::parse(other.as_bytes()).unwrap())
+        Filter::parse(own.as_bytes(), ValueModel::Json)
+            .unwrap()
+            .implies(&Filter::parse(other.as_bytes(), ValueModel::Json).unwrap())
     };
     for (own, other) in [
         (r#"{"a":5}"#, "{}"),
@@ -171,11 +176,14 @@ fn a_filter_implies_those_that_are_no_narrower() {
 fn apply_accepts_no_expression_and_no_newer_syntax_at_level_7() {
     for text in [r#"{"a":{"$exists":1}}"#, r#"{"a":{"$in":[{"$regex":"x"}]}}"#, r#"{"a":{"$regex":{"$regex":"x"}}}"#] {
         assert!(
-            Filter::parse(text.as_bytes()).is_ok() && Filter::parse_replicated(text.as_bytes(), 7).is_err(),
+            Filter::parse(text.as_bytes(), ValueModel::Json).is_ok()
+                && Filter::parse_replicated(text.as_bytes(), 7, ValueModel::Json).is_err(),
             "{text}"
         );
     }
-    assert!(Filter::parse_replicated(br#"{"$expr":"$$NOW"}"#, crate::feature::LEVEL).is_err());
-    let filter = Filter::parse(br#"{"a":{"$exists":1},"b":{"$nin":[1,{"$regex":"x"}]},"$expr":"$$NOW"}"#).unwrap();
+    assert!(Filter::parse_replicated(br#"{"$expr":"$$NOW"}"#, crate::feature::LEVEL, ValueModel::Json).is_err());
+    let filter =
+        Filter::parse(br#"{"a":{"$exists":1},"b":{"$nin":[1,{"$regex":"x"}]},"$expr":"$$NOW"}"#, ValueModel::Json)
+            .unwrap();
     assert_eq!(filter.replicable(7).to_json(), br#"{"a":{"$exists":true}}"#);
 }

@@ -146,11 +146,6 @@ pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
     Ok(())
 }
 
-/// Whether a checked value is an object.
-pub(crate) fn is_object(value: &[u8]) -> bool {
-    value.first() == Some(&b'{') && crate::document::extended::wrapped_kind(value).is_none()
-}
-
 /// A value that is a whole number without sign, fraction or exponent.
 pub(crate) fn parse_u64(value: &[u8]) -> Option<u64> {
     if value.is_empty() || !value.iter().all(u8::is_ascii_digit) {

@@ -5,9 +5,9 @@ use std::collections::HashSet;
 
 use super::JsonError;
 use super::text::unescape;
+use crate::document::ValueModel;
 use crate::document::extended::normalize;
-use crate::document::model::is_bson;
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 
 /// How deep objects and arrays may nest.
 pub(crate) const MAX_DEPTH: usize = 100;
@@ -22,22 +22,26 @@ const HASHED_FROM: usize = 16;
 /// read, not as they are written), escapes of lone surrogates, and nesting deeper than [`MAX_DEPTH`].
 ///
 /// In a `bson` database, numbers and wrapped values are also rewritten in their stored form.
-pub(crate) fn compact(input: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
-    let json = compact_plain(input)?;
-    if is_bson()
+pub(crate) fn compact(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
+    let json = scan(input, model)?;
+    if model.is_bson()
         && let Cow::Owned(stored) = normalize(&json)?
     {
         // A wrapper may have gained a level.
-        return compact_plain(&stored).map(|json| Cow::Owned(json.into_owned()));
+        return scan(&stored, model).map(|json| Cow::Owned(json.into_owned()));
     }
     Ok(json)
 }
 
 /// Like [`compact`], whatever the value model.
 pub(crate) fn compact_plain(input: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
+    scan(input, ValueModel::Json)
+}
+
+fn scan(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
     let text =
         std::str::from_utf8(input).map_err(|error| JsonError::new("the text is not UTF-8", error.valid_up_to()))?;
-    Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys: Vec::new(), open: Vec::new() }.run()
+    Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys: Vec::new(), open: Vec::new(), model }.run()
 }
 
 struct Scanner<'a> {
@@ -50,6 +54,8 @@ struct Scanner<'a> {
     /// The keys of all open objects that are not hashed yet.
     keys: Vec<Cow<'a, str>>,
     open: Vec<Frame<'a>>,
+    /// Affects only how a message shows a key.
+    model: ValueModel,
 }
 
 enum Frame<'a> {
@@ -198,7 +204,10 @@ impl<'a> Scanner<'a> {
             }
         };
         if known {
-            return Err(JsonError::new(format!("the key {} appears twice in one object", shown(&key)), start));
+            return Err(JsonError::new(
+                format!("the key {} appears twice in one object", shown_in(&key, self.model)),
+                start,
+            ));
         }
         self.skip_white_space();
         if self.peek() != Some(b':') {

@@ -3,9 +3,10 @@ use proptest::prelude::*;
 use super::scan::MAX_DEPTH;
 use super::text::unescape;
 use super::*;
+use crate::document::ValueModel;
 
 fn compacted(text: &str) -> Result<String, String> {
-    match compact(text.as_bytes()) {
+    match compact(text.as_bytes(), ValueModel::Json) {
         Ok(json) => Ok(String::from_utf8(json.into_owned()).unwrap()),
         Err(error) => Err(error.to_string()),
     }
@@ -16,7 +17,7 @@ fn white_space_goes_and_everything_else_stays() {
     let text = "\t{ \"b\" : 1.50e+2 ,\r\n \"a\":[ ] , \"s\": \" x \\u00e9 \\\" \", \"o\":{ } , \"n\":[ -0 , 12345678901234567890123 ] } \n";
     let want = r#"{"b":1.50e+2,"a":[],"s":" x \u00e9 \" ","o":{},"n":[-0,12345678901234567890123]}"#;
     assert_eq!(compacted(text).unwrap(), want);
-    assert!(matches!(compact(want.as_bytes()), Ok(std::borrow::Cow::Borrowed(_))));
+    assert!(matches!(compact(want.as_bytes(), ValueModel::Json), Ok(std::borrow::Cow::Borrowed(_))));
 }
 
 #[test]
@@ -41,7 +42,7 @@ fn errors_say_what_and_where() {
     ] {
         assert_eq!(compacted(text).unwrap_err(), want, "{text}");
     }
-    assert_eq!(compact(b"{\"a\":\"\xff\"}").unwrap_err(), JsonError::new("the text is not UTF-8", 6));
+    assert_eq!(compact(b"{\"a\":\"\xff\"}", ValueModel::Json).unwrap_err(), JsonError::new("the text is not UTF-8", 6));
 }
 
 #[test]
@@ -124,7 +125,7 @@ proptest! {
         if cut { text.remove(at); } else { text[at] = byte; }
         // Ours refuses more: keys that stand twice. It never takes what serde refuses.
         let serde = serde_json::from_slice::<serde_json::Value>(&text);
-        match (compact(&text), serde) {
+        match (compact(&text, ValueModel::Json), serde) {
             (Ok(ours), Ok(theirs)) => prop_assert_eq!(serde_json::from_slice::<serde_json::Value>(&ours).unwrap(), theirs),
             (Err(error), Ok(_)) => prop_assert!(error.what.contains("twice"), "{} in {:?}", error, String::from_utf8_lossy(&text)),
             (Ok(_), Err(error)) => prop_assert!(error.to_string().contains("out of range"), "{}", error),
@@ -142,12 +143,12 @@ proptest! {
         let escaped: String = text.encode_utf16().map(|unit| format!("\\u{unit:04x}")).collect();
         prop_assert_eq!(unescape(&escaped), text.clone());
         let quoted = format!("\"{escaped}\"");
-        prop_assert!(compact(quoted.as_bytes()).is_ok());
+        prop_assert!(compact(quoted.as_bytes(), ValueModel::Json).is_ok());
     }
 
     #[test]
     fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(prop::sample::select(b"{}[]\":,\\u0019.eE+-truefalsn \xc3\xa4".to_vec()), 0..40)) {
-        let ours = compact(&bytes).is_ok();
+        let ours = compact(&bytes, ValueModel::Json).is_ok();
         let theirs = serde_json::from_slice::<serde_json::Value>(&bytes).is_ok();
         prop_assert!(!ours || theirs || bytes.iter().any(|b| b"eE".contains(b)));
         if let Ok(fields) = Fields::of_object(&bytes) { fields.for_each(drop); }

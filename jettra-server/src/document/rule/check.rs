@@ -3,12 +3,12 @@
 use jettra_client::wire::ErrorCode;
 
 use super::{Rule, Test};
+use crate::document::ValueModel;
 use crate::document::filter::quoted;
 use crate::document::names::shown;
 use crate::document::number::Number;
-use crate::document::order_key;
 use crate::document::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::document::work::Work;
 use crate::error::{Error, Result};
 use crate::feature;
@@ -29,7 +29,7 @@ impl Rule {
             Test::Within(min, max) => VALUE_STEPS + min.iter().chain(max).map(|bound| bound.len() as u64).sum::<u64>(),
             _ => VALUE_STEPS,
         };
-        charge_path(budget, &self.path, (document, shape), per_value)
+        charge_path(budget, &self.path, (ValueModel::Json.value(document), shape), per_value)
     }
 
     /// Looks at a document alone (checked, compact JSON).
@@ -51,25 +51,27 @@ impl Rule {
             let message = format!("Validation Error: Field '{}' {what}", self.field);
             Err(Error::new(ErrorCode::ValidationFailed, message).with("field", self.field.clone()))
         };
-        let values = || self.path.values(document).into_iter().filter(|value| *value != b"null");
-        let numbers = || values().filter(|value| value::kind(value) == Kind::Number);
+        let values =
+            || self.path.values(ValueModel::Json.value(document)).into_iter().filter(|value| *value != b"null");
+        let numbers = || values().filter(|value| value.kind() == Kind::Number);
         match &self.test {
             Test::NotNull => {
-                let found = self.path.values(document);
+                let found = self.path.values(ValueModel::Json.value(document));
                 // Of several places each counts.
-                let lacks_one = work.has(feature::RULES_HOLD) && self.path.is_missing_somewhere(document);
+                let lacks_one =
+                    work.has(feature::RULES_HOLD) && self.path.is_missing_somewhere(ValueModel::Json.value(document));
                 if lacks_one || found.is_empty() || found.iter().any(|value| *value == b"null") {
                     return wrong("cannot be null".to_owned());
                 }
             }
             Test::NotEmpty => {
                 for value in values() {
-                    match value::kind(value) {
-                        Kind::String if value::text(value).is_empty() => return wrong("cannot be empty".to_owned()),
-                        Kind::Array if value::elements(value).next().is_none() => {
+                    match value.kind() {
+                        Kind::String if value.text().is_empty() => return wrong("cannot be empty".to_owned()),
+                        Kind::Array if value.elements().next().is_none() => {
                             return wrong("cannot be empty list".to_owned());
                         }
-                        Kind::Object if value::members(value).next().is_none() => {
+                        Kind::Object if value.members().next().is_none() => {
                             return wrong("cannot be empty map".to_owned());
                         }
                         _ => {}
@@ -77,16 +79,18 @@ impl Rule {
                 }
             }
             Test::NotNegative => {
-                if numbers().any(|number| Number::of(number).is_negative()) {
+                if numbers().any(|number| Number::of(&number).is_negative()) {
                     return wrong("cannot be negative".to_owned());
                 }
             }
             Test::Within(min, max) => {
                 let digits: usize = min.iter().chain(max).map(|bound| bound.len()).sum();
                 work.take_too(document.len(), digits as u64 * SIMPLE)?;
-                let is_outside = |number: &[u8]| {
-                    min.as_ref().is_some_and(|min| value::compare(number, min.as_bytes()).is_lt())
-                        || max.as_ref().is_some_and(|max| value::compare(number, max.as_bytes()).is_gt())
+                let is_outside = |number: Value<'_>| {
+                    min.as_ref().is_some_and(|min| number.compare(ValueModel::Json.value(min.as_bytes())).is_lt())
+                        || max
+                            .as_ref()
+                            .is_some_and(|max| number.compare(ValueModel::Json.value(max.as_bytes())).is_gt())
                 };
                 if numbers().any(is_outside) {
                     return wrong(match (min, max) {
@@ -100,13 +104,13 @@ impl Rule {
                 for value in values() {
                     work.steps.charge(cost.steps(value.len()))?;
                     work.take(value.len(), (pattern.bytes as u64).min(EXPRESSION))?;
-                    if value::kind(value) != Kind::String || !pattern.finds(&value::text(value))? {
+                    if value.kind() != Kind::String || !pattern.finds(&value.text())? {
                         return wrong(format!("must be a text that fits {}", shown(&pattern.text)));
                     }
                 }
             }
             Test::OneOf(list, sorted) => {
-                if let Some(other) = values().find(|value| !sorted.contains(&order_key::of(value))) {
+                if let Some(other) = values().find(|value| !sorted.contains(&value.order_key())) {
                     return wrong(format!("must be one of {} and is {}", quoted(list), quoted(other)));
                 }
             }

@@ -4,6 +4,8 @@
 //! - `parse`: compiles such a document
 //! - `check`: validates a document against a rule
 //! - `indexes`: the indexes that rules depend on
+//!
+//! Only `json` databases have rules, so every value here is read in that model.
 
 mod check;
 mod indexes;
@@ -20,7 +22,8 @@ use super::json::push_string;
 use super::path::Path;
 use super::regex_cost::RegexCost;
 use super::schema::Schema;
-use super::value::{self, Kind};
+use super::value::Kind;
+use crate::document::{Value, ValueModel};
 
 pub use super::work::Work;
 pub use check::SIMPLE;
@@ -75,14 +78,13 @@ impl Rules {
 
 impl Rule {
     /// The collection and the path where each of these values has to be found: those by which the document refers to others.
-    pub fn refers<'a>(&self, document: &'a [u8]) -> Option<(&str, &Path, Vec<&'a [u8]>)> {
+    pub fn refers<'a>(&self, document: &'a [u8]) -> Option<(&str, &Path, Vec<Value<'a>>)> {
         let Test::Exists(target, path) = &self.test else { return None };
         let mut values = Vec::new();
-        for value in self.path.values(document) {
-            let elements =
-                if value::kind(value) == Kind::Array { value::elements(value).collect() } else { vec![value] };
+        for value in self.path.values(ValueModel::Json.value(document)) {
+            let elements = if value.kind() == Kind::Array { value.elements().collect() } else { vec![value] };
             for one in elements {
-                let one = if value::kind(one) == Kind::Object { path.value(one) } else { Some(one) };
+                let one = if one.kind() == Kind::Object { path.value(one) } else { Some(one) };
                 values.extend(one.filter(|value| *value != b"null"));
             }
         }

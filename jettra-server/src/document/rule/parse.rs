@@ -10,8 +10,8 @@ use crate::document::path::Path;
 use crate::document::regex_cost::RegexCost;
 use crate::document::schema::{Schema, check_keywords};
 use crate::document::steps::StepBudget;
-use crate::document::value::{self, Kind};
-use crate::document::{CollectionName, json, order_key};
+use crate::document::value::{Kind, Value};
+use crate::document::{CollectionName, ValueModel, json};
 use crate::error::{Error, Result};
 
 /// Rules of one document, at most.
@@ -47,8 +47,8 @@ impl Rules {
     /// `bad_request`.
     pub fn check_new(document: &[u8]) -> Result<()> {
         Rules::check_schemas(document)?;
-        for (field, rule) in unparsed(document) {
-            let text = |name: &str| value::member(rule, name).map(|value| value::text(value).into_owned());
+        for (field, rule) in unparsed(ValueModel::Json.value(document)) {
+            let text = |name: &str| rule.member(name).map(|value| value.text().into_owned());
             let is_bound = matches!(text("type").as_deref(), Some("min_value" | "max_value"));
             if let Some(bound) = text("value").filter(|bound| is_bound && bound.trim() != bound) {
                 let message =
@@ -74,8 +74,8 @@ impl Rules {
     /// # Errors
     /// `bad_request`.
     pub fn check_schemas(document: &[u8]) -> Result<()> {
-        unparsed(document).filter(|(field, _)| field == ".").try_for_each(|(_, rule)| {
-            ["schema", "value"].into_iter().filter_map(|name| value::member(rule, name)).try_for_each(check_keywords)
+        unparsed(ValueModel::Json.value(document)).filter(|(field, _)| field == ".").try_for_each(|(_, rule)| {
+            ["schema", "value"].into_iter().filter_map(|name| rule.member(name)).try_for_each(check_keywords)
         })
     }
 
@@ -93,15 +93,15 @@ impl Rules {
     /// As [`Rules::parse`]; `too_large` if the budget runs out.
     pub fn parse_within(document: &[u8], budget: &StepBudget) -> Result<Rules> {
         let mut rules = BTreeMap::new();
-        let (mut count, place) = (0, Place::default());
-        for (collection, list) in value::members(document).filter(|(name, _)| name != "_id") {
+        let (mut count, place) = (0, Place::root(ValueModel::Json));
+        for (collection, list) in ValueModel::Json.value(document).members().filter(|(name, _)| name != "_id") {
             let at = |text: &str| Error::bad_request(format!("the rules of {}: {text}", shown(&collection)));
-            if value::kind(list) != Kind::Array {
+            if list.kind() != Kind::Array {
                 return Err(at("they are a list such as [{\"name\":{\"type\":\"notnull\"}}]"));
             }
             let mut own = Vec::new();
-            for one in value::elements(list) {
-                let mut fields = value::members(one);
+            for one in list.elements() {
+                let mut fields = one.members();
                 let (Some((field, rule)), None) = (fields.next(), fields.next()) else {
                     return Err(at(&format!("{} is no object with one field", quoted(one))));
                 };
@@ -123,14 +123,14 @@ impl Rules {
 
 impl Rule {
     /// `place` counts what the expressions of all rules take.
-    fn parse(field: &str, rule: &[u8], place: &Place) -> Result<Rule> {
-        if value::kind(rule) != Kind::Object {
+    fn parse(field: &str, rule: Value<'_>, place: &Place) -> Result<Rule> {
+        if rule.kind() != Kind::Object {
             return Err(Error::bad_request("a rule is an object such as {\"type\":\"notnull\"}"));
         }
-        let given = |name: &str| value::member(rule, name).filter(|value| *value != b"null");
-        let text = |name: &str| given(name).map(|value| value::text(value).into_owned());
+        let given = |name: &str| rule.member(name).filter(|value| *value != b"null");
+        let text = |name: &str| given(name).map(|value| value.text().into_owned());
         let known = ["type", "value", "collectionreferenced", "externalfield", "options", "schema"];
-        if let Some((unknown, _)) = value::members(rule).find(|(name, _)| !known.contains(&&**name)) {
+        if let Some((unknown, _)) = rule.members().find(|(name, _)| !known.contains(&&**name)) {
             return Err(Error::bad_request(format!("a rule has no {}", shown(&unknown))));
         }
         let kind = text("type").ok_or_else(|| Error::bad_request("type is missing"))?;
@@ -149,23 +149,27 @@ impl Rule {
                 let range = text("value").unwrap_or_default();
                 let bounds = range.split_once(',').map(|(min, max)| (min.trim().to_owned(), max.trim().to_owned()));
                 let (min, max) = bounds.ok_or_else(|| Error::bad_request("value is two numbers such as \"1,10\""))?;
-                Test::Within(Some(number(Some(min.as_bytes()))?), Some(number(Some(max.as_bytes()))?))
+                Test::Within(
+                    Some(number(Some(ValueModel::Json.value(min.as_bytes())))?),
+                    Some(number(Some(ValueModel::Json.value(max.as_bytes())))?),
+                )
             }
             "referenced" => {
                 let target = text("collectionreferenced");
                 let target = target.ok_or_else(|| Error::bad_request("collectionreferenced is missing"))?;
                 CollectionName::parse(&target)?;
-                Test::Exists(target, Path::parse(&text("externalfield").unwrap_or_else(|| "_id".to_owned()))?)
+                Test::Exists(
+                    target,
+                    Path::parse(&text("externalfield").unwrap_or_else(|| "_id".to_owned()), ValueModel::Json)?,
+                )
             }
             "regex" => {
                 let pattern = text("value").ok_or_else(|| Error::bad_request("value is missing: an expression"))?;
                 let options = text("options").unwrap_or_default();
                 Test::Matches(regex(&pattern, &options, place)?, RegexCost::of(&pattern, &options))
             }
-            "enum" => match given("value").filter(|value| value::kind(value) == Kind::Array) {
-                Some(values) => {
-                    Test::OneOf(values.into(), Arc::new(value::elements(values).map(order_key::of).collect()))
-                }
+            "enum" => match given("value").filter(|value| value.kind() == Kind::Array) {
+                Some(values) => Test::OneOf(values.into(), Arc::new(values.elements().map(Value::order_key).collect())),
                 None => return Err(Error::bad_request("value is a list of what may stand there")),
             },
             "unique" => Test::Unique,
@@ -174,7 +178,10 @@ impl Rule {
             }
             "jsonschema" | "schema" => {
                 let json = given("schema").or_else(|| given("value"));
-                Test::Schema(Schema::parse(json.ok_or_else(|| Error::bad_request("schema is missing"))?, place)?)
+                Test::Schema(Schema::parse(
+                    json.ok_or_else(|| Error::bad_request("schema is missing"))?.bytes(),
+                    place,
+                )?)
             }
             other => {
                 let nearest = jettra_client::nearest(other, TYPES.into_iter());
@@ -183,7 +190,7 @@ impl Rule {
             }
         };
         let is_whole = matches!(test, Test::Schema(_));
-        let path = Path::parse(if is_whole { "_id" } else { field })?;
+        let path = Path::parse(if is_whole { "_id" } else { field }, ValueModel::Json)?;
         Ok(Rule { field: field.to_owned(), path, test })
     }
 
@@ -199,20 +206,21 @@ impl Rule {
 }
 
 /// The rules in a document of `_rules`, each with its field, as JSON.
-fn unparsed(document: &[u8]) -> impl Iterator<Item = (std::borrow::Cow<'_, str>, &[u8])> {
-    value::members(document).flat_map(|(_, list)| value::elements(list)).flat_map(value::members)
+fn unparsed(document: Value<'_>) -> impl Iterator<Item = (std::borrow::Cow<'_, str>, Value<'_>)> {
+    document.members().flat_map(|(_, list)| list.elements()).flat_map(Value::members)
 }
 
 /// A number; old rules have some as text.
-fn number(value: Option<&[u8]>) -> Result<Box<str>> {
+fn number(value: Option<Value<'_>>) -> Result<Box<str>> {
     let text = value.map(|value| {
-        if value::kind(value) == Kind::String {
-            value::text(value).into_owned()
+        if value.kind() == Kind::String {
+            value.text().into_owned()
         } else {
-            String::from_utf8_lossy(value).into_owned()
+            String::from_utf8_lossy(value.bytes()).into_owned()
         }
     });
     let text = text.unwrap_or_default();
-    let is_number = json::compact(text.as_bytes()).is_ok() && value::kind(text.as_bytes()) == Kind::Number;
+    let is_number = json::compact(text.as_bytes(), ValueModel::Json).is_ok()
+        && ValueModel::Json.value(text.as_bytes()).kind() == Kind::Number;
     if is_number { Ok(text.into()) } else { Err(Error::bad_request(format!("value: {} is no number", shown(&text)))) }
 }

@@ -1,6 +1,7 @@
 use jettra_client::wire::ErrorCode;
 
 use super::*;
+use crate::document::ValueModel;
 use crate::document::filter::Place;
 use crate::document::json;
 
@@ -33,7 +34,7 @@ fn the_steps_of_a_validation_are_pinned() {
         {"properties":{"k":{"items":{"$ref":"#/$defs/n"},"uniqueItems":true}},"required":["k"]}]}},
         "properties":{"t":{"$ref":"#/$defs/n"},"s":{"pattern":"^a+$","maxLength":9}},
         "patternProperties":{"^x":{"type":"null"}},"unevaluatedProperties":false}}}]}"##;
-    let rules = Rules::parse(&json::compact(rules).unwrap()).unwrap();
+    let rules = Rules::parse(&json::compact(rules, ValueModel::Json).unwrap()).unwrap();
     let steps = |document: &str| {
         let mut work = Work::bounded();
         (rules.of("c")[0].check(document.as_bytes(), &mut work).is_ok(), work.steps.used())
@@ -76,7 +77,7 @@ fn schemas_of_trees_are_no_great_work() {
         "b":{{"$id":"http://x/b","$defs":{{"t":{{"anyOf":[{heavy}]}}}}}}}}}}"##
     );
     for _ in 0..20 {
-        let schema = Schema::parse(two.as_bytes(), &Place::of("")).unwrap();
+        let schema = Schema::parse(two.as_bytes(), &Place::of("", ValueModel::Json)).unwrap();
         assert!(schema.tests < 10, "{}", schema.tests);
     }
     // Nobody knows how often this one tests a value.

@@ -3,7 +3,7 @@
 //! This applies to rules that are being written. Stored rules keep loading as they are.
 
 use crate::document::names::shown;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Keywords whose value is a schema or a list of schemas.
@@ -51,20 +51,20 @@ fn keywords() -> impl Iterator<Item = &'static str> {
 ///
 /// # Errors
 /// `bad_request`, with the position in the schema.
-pub fn check_keywords(schema: &[u8]) -> Result<()> {
+pub fn check_keywords(schema: Value<'_>) -> Result<()> {
     // A longer schema is rejected when it is compiled.
     if schema.len() > super::LONGEST { Ok(()) } else { check(schema, "#") }
 }
 
-fn check(schema: &[u8], at: &str) -> Result<()> {
-    if value::kind(schema) == Kind::Array {
-        return value::elements(schema).enumerate().try_for_each(|(n, part)| check(part, &format!("{at}/{n}")));
+fn check(schema: Value<'_>, at: &str) -> Result<()> {
+    if schema.kind() == Kind::Array {
+        return schema.elements().enumerate().try_for_each(|(n, part)| check(part, &format!("{at}/{n}")));
     }
-    for (name, part) in value::members(schema) {
+    for (name, part) in schema.members() {
         if APPLICATORS.contains(&&*name) {
             check(part, &format!("{at}/{name}"))?;
         } else if SCHEMA_MAPS.contains(&&*name) {
-            value::members(part).try_for_each(|(member, part)| check(part, &format!("{at}/{name}/{member}")))?;
+            part.members().try_for_each(|(member, part)| check(part, &format!("{at}/{name}/{member}")))?;
         } else if let Some(advice) = advice(&name, part) {
             let (name, at) = (shown(&name), shown(at));
             return Err(Error::bad_request(format!(
@@ -76,12 +76,12 @@ fn check(schema: &[u8], at: &str) -> Result<()> {
 }
 
 /// What to write instead of a member of a schema, if it is a mistake.
-fn advice(name: &str, value: &[u8]) -> Option<String> {
+fn advice(name: &str, value: Value<'_>) -> Option<String> {
     if keywords().any(|keyword| keyword == name) || ANNOTATIONS.contains(&name) || name.starts_with("x-") {
         return None;
     }
     let lowercase = name.to_lowercase();
-    if lowercase.trim_start_matches('$') == "jsonschema" || value::member(value, "$jsonSchema").is_some() {
+    if lowercase.trim_start_matches('$') == "jsonschema" || value.member("$jsonSchema").is_some() {
         return Some("pass the JSON Schema itself, without MongoDB's $jsonSchema wrapper".to_owned());
     }
     if lowercase == "bsontype" {

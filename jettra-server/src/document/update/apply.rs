@@ -6,15 +6,16 @@ use std::collections::BTreeMap;
 
 use super::BitOperation;
 use super::{Action, Change, Changes, Outcome, Update, arrays};
+use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
 use crate::document::extended::Typed;
 use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
-use crate::document::model::{CAUSE, caused_by, is_bson};
+use crate::document::model::{CAUSE, caused_by};
 use crate::document::numeric::Numeric;
 use crate::document::path::place;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Elements that a change may add before its place in an array.
@@ -26,7 +27,7 @@ const MAX_WORK: usize = 256 << 20;
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub update: &'a Update,
-    pub document: &'a [u8],
+    pub document: Value<'a>,
     /// The filter that selected the document.
     pub filter: &'a Filter,
     pub now_ms: u64,
@@ -57,18 +58,18 @@ impl Context<'_> {
 
 impl Changes {
     /// The object after the changes; `None` where it stays as it is.
-    pub(super) fn of_object<'a>(&'a self, old: &'a [u8], context: Context<'a>) -> Result<Option<Vec<u8>>> {
+    pub(super) fn of_object<'a>(&'a self, old: Value<'a>, context: Context<'a>) -> Result<Option<Vec<u8>>> {
         let mut out = Vec::with_capacity(old.len() + 64);
         let mut object = ObjectWriter::new(&mut out);
         let (mut is_changed, mut are_there) = (false, vec![false; self.list.len()]);
-        for field in Fields::of_object(old).into_iter().flatten().map_while(Result::ok) {
+        for field in Fields::of_object(old.bytes()).into_iter().flatten().map_while(Result::ok) {
             let place = self.places.get(&*field.key()).copied();
             let change = place.and_then(|place| Some((self.list.get(place)?, are_there.get_mut(place)?)));
             let outcome = match change {
                 None => Outcome::Kept,
                 Some(((_, change), is_there)) => {
                     *is_there = true;
-                    change.outcome(Some(field.value), context)?
+                    change.outcome(Some(context.update.model.value(field.value)), context)?
                 }
             };
             is_changed |= !matches!(outcome, Outcome::Kept);
@@ -79,7 +80,7 @@ impl Changes {
             }
         }
         let mut absent: Vec<_> = self.list.iter().zip(are_there).filter(|(_, is_there)| !is_there).collect();
-        if is_bson() {
+        if context.update.model.is_bson() {
             // MongoDB appends new fields in the order of their names.
             absent.sort_by_key(|((name, _), _)| name);
         }
@@ -95,7 +96,7 @@ impl Changes {
 
     /// The same for an array, whose elements are named by their places. Those removed become null, as do those that are
     /// missing before a new one.
-    fn of_array<'a>(&'a self, old: &'a [u8], context: Context<'a>) -> Result<Option<Vec<u8>>> {
+    fn of_array<'a>(&'a self, old: Value<'a>, context: Context<'a>) -> Result<Option<Vec<u8>>> {
         if self.list.first().is_some_and(|(name, _)| name.starts_with("$[")) {
             return self.of_selected(old, context);
         }
@@ -117,7 +118,7 @@ impl Changes {
         let mut out = Vec::with_capacity(old.len() + 64);
         let mut array = ArrayWriter::new(&mut out);
         let (mut is_changed, mut length) = (false, 0);
-        for element in value::elements(old) {
+        for element in old.elements() {
             is_changed |= push_changed(&mut array, element, changes.remove(&length).as_deref(), context)?;
             length += 1;
         }
@@ -136,14 +137,14 @@ impl Changes {
     }
 
     /// The same for an array whose elements are selected by `$[…]`.
-    fn of_selected(&self, old: &[u8], context: Context<'_>) -> Result<Option<Vec<u8>>> {
+    fn of_selected(&self, old: Value<'_>, context: Context<'_>) -> Result<Option<Vec<u8>>> {
         let (mut out, mut is_changed) = (Vec::with_capacity(old.len() + 64), false);
         let mut array = ArrayWriter::new(&mut out);
-        for element in value::elements(old) {
-            context.charge(element)?;
+        for element in old.elements() {
+            context.charge(&element)?;
             let mut selected = None;
             for (name, change) in &self.list {
-                if context.update.array_filters.selects(name, element)? {
+                if context.update.array_filters.selects(name, &element)? {
                     selected = Some(change.merged_with(selected)?);
                 }
             }
@@ -160,13 +161,13 @@ impl Changes {
 /// Writes an element after its change, and returns whether it may differ. A removed element becomes null.
 fn push_changed(
     array: &mut ArrayWriter<'_>,
-    element: &[u8],
+    element: Value<'_>,
     change: Option<&Change>,
     context: Context<'_>,
 ) -> Result<bool> {
     let outcome = change.map_or(Ok(Outcome::Kept), |change| change.outcome(Some(element), context))?;
     match &outcome {
-        Outcome::Kept => array.push(element),
+        Outcome::Kept => array.push(&element),
         Outcome::Set(value) => array.push(value),
         Outcome::Removed => array.push(b"null"),
     }
@@ -184,7 +185,7 @@ impl Change {
     }
 
     /// It recurses no deeper than paths have names.
-    fn outcome<'a>(&'a self, old: Option<&'a [u8]>, context: Context<'a>) -> Result<Outcome<'a>> {
+    fn outcome<'a>(&'a self, old: Option<Value<'a>>, context: Context<'a>) -> Result<Outcome<'a>> {
         let changes = match self {
             Change::Here { action, .. } => {
                 return action.outcome(old, context).map_err(|error| match error.detail(CAUSE) {
@@ -194,12 +195,12 @@ impl Change {
             }
             Change::Inside(changes) => changes,
         };
-        if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| value::kind(old) != Kind::Array)) {
+        if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| old.kind() != Kind::Array)) {
             let found = old.map_or_else(|| "missing".to_owned(), quoted);
             return Err(self.error(format!("a positional operator requires an array, but {path} is {found}")));
         }
-        let after = match old.map(|old| (value::kind(old), old)) {
-            None => changes.of_object(b"{}", context)?,
+        let after = match old.map(|old| (old.kind(), old)) {
+            None => changes.of_object(context.update.model.value(b"{}"), context)?,
             Some((Kind::Object, old)) => changes.of_object(old, context)?,
             Some((Kind::Array, old)) => changes.of_array(old, context)?,
             Some((_, old)) => {
@@ -217,7 +218,7 @@ impl Change {
     /// An error where the change would make a value at a place that cannot have one.
     fn refuse_new(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
         match self.outcome(None, context)? {
-            Outcome::Set(_) => Err(caused_by(self.error(why()), "path_not_viable")),
+            Outcome::Set(_) => Err(caused_by(self.error(why()), "path_not_viable", context.update.model)),
             Outcome::Kept | Outcome::Removed => Ok(()),
         }
     }
@@ -238,7 +239,7 @@ impl Change {
 }
 
 impl Action {
-    fn outcome<'a>(&'a self, old: Option<&'a [u8]>, context: Context<'a>) -> Result<Outcome<'a>> {
+    fn outcome<'a>(&'a self, old: Option<Value<'a>>, context: Context<'a>) -> Result<Outcome<'a>> {
         let set = |value: &'a [u8]| Ok(Outcome::Set(Cow::Borrowed(value)));
         let set_if = |is_better: bool, value| if is_better { set(value) } else { Ok(Outcome::Kept) };
         match (self, old) {
@@ -248,38 +249,52 @@ impl Action {
             (Action::Increase { by, .. }, Some(old)) => worked_out(old, *by, Numeric::add),
             (Action::Increase { written, .. }, None) => set(written),
             (Action::Multiply { by }, Some(old)) => worked_out(old, *by, Numeric::multiply),
-            (Action::Multiply { by }, None) if is_bson() => Ok(Outcome::Set(by.multiply(0.into())?.to_json().into())),
+            (Action::Multiply { by }, None) if context.update.model.is_bson() => {
+                Ok(Outcome::Set(by.multiply(Numeric::of_i64(0, context.update.model))?.to_json().into()))
+            }
             (Action::Multiply { .. }, None) => set(b"0"),
-            (Action::Bits(operations), old) => with_bits(old.unwrap_or(b"0"), operations),
+            (Action::Bits(operations), old) => with_bits(old.unwrap_or(context.update.model.value(b"0")), operations),
             (Action::Least(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_lt()), &limit.value),
             (Action::Greatest(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_gt()), &limit.value),
-            (Action::MovedFrom(path), _) => path.value(context.document).map_or(Ok(Outcome::Kept), set),
-            (Action::Now { in_ms }, _) => now(context.now_ms, *in_ms).map(Cow::Owned).map(Outcome::Set),
-            (Action::Push(push), old) => push.outcome(array(old)?),
-            (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old)?)),
-            (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old))?),
-            (Action::Pop { first }, Some(old)) => {
-                Ok(arrays::popped(array(Some(old)).map_err(|error| caused_by(error, "type_mismatch"))?, *first))
+            (Action::MovedFrom(path), _) => {
+                path.value(context.document).map(Value::bytes).map_or(Ok(Outcome::Kept), set)
             }
+            (Action::Now { in_ms }, _) => {
+                now(context.now_ms, *in_ms, context.update.model).map(Cow::Owned).map(Outcome::Set)
+            }
+            (Action::Push(push), old) => push.outcome(array(old, context.update.model)?),
+            (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old, context.update.model)?)),
+            (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old), context.update.model)?),
+            (Action::Pop { first }, Some(old)) => Ok(arrays::popped(
+                array(Some(old), context.update.model)
+                    .map_err(|error| caused_by(error, "type_mismatch", context.update.model))?,
+                *first,
+            )),
             (Action::Unset | Action::MovedAway | Action::Pull(_) | Action::Pop { .. }, None) => Ok(Outcome::Kept),
         }
     }
 }
 
 /// What is missing counts as an array without elements.
-fn array(old: Option<&[u8]>) -> Result<&[u8]> {
+fn array(old: Option<Value<'_>>, model: ValueModel) -> Result<Value<'_>> {
     match old {
-        Some(old) if value::kind(old) != Kind::Array => {
-            Err(Error::bad_request(format!("{} is not an array", quoted(old))))
-        }
-        old => Ok(old.unwrap_or(b"[]")),
+        Some(old) if old.kind() != Kind::Array => Err(Error::bad_request(format!("{} is not an array", quoted(old)))),
+        old => Ok(old.unwrap_or(model.value(b"[]"))),
     }
 }
 
 /// A number that has the same value and type afterwards stays as it was written.
-fn worked_out<'a>(old: &[u8], by: Numeric, operation: fn(Numeric, Numeric) -> Result<Numeric>) -> Result<Outcome<'a>> {
-    if value::kind(old) != Kind::Number {
-        return Err(caused_by(Error::bad_request(format!("{} is not a number", quoted(old))), "type_mismatch"));
+fn worked_out<'a>(
+    old: Value<'_>,
+    by: Numeric,
+    operation: fn(Numeric, Numeric) -> Result<Numeric>,
+) -> Result<Outcome<'a>> {
+    if old.kind() != Kind::Number {
+        return Err(caused_by(
+            Error::bad_request(format!("{} is not a number", quoted(old))),
+            "type_mismatch",
+            old.model(),
+        ));
     }
     let before = Numeric::of(old)?;
     let after = operation(before, by)?;
@@ -288,26 +303,30 @@ fn worked_out<'a>(old: &[u8], by: Numeric, operation: fn(Numeric, Numeric) -> Re
     }
     let new = after.to_json();
     let is_same_type = std::mem::discriminant(&before) == std::mem::discriminant(&after);
-    Ok(if is_same_type && value::equal(old, &new) { Outcome::Kept } else { Outcome::Set(Cow::Owned(new)) })
+    Ok(if is_same_type && old.equals(old.model().value(&new)) { Outcome::Kept } else { Outcome::Set(Cow::Owned(new)) })
 }
 
 /// An operand of `$bit`: an integer, which in a `bson` database must also have an integer type.
-pub(super) fn bit_operand(json: &[u8]) -> Option<Numeric> {
-    value::integer(json)?;
-    Numeric::of(json).ok().filter(|number| !is_bson() || number.is_integer_type())
+pub(super) fn bit_operand(json: Value<'_>) -> Option<Numeric> {
+    json.integer()?;
+    Numeric::of(json).ok().filter(|number| json.model().is_json() || number.is_integer_type())
 }
 
-fn with_bits<'a>(old: &[u8], operations: &[(BitOperation, Numeric)]) -> Result<Outcome<'a>> {
+fn with_bits<'a>(old: Value<'_>, operations: &[(BitOperation, Numeric)]) -> Result<Outcome<'a>> {
     let start = bit_operand(old).ok_or_else(|| Error::bad_request(format!("{} is not an integer", quoted(old))))?;
     let new = operations.iter().fold(start, |value, (operation, mask)| {
         let bits = operation(value.to_i64().unwrap_or(0), mask.to_i64().unwrap_or(0));
-        if let (Numeric::Int(_), Numeric::Int(_)) = (value, mask) { bits.into() } else { Numeric::long(bits) }
+        if let (Numeric::Int(_), Numeric::Int(_)) = (value, mask) {
+            Numeric::of_i64(bits, old.model())
+        } else {
+            Numeric::long(bits, old.model())
+        }
     });
     Ok(Outcome::Set(Cow::Owned(new.to_json())))
 }
 
-fn now(ms: u64, in_ms: bool) -> Result<Vec<u8>> {
-    if in_ms && is_bson() {
+fn now(ms: u64, in_ms: bool, model: ValueModel) -> Result<Vec<u8>> {
+    if in_ms && model.is_bson() {
         return Ok(Typed::Timestamp { seconds: (ms / 1_000) as u32, increment: (ms % 1_000) as u32 + 1 }.to_json());
     }
     if in_ms {
@@ -315,5 +334,5 @@ fn now(ms: u64, in_ms: bool) -> Result<Vec<u8>> {
     }
     let moment = i64::try_from(ms).ok().and_then(Moment::of_ms);
     let moment = moment.ok_or_else(|| Error::bad_request("the clock is beyond the year 9999"))?;
-    Ok(moment.to_json())
+    Ok(moment.to_json(model))
 }

@@ -5,10 +5,10 @@ use std::collections::{HashMap, HashSet};
 
 use super::{MAX_OPERANDS, Outcome};
 use crate::document::compose::ArrayWriter;
+use crate::document::date_literal;
 use crate::document::filter::{ElementTest, Place, quoted};
 use crate::document::sort::ElementOrder;
-use crate::document::value::{self, Kind};
-use crate::document::{date_literal, order_key};
+use crate::document::value::{Kind, Value};
 use crate::error::Result;
 
 /// What `$push` adds, and what it does with the array then.
@@ -23,15 +23,16 @@ pub(super) struct Push {
 }
 
 impl Push {
-    pub fn parse(json: &[u8], at: &Place) -> Result<Push> {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Push> {
         let Some(values) = each(json, at)? else {
             return Ok(Push { values: [json.into()].into(), position: None, order: None, slice: None });
         };
         let mut push = Push { values, position: None, order: None, slice: None };
-        for (name, operand) in value::members(json) {
+        for (name, operand) in json.members() {
             let here = at.below(&name);
             let whole = || {
-                value::integer(operand)
+                operand
+                    .integer()
                     .ok_or_else(|| here.error(format!("{name} takes a whole number, not {}", quoted(operand))))
             };
             match &*name {
@@ -51,13 +52,13 @@ impl Push {
         Ok(push)
     }
 
-    pub fn outcome<'a>(&'a self, old: &'a [u8]) -> Result<Outcome<'a>> {
+    pub fn outcome<'a>(&'a self, old: Value<'a>) -> Result<Outcome<'a>> {
         if self.position.is_none() && self.order.is_none() && self.slice.is_none() {
-            return Ok(appended(old, self.values.iter().map(|value| &**value)));
+            return Ok(appended(&old, self.values.iter().map(|value| &**value)));
         }
-        let mut all: Vec<&[u8]> = value::elements(old).collect();
+        let mut all: Vec<Value<'_>> = old.elements().collect();
         let position = self.position.map_or(all.len(), |position| place(position, all.len()));
-        all.splice(position..position, self.values.iter().map(|value| &**value));
+        all.splice(position..position, self.values.iter().map(|value| old.model().value(value)));
         if let Some(order) = &self.order {
             order.sort(&mut all);
         }
@@ -81,16 +82,14 @@ fn place(position: i64, length: usize) -> usize {
 }
 
 /// The values of `$each`, where it is there.
-fn each(json: &[u8], at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
-    match value::member(json, "$each") {
-        Some(values) if value::elements(values).nth(MAX_OPERANDS).is_some() => Err(at
+fn each(json: Value<'_>, at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
+    match json.member("$each") {
+        Some(values) if values.elements().nth(MAX_OPERANDS).is_some() => Err(at
             .below("$each")
             .error(format!("$each has more than {MAX_OPERANDS} values: add them in several updates"))),
-        Some(values) if value::kind(values) == Kind::Array => {
-            Ok(Some(value::elements(values).map(Into::into).collect()))
-        }
+        Some(values) if values.kind() == Kind::Array => Ok(Some(values.elements().map(Into::into).collect())),
         Some(other) => Err(at.below("$each").error(format!("$each takes a list of values, not {}", quoted(other)))),
-        None => match value::members(json).find(|(name, _)| name.starts_with('$')) {
+        None => match json.members().find(|(name, _)| name.starts_with('$')) {
             Some((name, _)) => Err(at.below(&name).error(format!("{name} requires $each: write {{\"$each\":[…]}}"))),
             None => Ok(None),
         },
@@ -124,24 +123,24 @@ pub(super) struct Addition {
 }
 
 /// Bytes that are equal for values that `$addToSet` treats as equal.
-fn set_key(value: &[u8], has_date: bool) -> Vec<u8> {
-    if has_date { order_key::of(&date_literal::canonical(value)) } else { order_key::of(value) }
+fn set_key(value: Value<'_>, has_date: bool) -> Vec<u8> {
+    if has_date { value.model().value(&date_literal::canonical(value)).order_key() } else { value.order_key() }
 }
 
 impl Addition {
-    pub fn parse(json: &[u8], at: &Place) -> Result<Addition> {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Addition> {
         let has_date = date_literal::occurs_in(json);
         let stored = has_date.then(|| date_literal::stored(json)).transpose().map_err(|message| at.error(message))?;
-        let json = stored.as_deref().unwrap_or(json);
+        let json = stored.as_deref().map_or(json, |stored| at.model.value(stored));
         let mut values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
-        if let Some((other, _)) = value::members(json).find(|(name, _)| name.starts_with('$') && name != "$each") {
+        if let Some((other, _)) = json.members().find(|(name, _)| name.starts_with('$') && name != "$each") {
             return Err(at.below(&other).error(format!("$addToSet supports only $each, not {other}")));
         }
         let mut places = HashMap::new();
         values.retain(|value| {
             let place = places.len();
             let mut is_new = false;
-            places.entry(set_key(value, has_date)).or_insert_with(|| {
+            places.entry(set_key(at.model.value(value), has_date)).or_insert_with(|| {
                 is_new = true;
                 place
             });
@@ -150,16 +149,16 @@ impl Addition {
         Ok(Addition { values: values.into(), places, has_date })
     }
 
-    pub fn outcome<'a>(&'a self, old: &'a [u8]) -> Outcome<'a> {
+    pub fn outcome<'a>(&'a self, old: Value<'a>) -> Outcome<'a> {
         let mut are_there = vec![false; self.values.len()];
-        for element in value::elements(old) {
+        for element in old.elements() {
             let key = set_key(element, self.has_date);
             if let Some(is_there) = self.places.get(&key).and_then(|place| are_there.get_mut(*place)) {
                 *is_there = true;
             }
         }
         let new = self.values.iter().zip(are_there).filter(|(_, is_there)| !is_there);
-        appended(old, new.map(|(value, _)| &**value))
+        appended(&old, new.map(|(value, _)| &**value))
     }
 }
 
@@ -176,40 +175,44 @@ pub(super) enum Removal {
 }
 
 impl Removal {
-    pub fn parse(json: &[u8], at: &Place) -> Result<Removal> {
-        Ok(match value::kind(json) {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Removal> {
+        Ok(match json.kind() {
             Kind::Object | Kind::Regex => Removal::Passing(Box::new(ElementTest::parse(json, at)?)),
-            _ if date_literal::occurs_in(json) => {
-                Removal::Passing(Box::new(ElementTest::parse(&[br#"{"$in":["#.as_slice(), json, b"]}"].concat(), at)?))
-            }
+            _ if date_literal::occurs_in(json) => Removal::Passing(Box::new(ElementTest::parse(
+                at.model.value(&[br#"{"$in":["#.as_slice(), &json, b"]}"].concat()),
+                at,
+            )?)),
             _ => Removal::Equal(json.into()),
         })
     }
 
     /// Parses the operand of `$pullAll`.
-    pub fn of_list(json: &[u8], at: &Place) -> Result<Removal> {
-        if value::kind(json) != Kind::Array || value::elements(json).nth(MAX_OPERANDS).is_some() {
+    pub fn of_list(json: Value<'_>, at: &Place) -> Result<Removal> {
+        if json.kind() != Kind::Array || json.elements().nth(MAX_OPERANDS).is_some() {
             return Err(
                 at.error(format!("$pullAll takes a list of at most {MAX_OPERANDS} values, not {}", quoted(json)))
             );
         }
         let has_date = date_literal::occurs_in(json);
         let values = date_literal::stored(json).map_err(|message| at.error(message))?;
-        Ok(Removal::Among { keys: value::elements(&values).map(|value| set_key(value, has_date)).collect(), has_date })
+        Ok(Removal::Among {
+            keys: at.model.value(&values).elements().map(|value| set_key(value, has_date)).collect(),
+            has_date,
+        })
     }
 
-    pub fn outcome<'a>(&self, old: &[u8]) -> Result<Outcome<'a>> {
+    pub fn outcome<'a>(&self, old: Value<'_>) -> Result<Outcome<'a>> {
         let (mut out, mut is_changed) = (Vec::with_capacity(old.len()), false);
         let mut array = ArrayWriter::new(&mut out);
-        for element in value::elements(old) {
+        for element in old.elements() {
             let is_removed = match self {
-                Removal::Equal(value) => value::equal(value, element),
+                Removal::Equal(value) => old.model().value(value).equals(element),
                 Removal::Among { keys, has_date } => keys.contains(&set_key(element, *has_date)),
                 Removal::Passing(test) => test.holds(element, true)?,
             };
             is_changed |= is_removed;
             if !is_removed {
-                array.push(element);
+                array.push(&element);
             }
         }
         array.end();
@@ -218,14 +221,14 @@ impl Removal {
 }
 
 /// What `$pop` leaves.
-pub(super) fn popped<'a>(old: &[u8], first: bool) -> Outcome<'a> {
-    let length = value::elements(old).count();
+pub(super) fn popped<'a>(old: Value<'_>, first: bool) -> Outcome<'a> {
+    let length = old.elements().count();
     if length == 0 {
         return Outcome::Kept;
     }
     let mut out = Vec::with_capacity(old.len());
     let mut array = ArrayWriter::new(&mut out);
-    value::elements(old).skip(usize::from(first)).take(length - 1).for_each(|element| array.push(element));
+    old.elements().skip(usize::from(first)).take(length - 1).for_each(|element| array.push(&element));
     array.end();
     Outcome::Set(Cow::Owned(out))
 }

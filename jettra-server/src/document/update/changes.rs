@@ -1,12 +1,13 @@
 //! The tree of paths that an update changes. No place may be changed twice.
 
 use super::{Action, Change, Changes};
+use crate::document::ValueModel;
 use crate::document::model::caused_by;
 use crate::error::{Error, Result};
 
 impl Changes {
     /// Adds an action at a valid path; `at` is the position of its operator.
-    pub(super) fn insert(&mut self, path: &str, at: &str, action: Action) -> Result<()> {
+    pub(super) fn insert(&mut self, path: &str, at: &str, action: Action, model: ValueModel) -> Result<()> {
         let mut change = Change::Here { at: at.into(), action };
         let mut parent = path;
         let name = loop {
@@ -20,7 +21,7 @@ impl Changes {
         }
         let message = format!("{path} is changed twice, or overlaps another path of the update: change each path once");
         let cause = if at == "filter" { "not_single_value" } else { "conflicting_operators" };
-        Err(caused_by(Error::bad_request(message).with("at", at), cause))
+        Err(caused_by(Error::bad_request(message).with("at", at), cause, model))
     }
 
     /// Adds a change to a member. Returns false if it conflicts with an existing one.

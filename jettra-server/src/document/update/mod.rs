@@ -29,13 +29,13 @@ use arrays::{Addition, Push, Removal};
 use positional::ArrayFilters;
 
 use super::body::with_id_first;
-use super::filter::{Condition, DateCondition, Filter, Test, quoted};
-use super::model::{caused_by, is_bson};
+use super::filter::{Condition, DateCondition, Filter, Operand, Test, quoted};
+use super::model::caused_by;
 use super::numeric::Numeric;
 use super::path::Path;
 use super::steps::Shape;
-use super::value;
 use super::{compose, date_literal};
+use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
 
 /// Paths of one operator, and values of one `$each`. Parsed, each takes far more memory than its text.
@@ -50,6 +50,7 @@ pub struct Update {
     bytes: usize,
     /// Whether all of its operators are among those that `apply` evaluates.
     has_replicated_operators: bool,
+    model: ValueModel,
 }
 
 #[derive(Debug, Clone)]
@@ -133,11 +134,13 @@ struct Limit {
 
 impl Limit {
     /// The order of the operand relative to the stored value.
-    fn compare(&self, stored: &[u8]) -> std::cmp::Ordering {
+    fn compare(&self, stored: Value<'_>) -> std::cmp::Ordering {
+        let model = stored.model();
+        let own = model.value(&self.value);
         if self.has_date {
-            value::compare(&date_literal::canonical(&self.value), &date_literal::canonical(stored))
+            model.value(&date_literal::canonical(own)).compare(model.value(&date_literal::canonical(stored)))
         } else {
-            value::compare(&self.value, stored)
+            own.compare(stored)
         }
     }
 }
@@ -148,7 +151,7 @@ impl Update {
     /// # Errors
     /// `bad_request` where the update does not fit the document, or changes its `_id`.
     pub fn apply(&self, document: &[u8], now_ms: u64) -> Result<Vec<u8>> {
-        self.apply_matched(document, &Filter::all(), now_ms)
+        self.apply_matched(document, &Filter::all(self.model), now_ms)
     }
 
     /// The same for a document that `filter` selected, which determines the element for the positional operator `$`.
@@ -176,12 +179,12 @@ impl Update {
     }
 
     /// The update that replaces a document by this checked, compact object and keeps its `_id`.
-    pub fn replacement(json: &[u8]) -> Update {
-        Update::of(Form::Replacement(json.into()))
+    pub fn replacement(json: Value<'_>) -> Update {
+        Update::of(Form::Replacement(json.into()), json.model())
     }
 
-    fn of(form: Form) -> Update {
-        Update { form, array_filters: ArrayFilters::default(), bytes: 0, has_replicated_operators: true }
+    fn of(form: Form, model: ValueModel) -> Update {
+        Update { form, array_filters: ArrayFilters::default(), bytes: 0, has_replicated_operators: true, model }
     }
 
     /// The document from which an upsert starts: the equalities of its filter.
@@ -189,7 +192,7 @@ impl Update {
     /// # Errors
     /// `bad_request` if two equalities contradict each other.
     pub fn seed(filter: &Filter) -> Result<Vec<u8>> {
-        Update::of(Form::Changes(Changes::default())).upserted(filter, 0)
+        Update::of(Form::Changes(Changes::default()), filter.model()).upserted(filter, 0)
     }
 
     /// The new document where nothing passed `filter`: made of the filter's equalities and the update. It has an `_id`
@@ -199,7 +202,7 @@ impl Update {
     /// As [`Update::apply`], and where two equalities contradict each other.
     pub fn upserted(&self, filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
         let mut fixed = Vec::new();
-        equalities(&filter.0, &mut fixed);
+        equalities(&filter.test, &mut fixed);
         // The id comes first.
         fixed.sort_by_key(|(path, _)| !path.is_id());
         if let Form::Replacement(_) = &self.form {
@@ -207,17 +210,19 @@ impl Update {
         }
         let mut changes = Changes::default();
         for (path, value) in fixed {
-            changes.insert(path.text(), "filter", Action::Set(value))?;
+            changes.insert(path.text(), "filter", Action::Set(value.bytes().into()), self.model)?;
         }
-        let start = Update::of(Form::Changes(changes)).applied(b"{}", &Filter::all(), now_ms, true)?;
-        self.applied(&start, &Filter::all(), now_ms, true)
+        let start =
+            Update::of(Form::Changes(changes), self.model).applied(b"{}", &Filter::all(self.model), now_ms, true)?;
+        self.applied(&start, &Filter::all(self.model), now_ms, true)
     }
 
     fn applied(&self, document: &[u8], filter: &Filter, now_ms: u64, is_insert: bool) -> Result<Vec<u8>> {
-        let id = value::member(document, "_id");
+        let document = self.model.value(document);
+        let id = document.member("_id");
         let after = match &self.form {
             Form::Replacement(json) => match id {
-                Some(id) if value::member(json, "_id").is_none() => with_id_first(id, json),
+                Some(id) if self.model.value(json).member("_id").is_none() => with_id_first(&id, json),
                 _ => json.to_vec(),
             },
             Form::Changes(changes) => {
@@ -226,31 +231,31 @@ impl Update {
                 changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec())
             }
         };
-        let new_id = value::member(&after, "_id");
-        if id.is_some_and(|id| !new_id.is_some_and(|new_id| value::equal(id, new_id))) {
+        let new_id = self.model.value(&after).member("_id");
+        if id.is_some_and(|id| !new_id.is_some_and(|new_id| id.equals(new_id))) {
             let new = new_id.map_or_else(|| "nothing".to_owned(), quoted);
             let message = format!(
                 "the update changes _id from {} to {new}: save the document under the other id instead",
-                quoted(id.unwrap_or_default())
+                quoted(id.as_deref().unwrap_or_default())
             );
-            return Err(caused_by(Error::bad_request(message).with("at", "_id"), "immutable_field"));
+            return Err(caused_by(Error::bad_request(message).with("at", "_id"), "immutable_field", self.model));
         }
         compose::check_depth(&after)?;
-        match id.filter(|_| is_bson() && matches!(self.form, Form::Replacement(_))) {
-            Some(id) => Ok(with_id_first(id, &after)),
+        match id.filter(|_| self.model.is_bson() && matches!(self.form, Form::Replacement(_))) {
+            Some(id) => Ok(with_id_first(&id, &after)),
             None => Ok(after),
         }
     }
 }
 
 /// Collects the paths for which a test allows only one value, with that value.
-fn equalities<'a>(test: &'a Test, found: &mut Vec<(&'a Path, Box<[u8]>)>) {
+fn equalities<'a>(test: &'a Test, found: &mut Vec<(&'a Path, Operand)>) {
     match test {
         Test::All(tests) => tests.iter().for_each(|test| equalities(test, found)),
         Test::Any(tests) if tests.len() == 1 => tests.iter().for_each(|test| equalities(test, found)),
         Test::At(path, condition) => {
             let Some(only) = only_value(condition) else { return };
-            if !found.iter().any(|(known, value)| *known == path && value::equal(value, &only)) {
+            if !found.iter().any(|(known, value)| *known == path && value.value().equals(only.value())) {
                 found.push((path, only));
             }
         }
@@ -258,16 +263,17 @@ fn equalities<'a>(test: &'a Test, found: &mut Vec<(&'a Path, Box<[u8]>)>) {
     }
 }
 
-fn only_value(condition: &Condition) -> Option<Box<[u8]>> {
+fn only_value(condition: &Condition) -> Option<Operand> {
     match condition {
-        Condition::Equal(operand) => Some(operand.0.clone()),
-        Condition::In(operands) if operands.len() == 1 => operands.first().map(|operand| operand.0.clone()),
+        Condition::Equal(operand) => Some(operand.clone()),
+        Condition::In(operands) if operands.len() == 1 => operands.first().cloned(),
         Condition::Date(DateCondition::In(set)) if set.plain.is_empty() && set.dated.len() == 1 => {
-            date_literal::stored(&set.written.first()?.0).ok().map(Into::into)
+            let written = set.written.first()?.value();
+            date_literal::stored(written).ok().map(|stored| Operand::new(written.model().value(&stored)))
         }
         Condition::All(conditions) => {
             let mut values = conditions.iter().filter_map(only_value);
-            values.next().filter(|first| values.all(|other| value::equal(first, &other)))
+            values.next().filter(|first| values.all(|other| first.value().equals(other.value())))
         }
         _ => None,
     }

@@ -7,17 +7,17 @@ use super::arrays::{Addition, Push, Removal};
 use super::positional::ArrayFilters;
 use super::{Action, Changes, Form, Limit, MAX_OPERANDS, Update};
 use crate::document::model::caused_by;
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 use crate::document::numeric::Numeric;
 use crate::document::path::Path;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::table::{self, Entry, entry};
-use crate::document::value::{self, Kind};
-use crate::document::{date_literal, json};
+use crate::document::value::{Kind, Value};
+use crate::document::{ValueModel, date_literal, json};
 use crate::error::{Error, Result};
 
 /// Parses the operand for one path.
-type Parse = fn(&[u8], &Place) -> Result<Action>;
+type Parse = fn(Value<'_>, &Place) -> Result<Action>;
 
 static OPERATORS: &[Entry<Parse>] = &[
     entry("$set", "Sets the value", |json, _| Ok(Action::Set(json.into()))),
@@ -80,105 +80,110 @@ impl Update {
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`.
-    pub fn parse(text: &[u8]) -> Result<Update> {
-        Update::parse_filtered(text, b"[]")
+    pub fn parse(text: &[u8], model: ValueModel) -> Result<Update> {
+        Update::parse_filtered(text, b"[]", model)
     }
 
     /// Parses an update together with its `arrayFilters`, which are checked, compact JSON.
     ///
     /// # Errors
     /// As [`Update::parse`].
-    pub fn parse_filtered(text: &[u8], array_filters: &[u8]) -> Result<Update> {
-        let (top, bytes) = (Place::default(), text.len() + array_filters.len());
+    pub fn parse_filtered(text: &[u8], array_filters: &[u8], model: ValueModel) -> Result<Update> {
+        let (top, bytes) = (Place::root(model), text.len() + array_filters.len());
         let (array_filters, mut used) =
-            (ArrayFilters::parse(array_filters, &top.below("arrayFilters"))?, BTreeSet::new());
-        let json =
-            json::compact(text).map_err(|error| Error::bad_request(format!("the update is not JSON: {error}")))?;
-        if value::kind(&json) != Kind::Object {
-            return Err(Error::bad_request(format!("an update is a JSON object, not {}", quoted(&json))));
+            (ArrayFilters::parse(model.value(array_filters), &top.below("arrayFilters"))?, BTreeSet::new());
+        let json = json::compact(text, model)
+            .map_err(|error| Error::bad_request(format!("the update is not JSON: {error}")))?;
+        let json = model.value(&json);
+        if json.kind() != Kind::Object {
+            return Err(Error::bad_request(format!("an update is a JSON object, not {}", quoted(json))));
         }
-        if !value::members(&json).any(|(name, _)| name.starts_with('$')) {
-            return Ok(Update::replacement(&json));
+        if !json.members().any(|(name, _)| name.starts_with('$')) {
+            return Ok(Update::replacement(json));
         }
         let (mut changes, mut has_replicated_operators) = (Changes::default(), true);
-        for (name, operand) in value::members(&json) {
+        for (name, operand) in json.members() {
             let here = top.below(&name);
             if !name.starts_with('$') {
                 let message = format!(
                     "{} cannot be combined with operators: write {{\"$set\":{{…}}}}, or a whole document without operators",
-                    shown(&name)
+                    shown_in(&name, model)
                 );
-                return Err(caused_by(here.error(message), "failed_to_parse"));
+                return Err(caused_by(here.error(message), "failed_to_parse", model));
             }
             let Some(operator) = table::find(OPERATORS, &name) else {
-                return Err(caused_by(unknown(&name, &top, &here, &table::names(OPERATORS)), "failed_to_parse"));
+                return Err(caused_by(unknown(&name, &top, &here, &table::names(OPERATORS)), "failed_to_parse", model));
             };
             has_replicated_operators &= REPLICATED.contains(&operator.name);
-            if value::kind(operand) != Kind::Object {
+            if operand.kind() != Kind::Object {
                 return Err(
                     here.error(format!("{name} takes an object such as {{\"path\":…}}, not {}", quoted(operand)))
                 );
             }
-            if value::members(operand).nth(MAX_OPERANDS).is_some() {
+            if operand.members().nth(MAX_OPERANDS).is_some() {
                 return Err(
                     here.error(format!("{name} has more than {MAX_OPERANDS} paths: replace the document instead"))
                 );
             }
-            for (path, operand) in value::members(operand) {
+            for (path, operand) in operand.members() {
                 let here = here.below(&path);
-                array_filters.check_path(&path, &mut used).map_err(|error| here.error(error.message()))?;
+                array_filters.check_path(&path, &mut used, model).map_err(|error| here.error(error.message()))?;
                 let action = (operator.value)(operand, &here)?;
                 if let Action::Pull(Removal::Passing(test)) = &action {
                     has_replicated_operators &= test.is_replicable();
                 }
                 if let Action::MovedAway = action {
                     let (from, to) = renamed(&path, operand).map_err(|error| here.error(error.message()))?;
-                    changes.insert(to.text(), &here.text, Action::MovedFrom(from))?;
+                    changes.insert(to.text(), &here.text, Action::MovedFrom(from), model)?;
                 }
-                changes.insert(&path, &here.text, action)?;
+                changes.insert(&path, &here.text, action, model)?;
             }
         }
         array_filters.check_used(&used, &top.below("arrayFilters"))?;
-        Ok(Update { form: Form::Changes(changes), array_filters, bytes, has_replicated_operators })
+        Ok(Update { form: Form::Changes(changes), array_filters, bytes, has_replicated_operators, model })
     }
 }
 
 /// The source and the target of a `$rename`.
-fn renamed(path: &str, operand: &[u8]) -> Result<(Path, Path)> {
-    if value::kind(operand) != Kind::String {
+fn renamed(path: &str, operand: Value<'_>) -> Result<(Path, Path)> {
+    if operand.kind() != Kind::String {
         return Err(Error::bad_request(format!("$rename takes a path as text, not {}", quoted(operand))));
     }
-    let target = value::text(operand);
+    let target = operand.text();
     if path.contains(".$") || target.contains(".$") {
         return Err(Error::bad_request("$rename does not support positional operators"));
     }
-    Ok((Path::parse(path)?, Path::parse(&target)?))
+    Ok((Path::parse(path, operand.model())?, Path::parse(&target, operand.model())?))
 }
 
-fn limit(operand: &[u8], at: &Place) -> Result<Limit> {
+fn limit(operand: Value<'_>, at: &Place) -> Result<Limit> {
     if !date_literal::occurs_in(operand) {
         return Ok(Limit { value: operand.into(), has_date: false });
     }
     Ok(Limit { value: date_literal::stored(operand).map_err(|message| at.error(message))?.into(), has_date: true })
 }
 
-fn number(name: &str, operand: &[u8], at: &Place) -> Result<Numeric> {
-    if value::kind(operand) != Kind::Number {
-        return Err(caused_by(at.error(format!("{name} takes a number, not {}", quoted(operand))), "type_mismatch"));
+fn number(name: &str, operand: Value<'_>, at: &Place) -> Result<Numeric> {
+    if operand.kind() != Kind::Number {
+        return Err(caused_by(
+            at.error(format!("{name} takes a number, not {}", quoted(operand))),
+            "type_mismatch",
+            at.model,
+        ));
     }
     Numeric::of(operand).map_err(|error| at.error(error.message()))
 }
 
-fn pop(operand: &[u8], at: &Place) -> Result<Action> {
-    match value::integer(operand) {
+fn pop(operand: Value<'_>, at: &Place) -> Result<Action> {
+    match operand.integer() {
         Some(end @ (1 | -1)) => Ok(Action::Pop { first: end < 0 }),
         _ => Err(at.error(format!("$pop takes 1 (the last) or -1 (the first), not {}", quoted(operand)))),
     }
 }
 
-fn bits(operand: &[u8], at: &Place) -> Result<Action> {
+fn bits(operand: Value<'_>, at: &Place) -> Result<Action> {
     let invalid = || at.error(format!("$bit takes {{\"and\"|\"or\"|\"xor\": integer}}, not {}", quoted(operand)));
-    let operations = value::members(operand).map(|(name, mask)| {
+    let operations = operand.members().map(|(name, mask)| {
         let operation: BitOperation = match &*name {
             "and" => |a, b| a & b,
             "or" => |a, b| a | b,
@@ -190,8 +195,8 @@ fn bits(operand: &[u8], at: &Place) -> Result<Action> {
     operations.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty()).map(Action::Bits).ok_or_else(invalid)
 }
 
-fn current_date(operand: &[u8], at: &Place) -> Result<Action> {
-    match operand {
+fn current_date(operand: Value<'_>, at: &Place) -> Result<Action> {
+    match operand.bytes() {
         b"true" | br#"{"$type":"date"}"# => Ok(Action::Now { in_ms: false }),
         br#"{"$type":"timestamp"}"# => Ok(Action::Now { in_ms: true }),
         _ => {

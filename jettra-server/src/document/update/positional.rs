@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::expression::is_variable;
 use crate::document::filter::{Filter, Test};
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 use crate::document::path::Path;
 use crate::document::place::{Place, quoted};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 const MAX_ARRAY_FILTERS: usize = 100;
@@ -20,17 +21,17 @@ pub(super) struct ArrayFilters(BTreeMap<String, Filter>);
 
 impl ArrayFilters {
     /// Parses checked, compact JSON such as `[{"line.n":{"$gt":1}}]`.
-    pub fn parse(json: &[u8], at: &Place) -> Result<ArrayFilters> {
-        if value::kind(json) != Kind::Array || value::elements(json).nth(MAX_ARRAY_FILTERS).is_some() {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<ArrayFilters> {
+        if json.kind() != Kind::Array || json.elements().nth(MAX_ARRAY_FILTERS).is_some() {
             let wanted = format!("a list of at most {MAX_ARRAY_FILTERS} filters");
             return Err(at.error(format!("arrayFilters takes {wanted}, not {}", quoted(json))));
         }
         let mut filters = BTreeMap::new();
-        for (n, json) in value::elements(json).enumerate() {
+        for (n, json) in json.elements().enumerate() {
             let here = at.below(&n.to_string());
-            let filter = Filter::parse_beside(json, &here).map_err(|error| here.error(error.message()))?;
+            let filter = Filter::parse_beside(&json, &here).map_err(|error| here.error(error.message()))?;
             let mut names = BTreeSet::new();
-            identifiers(&filter.0, &mut names);
+            identifiers(&filter.test, &mut names);
             let name = match (names.pop_first(), names.is_empty()) {
                 (Some(name), true) if is_variable(name) && !filter.has_expression() => name.to_owned(),
                 _ => {
@@ -48,8 +49,9 @@ impl ArrayFilters {
     }
 
     /// Checks a path that may have positional names, and adds its identifiers to `used`.
-    pub fn check_path(&self, path: &str, used: &mut BTreeSet<String>) -> Result<()> {
-        let invalid = |reason: &str| Err(Error::bad_request(format!("invalid path {}: {reason}", shown(path))));
+    pub fn check_path(&self, path: &str, used: &mut BTreeSet<String>, model: ValueModel) -> Result<()> {
+        let invalid =
+            |reason: &str| Err(Error::bad_request(format!("invalid path {}: {reason}", shown_in(path, model))));
         let is_positional = |name: &str| name == "$" || identifier(name).is_some();
         if path.split('.').next().is_some_and(is_positional) {
             return invalid("a positional operator must follow the name of an array");
@@ -59,12 +61,12 @@ impl ArrayFilters {
         }
         for name in path.split('.').filter_map(identifier).filter(|name| !name.is_empty()) {
             if !self.0.contains_key(name) {
-                return invalid(&format!("arrayFilters has no filter for {}", shown(name)));
+                return invalid(&format!("arrayFilters has no filter for {}", shown_in(name, model)));
             }
             used.insert(name.to_owned());
         }
         let plain: Vec<&str> = path.split('.').map(|name| if is_positional(name) { "0" } else { name }).collect();
-        Path::parse(&plain.join(".")).map(drop)
+        Path::parse(&plain.join("."), model).map(drop)
     }
 
     /// Whether `apply` may evaluate all of them.

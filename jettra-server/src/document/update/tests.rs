@@ -1,11 +1,12 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::document::ValueModel;
 
 const DOCUMENT: &str = r#"{"_id":"x","n":1.50,"s":"t\u0065xt","none":null,"o":{"a":1e2,"b":[1,2,3]},"l":[{"k":1,"v":"a"},{"k":2,"v":"b"},5],"t":["a","b"]}"#;
 
 fn updated(update: &str, document: &str) -> Result<String> {
-    let after = Update::parse(update.as_bytes())?.apply(document.as_bytes(), 1_715_953_509_250)?;
+    let after = Update::parse(update.as_bytes(), ValueModel::Json)?.apply(document.as_bytes(), 1_715_953_509_250)?;
     Ok(String::from_utf8(after).unwrap())
 }
 
@@ -130,8 +131,10 @@ fn whatever_is_wrong_is_named_with_its_place() {
 #[test]
 fn an_upsert_is_made_of_the_equalities_and_the_update() {
     let upserted = |filter: &str, update: &str| {
-        let filter = Filter::parse(filter.as_bytes()).unwrap();
-        Update::parse(update.as_bytes())?.upserted(&filter, 0).map(|document| String::from_utf8(document).unwrap())
+        let filter = Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap();
+        Update::parse(update.as_bytes(), ValueModel::Json)?
+            .upserted(&filter, 0)
+            .map(|document| String::from_utf8(document).unwrap())
     };
     for (filter, update, want) in [
         (

@@ -3,9 +3,9 @@
 use jettra_client::spreadsheet;
 
 use super::cell::{self, Decimal, Shape};
+use crate::document::ValueModel;
 use crate::document::date::Moment;
 use crate::document::json::{compact, push_string};
-use crate::document::model::is_bson;
 use crate::document::names::shown;
 
 /// The type of a column.
@@ -27,13 +27,13 @@ pub(in crate::formats) enum Type {
 }
 
 impl Type {
-    pub fn parse(name: &str) -> Option<Type> {
+    pub fn parse(name: &str, model: ValueModel) -> Option<Type> {
         Some(match name {
             "string" | "text" => Type::String,
             "number" => Type::Number,
             "boolean" | "bool" => Type::Boolean,
             "json" => Type::Json,
-            "date" if is_bson() => Type::Date,
+            "date" if model.is_bson() => Type::Date,
             "dmy" => Type::DayFirst,
             "mdy" => Type::MonthFirst,
             "any" => Type::Any,
@@ -77,6 +77,7 @@ pub(super) struct Column {
     pub is_raw: bool,
     /// The cells that contradicted the detected type: their number, and the line and text of the first.
     pub mismatches: Option<(u64, u64, String)>,
+    pub model: ValueModel,
 }
 
 impl Column {
@@ -112,11 +113,15 @@ impl Column {
             Type::String | Type::Any => push_string(out, if self.is_raw { cell } else { spreadsheet::unescape(cell) }),
             Type::Number => return self.push_number(cell.trim_ascii(), out),
             Type::Boolean => out.extend_from_slice(if cell::boolean(cell.trim_ascii())? { b"true" } else { b"false" }),
-            Type::Json => out.extend_from_slice(&compact(cell.as_bytes()).ok()?),
-            Type::Date => out.extend(Moment::parse_stored(cell.trim_ascii())?.to_json()),
+            Type::Json => out.extend_from_slice(&compact(cell.as_bytes(), self.model).ok()?),
+            Type::Date => out.extend(Moment::parse_stored(cell.trim_ascii())?.to_json(self.model)),
             Type::DayFirst | Type::MonthFirst => {
                 let iso = cell::date(cell.trim_ascii(), kind == Type::DayFirst)?;
-                if is_bson() { out.extend(Moment::parse_iso(&iso)?.to_json()) } else { push_string(out, &iso) }
+                if self.model.is_bson() {
+                    out.extend(Moment::parse_iso(&iso)?.to_json(self.model))
+                } else {
+                    push_string(out, &iso)
+                }
             }
         }
         Some(())

@@ -12,12 +12,12 @@ use super::cell::Shape;
 use super::columns::Type;
 use super::header::is_path;
 use super::{MAX_COLUMNS, MAX_HEADER_BYTES, ORDER_COLUMN};
+use crate::document::ValueModel;
 use crate::document::date::Moment;
 use crate::document::date_literal;
-use crate::document::extended::{Typed, number_text, wrapped_kind};
-use crate::document::model::is_bson;
+use crate::document::extended::{Typed, number_text};
 use crate::document::names::shown;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The maximum number of columns that a warning names.
@@ -48,12 +48,12 @@ struct Column {
 }
 
 impl Column {
-    fn observe(&mut self, json: &[u8], is_typed: bool) {
+    fn observe(&mut self, json: Value<'_>, is_typed: bool) {
         self.has_value = true;
-        let kind = match value::kind(json) {
+        let kind = match json.kind() {
             Kind::Null if !is_typed => return,
             Kind::Date if !is_typed && date_literal::instant(json).is_some() => Type::Date,
-            _ if wrapped_kind(json).is_some() => Type::Json,
+            _ if json.wrapped_kind().is_some() => Type::Json,
             Kind::Number => Type::Number,
             Kind::True | Kind::False => Type::Boolean,
             Kind::String if json != b"\"\"" => Type::String,
@@ -63,26 +63,26 @@ impl Column {
         self.is_lossy |=
             self.name == "_id" && kind != Type::String && !json.iter().all(|byte| matches!(byte, b'-' | b'0'..=b'9'));
         self.kind = Some(if self.kind.is_none_or(|known| known == kind) { kind } else { Type::Json });
-        if kind == Type::String && !is_typed && !self.is_always_text() {
+        if kind == Type::String && !is_typed && !self.is_always_text(json.model()) {
             self.is_lossy |= json == b"\"null\"";
             self.has_text = self.has_text || {
-                let text = value::text(json);
+                let text = json.text();
                 let (shape, is_date) =
-                    (Shape::of(&text), is_bson() && Moment::parse_stored(text.trim_ascii()).is_some());
+                    (Shape::of(&text), json.model().is_bson() && Moment::parse_stored(text.trim_ascii()).is_some());
                 !is_date && !shape.is_number() && shape != Shape::Boolean && shape != Shape::Placeholder
             };
         }
     }
 
-    fn is_always_text(&self) -> bool {
-        self.name == "_id" && !is_bson()
+    fn is_always_text(&self, model: ValueModel) -> bool {
+        self.name == "_id" && model.is_json()
     }
 
-    fn survives_import(&self) -> bool {
+    fn survives_import(&self, model: ValueModel) -> bool {
         match self.kind {
             _ if self.is_lossy => false,
             Some(Type::Json) => false,
-            Some(Type::String) => self.has_text || self.is_always_text(),
+            Some(Type::String) => self.has_text || self.is_always_text(model),
             _ => true,
         }
     }
@@ -108,11 +108,12 @@ pub struct TableWriter {
     needs_order: bool,
     header_bytes: usize,
     documents: u64,
+    model: ValueModel,
 }
 
 impl TableWriter {
     /// A writer with the columns `paths`, or with all columns of the documents if `paths` is empty.
-    pub fn new(paths: Vec<String>, options: ExportOptions) -> Self {
+    pub fn new(paths: Vec<String>, options: ExportOptions, model: ValueModel) -> Self {
         let mut writer = TableWriter {
             options,
             columns: Vec::new(),
@@ -121,6 +122,7 @@ impl TableWriter {
             needs_order: false,
             header_bytes: 0,
             documents: 0,
+            model,
         };
         for path in paths {
             for (dot, _) in path.match_indices('.') {
@@ -155,7 +157,7 @@ impl TableWriter {
                     shown(&column.name)
                 )));
             }
-            column.observe(&json, self.options.typed);
+            column.observe(self.model.value(&json), self.options.typed);
         }
         Ok(())
     }
@@ -171,7 +173,7 @@ impl TableWriter {
         };
         let missing =
             list(&|column| self.documents > 0 && !column.has_value).map(|names| format!("no document has {names}"));
-        let lossy = list(&|column| !self.options.typed && !column.survives_import()).map(|names| {
+        let lossy = list(&|column| !self.options.typed && !column.survives_import(self.model)).map(|names| {
             format!("an import of this file would change the values or names of {names}; typed=true preserves them")
         });
         let warning = [missing, lossy].into_iter().flatten().collect::<Vec<_>>().join("; ");
@@ -200,10 +202,11 @@ impl TableWriter {
         let cells = self.cells(document)?;
         let mut row = vec![Cow::Borrowed(""); self.columns.len()];
         for (index, json) in &cells {
+            let json = self.model.value(json);
             let is_json = self.options.typed && self.columns[*index].kind == Some(Type::Json);
-            row[*index] = match value::kind(json) {
-                Kind::String if !is_json => self.escaped(value::text(json)),
-                _ if self.options.typed => String::from_utf8_lossy(json),
+            row[*index] = match json.kind() {
+                Kind::String if !is_json => self.escaped(json.text()),
+                _ if self.options.typed => String::from_utf8_lossy(json.bytes()),
                 _ => plain_cell(json),
             };
         }
@@ -241,17 +244,17 @@ impl TableWriter {
     fn cells<'d>(&mut self, document: &'d [u8]) -> Result<Cells<'d>> {
         let (mut cells, mut path) = (Cells::new(), String::new());
         if !self.is_fixed {
-            self.find_all(document, &mut path, false, &mut cells)?;
+            self.find_all(self.model.value(document), &mut path, false, &mut cells)?;
             return Ok(cells);
         }
         let mut found = Vec::new();
-        self.find_given(document, &mut path, Route::default(), &mut found);
+        self.find_given(self.model.value(document), &mut path, Route::default(), &mut found);
         found.sort_by_key(|(index, ..)| *index);
         for values in found.chunk_by(|a, b| a.0 == b.0) {
             cells.push(match values {
-                [(index, json, false)] => (*index, Cow::Borrowed(*json)),
+                [(index, json, false)] => (*index, Cow::Borrowed(json.bytes())),
                 _ => {
-                    let elements: Vec<&[u8]> = values.iter().map(|(_, json, _)| *json).collect();
+                    let elements: Vec<&[u8]> = values.iter().map(|(_, json, _)| json.bytes()).collect();
                     (values[0].0, Cow::Owned([&b"["[..], &elements.join(&b',')[..], &b"]"[..]].concat()))
                 }
             });
@@ -262,17 +265,17 @@ impl TableWriter {
     /// Collects every value of `object`, and adds the columns that are new. `path` is empty or ends with a dot.
     fn find_all<'d>(
         &mut self,
-        object: &'d [u8],
+        object: Value<'d>,
         path: &mut String,
         is_dotted: bool,
         cells: &mut Cells<'d>,
     ) -> Result<()> {
         let start = path.len();
-        for (name, member) in value::members(object) {
+        for (name, member) in object.members() {
             path.truncate(start);
             path.push_str(&name);
             let is_dotted = is_dotted || name.contains('.');
-            if !self.options.typed && value::kind(member) == Kind::Object && member != b"{}" {
+            if !self.options.typed && member.kind() == Kind::Object && member != b"{}" {
                 path.push('.');
                 self.find_all(member, path, is_dotted, cells)?;
                 continue;
@@ -288,7 +291,7 @@ impl TableWriter {
                     index
                 }
             };
-            cells.push((index, Cow::Borrowed(member)));
+            cells.push((index, Cow::Borrowed(member.bytes())));
         }
         Ok(())
     }
@@ -296,13 +299,13 @@ impl TableWriter {
     /// Collects the values of the given columns below `container`, and for each whether its path crossed an array.
     fn find_given<'d>(
         &self,
-        container: &'d [u8],
+        container: Value<'d>,
         path: &mut String,
         route: Route,
-        found: &mut Vec<(usize, &'d [u8], bool)>,
+        found: &mut Vec<(usize, Value<'d>, bool)>,
     ) {
         let start = path.len();
-        let visit = |name: &str, member: &'d [u8], path: &mut String, found: &mut Vec<(usize, &'d [u8], bool)>| {
+        let visit = |name: &str, member: Value<'d>, path: &mut String, found: &mut Vec<(usize, Value<'d>, bool)>| {
             path.push_str(name);
             match self.paths.get(path.as_str()) {
                 Some(Target::Column(index)) => found.push((*index, member, route.has_crossed_array)),
@@ -314,15 +317,15 @@ impl TableWriter {
             }
             path.truncate(start);
         };
-        for (name, member) in value::members(container) {
+        for (name, member) in container.members() {
             // Directly below an array, a number is a position and not a name.
             if !(route.is_element && name.parse::<usize>().is_ok()) {
                 visit(&name, member, path, found);
             }
         }
-        for (position, element) in value::elements(container).enumerate() {
+        for (position, element) in container.elements().enumerate() {
             visit(&position.to_string(), element, path, found);
-            if value::kind(element) == Kind::Object {
+            if element.kind() == Kind::Object {
                 self.find_given(element, path, Route { has_crossed_array: true, is_element: true }, found);
             }
         }
@@ -337,13 +340,13 @@ struct Route {
 }
 
 /// The text of a value other than a string in a plain file. ObjectIds, dates and numbers lose their Extended JSON wrapper.
-fn plain_cell(json: &[u8]) -> Cow<'_, str> {
-    let unwrapped = wrapped_kind(json).and_then(|kind| match Typed::parse(json)? {
+fn plain_cell(json: Value<'_>) -> Cow<'_, str> {
+    let unwrapped = json.wrapped_kind().and_then(|kind| match Typed::parse(json.bytes())? {
         Typed::ObjectId(id) => Some(id.to_string().into()),
         Typed::Date(ms) => Some(Moment::of_ms(ms)?.to_string().into()),
-        _ => (kind == Kind::Number).then(|| String::from_utf8_lossy(number_text(json))),
+        _ => (kind == Kind::Number).then(|| String::from_utf8_lossy(number_text(json.bytes()))),
     });
-    unwrapped.unwrap_or_else(|| String::from_utf8_lossy(json))
+    unwrapped.unwrap_or_else(|| String::from_utf8_lossy(json.bytes()))
 }
 
 fn is_in_column_order(cells: &[(usize, Cow<'_, [u8]>)]) -> bool {

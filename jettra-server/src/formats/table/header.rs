@@ -7,6 +7,7 @@ use jettra_client::spreadsheet;
 use super::columns::Type;
 use super::records::Record;
 use super::{MAX_COLUMNS, MAX_HEADER_BYTES, ORDER_COLUMN};
+use crate::document::ValueModel;
 use crate::document::json::{MAX_DEPTH, push_string};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
@@ -75,7 +76,11 @@ impl Names {
 
 fn split_typed(cell: &str) -> Option<(&str, Type)> {
     let (name, declared) = cell.rsplit_once(':')?;
-    Some((name, Type::parse(declared).filter(|_| matches!(declared, "string" | "number" | "boolean" | "json"))?))
+    Some((
+        name,
+        Type::parse(declared, ValueModel::Json)
+            .filter(|_| matches!(declared, "string" | "number" | "boolean" | "json"))?,
+    ))
 }
 
 /// Whether every name of the header ends with a type, as in a typed export.

@@ -4,8 +4,8 @@ use super::cell::{Decimal, Shape};
 use super::columns::{Column, Notation, Type};
 use super::header::Names;
 use super::records::Record;
+use crate::document::ValueModel;
 use crate::document::date::Moment;
-use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::formats::options::ImportOptions;
@@ -175,6 +175,7 @@ pub(super) fn infer<'s>(
     cell: impl Fn(&'s Record, usize) -> &'s str,
     (options, delimiter): (&ImportOptions, u8),
     warnings: &mut Vec<String>,
+    model: ValueModel,
 ) -> Result<Inferred> {
     let examine = |index: usize| {
         let mut evidence = Evidence::default();
@@ -183,7 +184,7 @@ pub(super) fn infer<'s>(
         }
         let (kind, remark) = match header.types[index] {
             Some(declared) => (Some(declared), None),
-            None if is_bson()
+            None if model.is_bson()
                 && evidence.has(&[Text])
                 && sample.iter().all(|row| is_date_or_missing(cell(row, index))) =>
             {
@@ -227,7 +228,15 @@ pub(super) fn infer<'s>(
                 evidence.example(NOT_VALUES)
             ));
         }
-        columns.push(Column { name: name.clone(), kind, is_declared, notation, is_raw: options.raw, mismatches: None });
+        columns.push(Column {
+            name: name.clone(),
+            kind,
+            is_declared,
+            notation,
+            is_raw: options.raw,
+            mismatches: None,
+            model,
+        });
     }
     Ok(Inferred { columns, decimal: context.decimal().unwrap_or(Decimal::Point) })
 }

@@ -10,8 +10,8 @@ use super::header::{self, Field, Names};
 use super::inference::{Inferred, infer};
 use super::layout::{self, Layout, is_year};
 use super::records::{Record, Records};
+use crate::document::ValueModel;
 use crate::document::json::push_string;
-use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::formats::encoding::{NOT_TEXT, Text};
@@ -121,7 +121,7 @@ pub(in crate::formats) struct TableReader<'r> {
 }
 
 impl<'r> TableReader<'r> {
-    pub fn open(text: Text<'r>, options: &ImportOptions, limits: Limits<'r>) -> Result<Self> {
+    pub fn open(text: Text<'r>, options: &ImportOptions, limits: Limits<'r>, model: ValueModel) -> Result<Self> {
         let mut warnings = Vec::new();
         let is_one_line = !text.prefix().iter().any(|byte| matches!(byte, b'\r' | b'\n'));
         let Layout { delimiter, first_line, has_header } = layout::detect(&text, options, &mut warnings)?;
@@ -153,16 +153,16 @@ impl<'r> TableReader<'r> {
         let usable: Vec<&Record> = sample.iter().flatten().filter(is_usable).collect();
         // Ids such as 1.1 and 1.10 must stay distinct, so only integers become numbers.
         let stays_numeric =
-            |index: &usize| is_bson() && usable.iter().all(|row| is_plain_integer(cell_of(row, *index, trims)));
+            |index: &usize| model.is_bson() && usable.iter().all(|row| is_plain_integer(cell_of(row, *index, trims)));
         if let Some(index) = names.position("_id").filter(|index| !stays_numeric(index)) {
             names.types[index].get_or_insert(Type::String);
         }
         let cell = |row, index| cell_of(row, index, trims);
-        let Inferred { columns, decimal } = infer(&names, &usable, cell, (options, delimiter), &mut warnings)?;
-        let id_source = id_source(&names, &columns, options.key.as_ref())?;
+        let Inferred { columns, decimal } = infer(&names, &usable, cell, (options, delimiter), &mut warnings, model)?;
+        let id_source = id_source(&names, &columns, options.key.as_ref(), model)?;
         if let (Some(header), false) = (&header, names.is_typed) {
             warnings.extend(data_header_warning(header, &columns).filter(|_| options.header.is_none()));
-            warnings.extend(numeric_id_warning(id_source, &columns, &usable).filter(|_| !is_bson()));
+            warnings.extend(numeric_id_warning(id_source, &columns, &usable).filter(|_| model.is_json()));
         }
         Ok(TableReader {
             rows,
@@ -312,7 +312,7 @@ fn cell_of(row: &Record, index: usize, trims: bool) -> &str {
     unquoted.filter(|inner| cell.starts_with(' ') && !inner.contains('"')).unwrap_or(trimmed)
 }
 
-fn id_source(names: &Names, columns: &[Column], requested: Option<&Key>) -> Result<IdSource> {
+fn id_source(names: &Names, columns: &[Column], requested: Option<&Key>, model: ValueModel) -> Result<IdSource> {
     let is_text = |index: &usize| {
         let column = &columns[*index];
         column.kind == Some(Type::String) || (column.is_declared && matches!(column.kind, Some(Type::Any | Type::Json)))
@@ -327,7 +327,7 @@ fn id_source(names: &Names, columns: &[Column], requested: Option<&Key>) -> Resu
             names.position(name).map(IdSource::Requested).ok_or_else(missing)
         }
         (Some(Key::Generated), None) => Ok(IdSource::Generated),
-        (None, None) if is_bson() => Ok(IdSource::Generated),
+        (None, None) if model.is_bson() => Ok(IdSource::Generated),
         (None, None) => Ok(names.position("id").filter(is_text).map_or(IdSource::Generated, IdSource::Implicit)),
     }
 }
@@ -388,7 +388,7 @@ impl DocumentBuilder<'_> {
         if !id.is_empty() {
             self.make_room(id)?;
             self.out.extend_from_slice(b"\"_id\":");
-            if is_bson() {
+            if self.columns[column].model.is_bson() {
                 // The cell is converted again for its own field, which counts a mismatch.
                 let column = &mut self.columns[column];
                 let mismatches = column.mismatches.take();

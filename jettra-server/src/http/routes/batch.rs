@@ -93,7 +93,7 @@ impl Operation {
     fn write(self, app: &App, principal: &Principal) -> Result<Write> {
         let (db, col) = (DatabaseName::parse(&self.db)?, CollectionName::parse(&self.col)?);
         access::check_write(principal, &db, &col)?;
-        let _model = known_model(app, &db).unwrap_or_default().enter();
+        let model = known_model(app, &db).unwrap_or_default();
         let max_bytes = app.service.config.max_body_bytes;
         let condition = match (self.if_rev, self.if_absent) {
             (Some(_), Some(true)) => return Err(Error::bad_request("give if_rev or if_absent, not both")),
@@ -103,23 +103,23 @@ impl Operation {
         };
         let text =
             || self.id.as_deref().ok_or_else(|| Error::bad_request(format!("{} needs the id of a document", self.op)));
-        let id = || DocumentId::of_text(text()?);
+        let id = || DocumentId::of_text(text()?, model);
         let json = || {
             let raw = self.doc.as_ref().ok_or_else(|| Error::bad_request(format!("{} needs a doc", self.op)))?;
             Ok::<_, Error>(Bytes::copy_from_slice(raw.get().as_bytes()))
         };
         let action = match self.op.as_str() {
             "save" => {
-                let document = Document::parse(&json()?, max_bytes)?;
+                let document = Document::parse(&json()?, max_bytes, model)?;
                 Action::Save(match &self.id {
                     Some(id) => document.with_client_id(id)?,
                     None => document.with_own_id(fresh_id)?,
                 })
             }
-            "replace" => Action::Save(Document::parse(&json()?, max_bytes)?.with_client_id(text()?)?),
+            "replace" => Action::Save(Document::parse(&json()?, max_bytes, model)?.with_client_id(text()?)?),
             "patch" => {
                 let id = id()?;
-                Action::Update { patch: MergePatch::parse(&json()?, &id)?, id }
+                Action::Update { patch: MergePatch::parse(&json()?, &id, model)?, id }
             }
             "delete" => Action::Delete { id: id()? },
             "check" if condition.is_none() => {

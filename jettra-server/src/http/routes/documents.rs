@@ -46,14 +46,14 @@ async fn model_for_write(app: &App, request: &Request) -> ValueModel {
 
 /// The parameter `id`.
 fn id(request: &Request, model: ValueModel) -> Result<DocumentId> {
-    model.scope(|| DocumentId::of_text(request.query.required("id")?))
+    DocumentId::of_text(request.query.required("id")?, model)
 }
 
-fn document(app: &App, request: &Request) -> Result<Document> {
+fn document(app: &App, request: &Request, model: ValueModel) -> Result<Document> {
     if request.body.is_empty() {
         return Err(Error::bad_request("the body is missing: send a JSON object"));
     }
-    Document::parse(&request.body, app.service.config.max_body_bytes)
+    Document::parse(&request.body, app.service.config.max_body_bytes, model)
 }
 
 async fn write(app: &App, request: &Request, action: Action) -> Result<Written> {
@@ -63,29 +63,29 @@ async fn write(app: &App, request: &Request, action: Action) -> Result<Written> 
 }
 
 async fn save(app: &Arc<App>, request: Request) -> Result<Response> {
-    let document = model_for_write(app, &request).await.scope(|| document(app, &request)?.with_own_id(fresh_id))?;
+    let model = model_for_write(app, &request).await;
+    let document = document(app, &request, model)?.with_own_id(fresh_id)?;
     let written = write(app, &request, Action::Save(document)).await?;
     let saved = written.single()?;
     Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
 }
 
 async fn put(app: &Arc<App>, request: Request) -> Result<Response> {
-    let document = model_for_write(app, &request).await.scope(|| {
-        let (document, id) = (document(app, &request)?, request.query.required("id")?);
-        // In a `json` database, a numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
-        let numeric = |error| {
-            let own = document.has_numeric_id().then(|| document.clone().with_imported_id(fresh_id).ok());
-            own.flatten().filter(|own| own.id.as_str() == id).ok_or(error)
-        };
-        document.clone().with_client_id(id).or_else(numeric)
-    })?;
+    let model = model_for_write(app, &request).await;
+    let (document, id) = (document(app, &request, model)?, request.query.required("id")?);
+    // In a `json` database, a numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
+    let numeric = |error| {
+        let own = document.has_numeric_id().then(|| document.clone().with_imported_id(fresh_id).ok());
+        own.flatten().filter(|own| own.id.as_str() == id).ok_or(error)
+    };
+    let document = document.clone().with_client_id(id).or_else(numeric)?;
     ok(&write(app, &request, Action::Save(document)).await?)
 }
 
 async fn patch(app: &Arc<App>, request: Request) -> Result<Response> {
     let model = model_for_write(app, &request).await;
     let id = id(&request, model)?;
-    let patch = model.scope(|| MergePatch::parse(&request.body, &id))?;
+    let patch = MergePatch::parse(&request.body, &id, model)?;
     ok(&write(app, &request, Action::Update { id, patch }).await?)
 }
 
@@ -103,16 +103,15 @@ async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
 async fn bulk(app: &Arc<App>, request: Request) -> Result<Response> {
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let documents = model_for_write(app, &request)
-        .await
-        .scope(|| bulk_documents(&request.body, app.service.config.max_body_bytes))?;
+    let model = model_for_write(app, &request).await;
+    let documents = bulk_documents(&request.body, app.service.config.max_body_bytes, model)?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
     let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
     Ok(written.iter().fold(response, Response::written))
 }
 
 /// The documents of a JSON array, or of lines with one each.
-fn bulk_documents(body: &Bytes, max_bytes: usize) -> Result<Vec<IdentifiedDocument>> {
+fn bulk_documents(body: &Bytes, max_bytes: usize, model: ValueModel) -> Result<Vec<IdentifiedDocument>> {
     let is_array = body.iter().find(|b| !b.is_ascii_whitespace()) == Some(&b'[');
     let pieces: Vec<Bytes> = if is_array {
         let raws: Vec<&serde_json::value::RawValue> =
@@ -133,7 +132,7 @@ fn bulk_documents(body: &Bytes, max_bytes: usize) -> Result<Vec<IdentifiedDocume
         .iter()
         .enumerate()
         .map(|(i, piece)| {
-            let parsed = Document::parse(piece, max_bytes).and_then(|document| document.with_own_id(fresh_id));
+            let parsed = Document::parse(piece, max_bytes, model).and_then(|document| document.with_own_id(fresh_id));
             parsed.map_err(|e| Error::new(e.code(), format!("document {} of the request: {}", i + 1, e.message())))
         })
         .collect()
@@ -183,7 +182,7 @@ async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
     let model =
         app.service.model_for_write(&request.context, &db, body.id.as_deref().into_iter()).await.unwrap_or_default();
     let action = Action::RestoreVersion {
-        id: model.scope(|| DocumentId::of_text(&required(body.id, "id")?))?,
+        id: DocumentId::of_text(&required(body.id, "id")?, model)?,
         version: required(body.version, "version")?.parse()?,
     };
     let write = Write { db, col, action, condition: request.precondition()? };
@@ -198,13 +197,13 @@ mod tests {
     #[test]
     fn bulk_takes_lines_or_an_array() {
         let ids = |text: &'static str| -> Vec<String> {
-            let documents = bulk_documents(&Bytes::from_static(text.as_bytes()), 1000).unwrap();
+            let documents = bulk_documents(&Bytes::from_static(text.as_bytes()), 1000, ValueModel::Json).unwrap();
             documents.iter().map(|d| d.id.to_string()).collect()
         };
         assert_eq!(ids("{\"_id\":\"a\"}\n\r\n  {\"_id\":\"b\"}  "), ["a", "b"]);
         assert_eq!(ids(" [ {\"_id\":\"a\"} , {\"_id\":\"b\"} ]"), ["a", "b"]);
         assert!(ids("[]").is_empty() && ids("").is_empty());
-        let wrong = bulk_documents(&Bytes::from_static(b"{\"_id\":\"a\"}\n{]"), 1000).unwrap_err();
+        let wrong = bulk_documents(&Bytes::from_static(b"{\"_id\":\"a\"}\n{]"), 1000, ValueModel::Json).unwrap_err();
         assert!(wrong.message().contains("document 2"), "{wrong}");
     }
 }

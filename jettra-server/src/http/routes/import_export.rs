@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::queries::find_spec;
-use crate::document::CollectionName;
+use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
 use crate::formats::Format;
 use crate::formats::compressed::Packer;
@@ -56,7 +56,7 @@ async fn import(app: &Arc<App>, request: Request) -> Result<Response> {
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
     let model = app.service.model(&request.context, &db).await.unwrap_or_default();
-    let spec = model.scope(|| import_spec(&request))?;
+    let spec = import_spec(&request, model)?;
     let status = if spec.is_dry_run { "checked" } else { "imported" };
     let result = import::import(&app.service, &request.context, (db, col), spec, Upload::of(&request)?).await?;
     let has_errors = result.skipped > 0;
@@ -75,9 +75,9 @@ async fn import(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(result.index.into_iter().fold(Response::json(&response)?, Response::index))
 }
 
-fn import_spec(request: &Request) -> Result<ImportSpec> {
+fn import_spec(request: &Request, model: ValueModel) -> Result<ImportSpec> {
     let query = &request.query;
-    let file = ImportOptions::parse(|name| query.get(name))?;
+    let file = ImportOptions::parse(|name| query.get(name), model)?;
     let mode = match query.get("mode").unwrap_or("upsert") {
         "upsert" => Mode::Upsert,
         "insert" => Mode::Insert,

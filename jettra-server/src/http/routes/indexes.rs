@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
-use crate::document::{CollectionName, DatabaseName, IndexDefinition, value};
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -59,11 +59,7 @@ fn describe(index: &Index, entries: u64, documents: u64) -> Value {
         set("sparse", true.into());
     }
     if let Some(filter) = &definition.filter {
-        set(
-            "filter",
-            serde_json::from_slice(&definition.model.scope(|| filter.to_json()))
-                .unwrap_or_else(|_| Value::Object(Map::new())),
-        );
+        set("filter", serde_json::from_slice(&filter.to_json()).unwrap_or_else(|_| Value::Object(Map::new())));
     }
     if let Some(seconds) = definition.expire_after {
         set("expireAfterSeconds", seconds.into());
@@ -84,7 +80,7 @@ async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
     let db = DatabaseName::parse(&required(target.database, "database")?)?;
     let col = CollectionName::parse(&required(target.collection, "collection")?)?;
     let model = app.service.model(&request.context, &db).await.unwrap_or_default();
-    let (definition, is_dry_run) = (model.scope(|| definition(&raw))?, request.query.flag("dry_run")?);
+    let (definition, is_dry_run) = (definition(&raw, model)?, request.query.flag("dry_run")?);
     let IndexCreation { status, index, ttl } =
         indexes::create(&app.service, &request.context, (db, col), definition, is_dry_run).await?;
     let mut body = json!({ "status": status });
@@ -95,13 +91,13 @@ async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(Response::json(&body)?.index(index))
 }
 
-fn definition(body: &RawValue) -> Result<Option<IndexDefinition>> {
-    let body = crate::document::json::compact(body.get().as_bytes());
+fn definition(body: &RawValue, model: ValueModel) -> Result<Option<IndexDefinition>> {
+    let body = crate::document::json::compact(body.get().as_bytes(), model);
     let body = body.map_err(|error| Error::bad_request(format!("the body is not JSON: {error}")))?;
-    if value::member(&body, "model").is_some() {
+    if model.value(&body).member("model").is_some() {
         return Err(Error::bad_request("model: an index has the value model of its database: omit the field"));
     }
-    IndexDefinition::asked(&body)
+    IndexDefinition::asked(model.value(&body))
 }
 
 async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {

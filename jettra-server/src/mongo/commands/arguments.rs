@@ -2,7 +2,7 @@
 
 use bson::RawBsonRef;
 
-use crate::document::{Filter, Sort, ValueModel, value};
+use crate::document::{Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
 use crate::mongo::failure::unsupported;
@@ -26,19 +26,26 @@ impl Parser {
     /// A pipeline as JSON, with the values of the variables in it.
     pub fn bound(&self, pipeline: Vec<u8>) -> Result<Vec<u8>> {
         match &self.variables {
-            Some(variables) => self.model.scope(|| with_variables(&pipeline, variables)),
+            Some(variables) => with_variables(self.model.value(&pipeline), self.model.value(variables)),
             None => Ok(pipeline),
         }
     }
 
     pub fn filter(&self, fields: &Fields<'_>, name: &str) -> Result<Filter> {
-        let (json, _model) = (fields.object(name, Target::query(self.model))?, self.model.enter());
+        let json = fields.object(name, Target::query(self.model))?;
         if self.variables.is_none() {
-            return Filter::parse(&json);
+            return Filter::parse(&json, self.model);
         }
         let pipeline = self.bound([br#"[{"$match":"#, &json[..], b"}]"].concat())?;
         Filter::parse(
-            value::elements(&pipeline).next().and_then(|stage| value::member(stage, "$match")).unwrap_or_default(),
+            self.model
+                .value(&pipeline)
+                .elements()
+                .next()
+                .and_then(|stage| stage.member("$match"))
+                .as_deref()
+                .unwrap_or_default(),
+            self.model,
         )
     }
 
@@ -50,27 +57,30 @@ impl Parser {
             .filter(|hint| hint.get("$natural").is_ok_and(|natural| natural.is_some()));
         let sort = fields.object("sort", Target::Bson)?;
         let json = if hint.is_some() && sort == b"{}" { fields.object("hint", Target::Bson)? } else { sort };
-        let natural = value::member(&json, "$natural").filter(|_| value::members(&json).count() == 1);
-        Ok(natural.map(|direction| [br#"{"_id":"#, direction, b"}"].concat()).unwrap_or(json))
+        let keys = ValueModel::Bson.value(&json);
+        let natural = keys.member("$natural").filter(|_| keys.members().count() == 1);
+        Ok(natural.map(|direction| [br#"{"_id":"#, direction.bytes(), b"}"].concat()).unwrap_or(json))
     }
 
     pub fn sort(&self, fields: &Fields<'_>) -> Result<Sort> {
         let json = self.sort_json(fields)?;
-        ValueModel::Bson.scope(|| Sort::of_json(&json))
+        // The directions are BSON numbers in either model.
+        Ok(Sort::new(Sort::of_json(ValueModel::Bson.value(&json))?.parts, self.model))
     }
 }
 
 /// Checks the field `hint`. The planner still chooses the index, so a hint that would omit documents is rejected.
 pub async fn check_hint(request: &Request<'_>, namespace: &Namespace, fields: &Fields<'_>) -> Result<()> {
     let Some(hint) = fields.json("hint", Target::Bson)? else { return Ok(()) };
-    let keys = ValueModel::Bson.scope(|| Sort::of_json(&hint)).ok();
-    if hint == br#""_id_""# || value::member(&hint, "$natural").is_some() || keys.as_ref().is_some_and(Sort::is_by_id) {
+    let hint = ValueModel::Bson.value(&hint);
+    let keys = Sort::of_json(hint).ok();
+    if hint == br#""_id_""# || hint.member("$natural").is_some() || keys.as_ref().is_some_and(Sort::is_by_id) {
         return Ok(());
     }
     let list = indexes::list(request.service, &request.context, namespace).await?;
     let mut definitions = list.indexes.iter().map(|(index, _)| &index.definition);
     match definitions
-        .find(|index| keys.as_ref().map_or_else(|| index.name == value::text(&hint), |keys| keys.0 == index.keys))
+        .find(|index| keys.as_ref().map_or_else(|| index.name == hint.text(), |keys| keys.parts == index.keys))
     {
         Some(index) if index.sparse || index.filter.is_some() => {
             Err(unsupported("a hint that names a sparse or partial index"))

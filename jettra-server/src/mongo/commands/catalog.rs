@@ -59,7 +59,6 @@ pub async fn rename(request: &Request<'_>) -> Result<Reply> {
 /// The entries that pass the command's filter, as JSON.
 fn filtered(request: &Request<'_>, entries: impl Iterator<Item = Value>) -> Result<Vec<String>> {
     let filter = Parser::new(ValueModel::Bson, request.fields)?.filter(request.fields, "filter")?;
-    let _model = ValueModel::Bson.enter();
     let passing = |entry: String| filter.matches(entry.as_bytes()).map(|passes| passes.then_some(entry)).transpose();
     entries.map(|entry| entry.to_string()).filter_map(passing).collect()
 }

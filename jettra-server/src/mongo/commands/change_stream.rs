@@ -14,7 +14,7 @@ use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
 use crate::document::names::STANDARD_COLLECTIONS;
-use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel, value};
+use crate::document::{CollectionName, DatabaseName, DocumentId, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::dispatch::{index_of, timestamp};
 use crate::mongo::failure::{Cause, fail, recast, unsupported};
@@ -96,8 +96,11 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u
     if options.text("fullDocumentBeforeChange")?.is_some_and(|mode| mode != "off") {
         return Err(unsupported("fullDocumentBeforeChange"));
     }
-    if let Some((name, _)) =
-        value::elements(later_stages).flat_map(value::members).find(|(name, _)| !STAGES.contains(&&**name))
+    if let Some((name, _)) = ValueModel::Bson
+        .value(later_stages)
+        .elements()
+        .flat_map(Value::members)
+        .find(|(name, _)| !STAGES.contains(&&**name))
     {
         return Err(Error::bad_request(format!("{name} is not permitted in a $changeStream pipeline")));
     }
@@ -109,7 +112,7 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u
     let mut stream = ChangeStream {
         col: request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?,
         db,
-        pipeline: ValueModel::Bson.scope(|| Pipeline::parse(later_stages))?,
+        pipeline: Pipeline::parse(later_stages, ValueModel::Bson)?,
         full_document: match options.text("fullDocument")?.unwrap_or("default") {
             "default" => FullDocument::None,
             "updateLookup" => FullDocument::Lookup,
@@ -239,7 +242,7 @@ impl ChangeStream {
         if fields.is_empty() {
             return Ok(Vec::new());
         }
-        let (mut out, token, _model) = (Vec::new(), self.token.to_json(), ValueModel::Bson.enter());
+        let (mut out, token) = (Vec::new(), self.token.to_json());
         let mut object = ObjectWriter::new(&mut out);
         object.key("_id").extend(token.bytes());
         timestamp(request.service.cluster.state()?.index_of(self.token.position.rev)).write(object.key("clusterTime"));
@@ -248,7 +251,7 @@ impl ChangeStream {
         let rows = self
             .pipeline
             .run_on_rows(&[out.into()], &Budget::until(Instant::now() + request.service.config.request_timeout))?;
-        if rows.iter().any(|row| value::member(row, "_id") != Some(token.as_bytes())) {
+        if rows.iter().any(|row| ValueModel::Bson.value(row).member("_id").as_deref() != Some(token.as_bytes())) {
             return Err(fail(
                 Cause::STREAM_FATAL,
                 "the pipeline changed the _id of an event, which is needed to resume",
@@ -280,12 +283,18 @@ impl ChangeStream {
             Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => {
                 let detail =
                     changed.detail.as_deref().ok_or_else(|| unsupported("a change stream on a json database"))?;
-                let part = |name| value::member(detail, name).unwrap_or(b"null");
-                let operation = value::text(part("op"));
+                let part =
+                    |name| ValueModel::Bson.value(detail).member(name).unwrap_or(ValueModel::Bson.value(b"null"));
+                let operation = part("op").text();
                 let mut fields = event(&operation, own);
-                fields.push(("wallTime", Typed::Date(value::integer(part("time")).unwrap_or(0)).to_json()));
-                fields.push(("documentKey", [br#"{"_id":"#, part("_id"), b"}"].concat()));
-                fields.extend(value::member(detail, "update").map(|update| ("updateDescription", update.to_vec())));
+                fields.push(("wallTime", Typed::Date(part("time").integer().unwrap_or(0)).to_json()));
+                fields.push(("documentKey", [br#"{"_id":"#, part("_id").bytes(), b"}"].concat()));
+                fields.extend(
+                    ValueModel::Bson
+                        .value(detail)
+                        .member("update")
+                        .map(|update| ("updateDescription", update.to_vec())),
+                );
                 fields.extend(
                     self.document(request, changed, (id, &operation))
                         .await?

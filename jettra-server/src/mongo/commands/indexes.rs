@@ -32,13 +32,13 @@ pub fn primary() -> Value {
 
 fn keys(fields: &Fields<'_>, name: &str) -> Result<Sort> {
     let json = fields.object(name, Target::Bson)?;
-    let _model = ValueModel::Bson.enter();
-    match value::members(&json).find(|(_, direction)| value::kind(direction) == value::Kind::String) {
+    let json = ValueModel::Bson.value(&json);
+    match json.members().find(|(_, direction)| direction.kind() == value::Kind::String) {
         Some((_, kind)) => Err(fail(
             Cause::CANNOT_CREATE_INDEX,
             format!("a {} index is not supported by JettraDB", crate::document::place::quoted(kind)),
         )),
-        None => Sort::of_json(&json).map_err(|error| fail(Cause::CANNOT_CREATE_INDEX, error.message())),
+        None => Sort::of_json(json).map_err(|error| fail(Cause::CANNOT_CREATE_INDEX, error.message())),
     }
 }
 
@@ -46,19 +46,19 @@ fn keys(fields: &Fields<'_>, name: &str) -> Result<Sort> {
 fn definition(fields: &Fields<'_>, model: ValueModel) -> Result<Option<IndexDefinition>> {
     fields.check_known("an index", |name| OPTIONS.contains(&name))?;
     let keys = keys(fields, "key")?;
-    if keys.0.len() == 1 && keys.is_by_id() {
+    if keys.parts.len() == 1 && keys.is_by_id() {
         return Ok(None);
     }
-    let (filter, _model) = (fields.json("partialFilterExpression", Target::query(model))?, model.enter());
+    let filter = fields.json("partialFilterExpression", Target::query(model))?;
     let index = Index {
         keys,
         name: Some(fields.text("name")?.ok_or_else(|| missing("name"))?.to_owned()),
         is_unique: fields.is_set("unique")?,
         is_sparse: fields.is_set("sparse")?,
-        filter: filter.map(|json| Filter::parse_replicated(&json, feature::LEVEL)).transpose()?,
+        filter: filter.map(|json| Filter::parse_replicated(&json, feature::LEVEL, model)).transpose()?,
         expire_after_seconds: fields.count("expireAfterSeconds")?.map(|seconds| seconds as u64),
     };
-    index.definition()?.map(|definition| definition.settled()).transpose()
+    index.definition(model)?.map(|definition| definition.settled()).transpose()
 }
 
 /// The indexes that exist or are being built.
@@ -124,7 +124,7 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
             let keys = keys(fields, "index")?;
             vec![
                 all.iter()
-                    .find(|index| index.keys == keys.0)
+                    .find(|index| index.keys == keys.parts)
                     .map_or(if keys.is_by_id() { PRIMARY } else { "" }, |index| &index.name),
             ]
         }
@@ -155,7 +155,7 @@ fn describe(index: &IndexDefinition) -> Vec<u8> {
     let mut out = Vec::new();
     let mut object = ObjectWriter::new(&mut out);
     object.key("v").push(b'2');
-    object.key("key").extend(Sort(index.keys.clone()).to_json());
+    object.key("key").extend(Sort::new(index.keys.clone(), index.model).to_json());
     push_string(object.key("name"), &index.name);
     let options = [
         ("unique", index.unique.then(|| b"true".to_vec())),

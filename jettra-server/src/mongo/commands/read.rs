@@ -10,7 +10,7 @@ use crate::dialect::{Find, Statement};
 use crate::document::extended::Typed;
 use crate::document::path::Path;
 use crate::document::projection::QueryProjection;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -33,7 +33,7 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let parser = Parser::new(request.model(&namespace.0).await, fields)?;
     check_hint(request, &namespace, fields).await?;
     let projection = fields.object("projection", Target::query(parser.model))?;
-    let rows = match parser.model.scope(|| computes_values(&projection)) {
+    let rows = match computes_values(parser.model.value(&projection)) {
         true => Rows::Aggregate(find_as_pipeline(&parser, fields, &projection)?),
         false => Rows::Find(parse_find(&parser, namespace.1.clone(), fields, ("filter", &projection))?),
     };
@@ -51,7 +51,7 @@ fn parse_find(
     Ok(Box::new(Find {
         collection,
         filter: parser.filter(fields, filter)?,
-        fields: parser.model.scope(|| QueryProjection::of_json(projection))?,
+        fields: QueryProjection::of_json(parser.model.value(projection))?,
         hint: None,
         sort: parser.sort(fields)?,
         skip: fields.count("skip")?.unwrap_or(0),
@@ -62,10 +62,10 @@ fn parse_find(
 }
 
 /// Whether a projection has expressions or nested objects, which only a pipeline evaluates.
-fn computes_values(projection: &[u8]) -> bool {
-    value::members(projection).any(|(_, choice)| match value::kind(choice) {
+fn computes_values(projection: Value<'_>) -> bool {
+    projection.members().any(|(_, choice)| match choice.kind() {
         Kind::Number | Kind::False | Kind::True => false,
-        _ => value::member(choice, "$slice").or(value::member(choice, "$elemMatch")).is_none(),
+        _ => choice.member("$slice").or(choice.member("$elemMatch")).is_none(),
     })
 }
 
@@ -85,7 +85,7 @@ fn find_as_pipeline(parser: &Parser, fields: &Fields<'_>, projection: &[u8]) -> 
         .filter_map(|(name, json)| Some([format!("{{\"{name}\":").as_bytes(), &json?, b"}"].concat()))
         .collect();
     let json = parser.bound([b"[", &stages.join(&b',')[..], b"]"].concat())?;
-    parser.model.scope(|| Pipeline::parse(&json))
+    Pipeline::parse(&json, parser.model)
 }
 
 async fn open(request: &Request<'_>, query: Query, size: usize, is_single_batch: bool) -> Result<Reply> {
@@ -102,7 +102,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let json = parser.bound(fields.json("pipeline", Target::query(parser.model))?.unwrap_or_default())?;
     let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
     let later_stages = || {
-        let stages: Vec<_> = value::elements(&json).skip(1).collect();
+        let stages: Vec<_> = parser.model.value(&json).elements().skip(1).map(Value::bytes).collect();
         [b"[", &stages.join(&b',')[..], b"]"].concat()
     };
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
@@ -117,7 +117,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     }
     let namespace = request.namespace()?;
     check_hint(request, &namespace, fields).await?;
-    let rows = Rows::Aggregate(parser.model.scope(|| Pipeline::parse(&json))?);
+    let rows = Rows::Aggregate(Pipeline::parse(&json, parser.model)?);
     open(request, Query { namespace, model: parser.model, rows }, size, false).await
 }
 
@@ -185,7 +185,7 @@ pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
     let key = fields.text("key")?.ok_or_else(|| missing("key"))?;
     let statement = Statement::Distinct {
         collection,
-        path: parser.model.scope(|| Path::parse(key))?,
+        path: Path::parse(key, parser.model)?,
         filter: parser.filter(fields, "query")?,
     };
     let values = collect(request, run(request, (db, parser.model), statement).await?).await?;

@@ -66,9 +66,7 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 pub async fn stage(request: &Request<'_>, later_stages: &[u8]) -> Result<Reply> {
     let stats = describe(request).await?;
     let row = json!({ "ns": stats["ns"], "count": stats["count"], "storageStats": stats });
-    let rows = ValueModel::Bson.scope(|| {
-        Pipeline::parse(later_stages)?
-            .run_on_rows(&[row.to_string().into()], &Budget::until(request.context.call.deadline))
-    })?;
+    let rows = Pipeline::parse(later_stages, ValueModel::Bson)?
+        .run_on_rows(&[row.to_string().into()], &Budget::until(request.context.call.deadline))?;
     Reply::rows(row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
 }

@@ -4,9 +4,9 @@ use bson::{RawBsonRef, RawDocument};
 
 use super::arguments::{Parser, check_hint};
 use crate::dialect::{BulkOperation, Change, Modification};
+use crate::document::ValueModel;
 use crate::document::extended::id;
 use crate::document::projection::QueryProjection;
-use crate::document::{ValueModel, value};
 use crate::error::{Error, Result};
 use crate::mongo::decode::{self, Target};
 use crate::mongo::encode::Writer;
@@ -115,7 +115,7 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     };
     let projection = fields.object("fields", Target::query(model))?;
     let returns =
-        (if is_new { Image::After } else { Image::Before }, &model.scope(|| QueryProjection::of_json(&projection))?);
+        (if is_new { Image::After } else { Image::Before }, &QueryProjection::of_json(model.value(&projection))?);
     let result = update_many::find_and_modify(
         request.service,
         &request.context,
@@ -171,7 +171,7 @@ fn change(parser: &Parser, fields: &Fields<'_>, name: &str) -> Result<Option<Cha
         (_, array_filters) => {
             let json = fields.object(name, Target::data(parser.model))?;
             let (has_operators, dollar_field) = {
-                let mut names = value::members(&json).map(|(name, _)| name.starts_with('$'));
+                let mut names = parser.model.value(&json).members().map(|(name, _)| name.starts_with('$'));
                 (names.next() == Some(true), names.any(|is_dollar| is_dollar))
             };
             match (has_operators, array_filters) {
@@ -227,5 +227,5 @@ fn write_id(out: &mut Writer, name: &str, text: &str, model: ValueModel) -> Resu
         out.string(name, text);
         return Ok(());
     }
-    out.json(name, &model.scope(|| id::parse(text))?, model)
+    out.json(name, &id::parse(text)?, model)
 }

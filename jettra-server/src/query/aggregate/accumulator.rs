@@ -3,19 +3,19 @@
 use std::collections::HashSet;
 
 use super::ranking::{Keep, Rank, Ranking};
+use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, MergedObject};
 use crate::document::expression::Expression;
 use crate::document::numeric::Numeric;
-use crate::document::order_key;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::sort::Sort;
 use crate::document::statistics::{Deviation, Sum};
 use crate::document::table::{self, Entry, entry};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The form of an accumulator's operand, and the state of a new group.
-type Definition = (Operand, fn() -> State);
+type Definition = (Operand, fn(ValueModel) -> State);
 
 #[derive(Debug, Clone, Copy)]
 enum Operand {
@@ -30,65 +30,65 @@ const SORTED: Operand = Operand::Members(&["output", "sortBy"]);
 const SORTED_N: Operand = Operand::Members(&["output", "sortBy", "n"]);
 
 static ACCUMULATORS: &[Entry<Definition>] = &[
-    entry("$sum", "The exact sum of the numbers", (Operand::Expression, || State::Sum(Sum::default()))),
-    entry("$avg", "The mean of the numbers", (Operand::Expression, || State::Average(Sum::default()))),
-    entry("$min", "The least value, ignoring nulls", (Operand::Expression, || State::One(Choice::Least, None))),
-    entry("$max", "The greatest value, ignoring nulls", (Operand::Expression, || State::One(Choice::Greatest, None))),
-    entry("$count", "`{}`: the number of documents", (Operand::Empty, || State::Count(0))),
-    entry("$first", "The value for the first document", (Operand::Expression, || State::One(Choice::First, None))),
-    entry("$last", "The value for the last document", (Operand::Expression, || State::One(Choice::Last, None))),
-    entry("$push", "The array of all values", (Operand::Expression, || State::All(Vec::new()))),
+    entry("$sum", "The exact sum of the numbers", (Operand::Expression, |model| State::Sum(Sum::new(model)))),
+    entry("$avg", "The mean of the numbers", (Operand::Expression, |model| State::Average(Sum::new(model)))),
+    entry("$min", "The least value, ignoring nulls", (Operand::Expression, |_| State::One(Choice::Least, None))),
+    entry("$max", "The greatest value, ignoring nulls", (Operand::Expression, |_| State::One(Choice::Greatest, None))),
+    entry("$count", "`{}`: the number of documents", (Operand::Empty, |_| State::Count(0))),
+    entry("$first", "The value for the first document", (Operand::Expression, |_| State::One(Choice::First, None))),
+    entry("$last", "The value for the last document", (Operand::Expression, |_| State::One(Choice::Last, None))),
+    entry("$push", "The array of all values", (Operand::Expression, |_| State::All(Vec::new()))),
     entry(
         "$addToSet",
         "The array of distinct values",
-        (Operand::Expression, || State::Set(Vec::new(), HashSet::new())),
+        (Operand::Expression, |_| State::Set(Vec::new(), HashSet::new())),
     ),
     entry(
         "$mergeObjects",
         "The objects merged; later fields win",
-        (Operand::Expression, || State::Merged(Box::default(), 0)),
+        (Operand::Expression, |_| State::Merged(Box::default(), 0)),
     ),
     entry(
         "$stdDevPop",
         "The population standard deviation",
-        (Operand::Expression, || State::Deviation(Deviation::default(), false)),
+        (Operand::Expression, |_| State::Deviation(Deviation::default(), false)),
     ),
     entry(
         "$stdDevSamp",
         "The sample standard deviation",
-        (Operand::Expression, || State::Deviation(Deviation::default(), true)),
+        (Operand::Expression, |_| State::Deviation(Deviation::default(), true)),
     ),
-    entry("$firstN", "`{input, n}`: the first `n` values", (INPUT_N, || ranked(Rank::Arrival, Keep::First))),
-    entry("$lastN", "`{input, n}`: the last `n` values", (INPUT_N, || ranked(Rank::Arrival, Keep::Last))),
+    entry("$firstN", "`{input, n}`: the first `n` values", (INPUT_N, |_| ranked(Rank::Arrival, Keep::First))),
+    entry("$lastN", "`{input, n}`: the last `n` values", (INPUT_N, |_| ranked(Rank::Arrival, Keep::Last))),
     entry(
         "$minN",
         "`{input, n}`: the `n` least values, without nulls",
-        (INPUT_N, || ranked(Rank::Ascending, Keep::First)),
+        (INPUT_N, |_| ranked(Rank::Ascending, Keep::First)),
     ),
     entry(
         "$maxN",
         "`{input, n}`: the `n` greatest values, without nulls",
-        (INPUT_N, || ranked(Rank::Descending, Keep::First)),
+        (INPUT_N, |_| ranked(Rank::Descending, Keep::First)),
     ),
     entry(
         "$top",
         "`{output, sortBy}`: the value for the first document in that order",
-        (SORTED, || ranked(Rank::Document, Keep::First)),
+        (SORTED, |_| ranked(Rank::Document, Keep::First)),
     ),
     entry(
         "$bottom",
         "`{output, sortBy}`: the value for the last document",
-        (SORTED, || ranked(Rank::Document, Keep::Last)),
+        (SORTED, |_| ranked(Rank::Document, Keep::Last)),
     ),
     entry(
         "$topN",
         "`{output, sortBy, n}`: the values for the first `n` documents",
-        (SORTED_N, || ranked(Rank::Document, Keep::First)),
+        (SORTED_N, |_| ranked(Rank::Document, Keep::First)),
     ),
     entry(
         "$bottomN",
         "`{output, sortBy, n}`: the values for the last `n` documents",
-        (SORTED_N, || ranked(Rank::Document, Keep::Last)),
+        (SORTED_N, |_| ranked(Rank::Document, Keep::Last)),
     ),
 ];
 
@@ -107,7 +107,7 @@ fn ranked(rank: Rank, keep: Keep) -> State {
 pub(super) struct Accumulator {
     /// The position in the pipeline.
     at: Box<str>,
-    start: fn() -> State,
+    start: fn(ValueModel) -> State,
     expression: Expression,
     /// `n`, if the accumulator takes it.
     count: Option<usize>,
@@ -142,8 +142,8 @@ pub(super) enum Choice {
 }
 
 impl Accumulator {
-    pub fn parse(json: &[u8], at: &Place) -> Result<Accumulator> {
-        let mut members = value::members(json);
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Accumulator> {
+        let mut members = json.members();
         let (Some((name, operand)), None) = (members.next(), members.next()) else {
             return Err(at.error(format!(
                 "a field of a group is an object such as {{\"$sum\":\"$amount\"}}, not {}",
@@ -154,22 +154,22 @@ impl Accumulator {
         let Some(&Entry { value: (form, start), .. }) = table::find(ACCUMULATORS, &name) else {
             return Err(unknown(&name, at, &here, &table::names(ACCUMULATORS)));
         };
-        let (mut count, mut sort) = (None, Sort::default());
+        let (mut count, mut sort) = (None, Sort::by_id(at.model));
         let expression = match form {
             Operand::Empty if operand != b"{}" => {
                 return Err(here.error(format!("{name} takes {{}}, not {}", quoted(operand))));
             }
             Operand::Expression | Operand::Empty => Expression::parse(operand, &here)?,
             Operand::Members(names) => {
-                let member = |name: &str| value::member(operand, name);
-                if value::members(operand).count() != names.len() || names.iter().any(|name| member(name).is_none()) {
+                let member = |name: &str| operand.member(name);
+                if operand.members().count() != names.len() || names.iter().any(|name| member(name).is_none()) {
                     return Err(here.error(format!("{name} takes an object with {}", names.join(", "))));
                 }
                 count = member("n").map(|n| positive(n, &here.below("n"))).transpose()?;
                 if let Some(order) = member("sortBy") {
                     sort = Sort::of_json(order).map_err(|error| here.below("sortBy").error(error.message()))?;
                 }
-                Expression::parse(member(names[0]).unwrap_or_default(), &here.below(names[0]))?
+                Expression::parse(member(names[0]).unwrap_or(at.model.value(b"")), &here.below(names[0]))?
             }
         };
         Ok(Accumulator { at: here.text.into(), start, expression, count, sort })
@@ -177,7 +177,7 @@ impl Accumulator {
 
     /// The state of a new group.
     pub fn start(&self) -> State {
-        (self.start)()
+        (self.start)(self.expression.model())
     }
 
     /// Adds a document to a group, and returns the additional bytes of memory that the state uses.
@@ -187,33 +187,33 @@ impl Accumulator {
 
     fn added(&self, state: &mut State, document: &[u8]) -> Result<usize> {
         let value = self.expression.evaluate(document)?;
-        let value = value.as_deref();
-        let number = value.filter(|value| value::kind(value) == Kind::Number);
+        let value = value.as_deref().map(|value| self.expression.model().value(value));
+        let number = value.filter(|value| value.kind() == Kind::Number);
         match state {
             State::Count(count) => *count += 1,
-            State::Sum(sum) | State::Average(sum) => number.map_or(Ok(()), |number| sum.add(number))?,
-            State::Deviation(deviation, _) => number.into_iter().for_each(|number| deviation.add(number)),
+            State::Sum(sum) | State::Average(sum) => number.map_or(Ok(()), |number| sum.add(&number))?,
+            State::Deviation(deviation, _) => number.into_iter().for_each(|number| deviation.add(&number)),
             State::One(choice, kept) => return Ok(choice.choose(kept, value)),
-            State::All(values) => return Ok(value.map_or(0, |value| append(values, value))),
+            State::All(values) => return Ok(value.map_or(0, |value| append(values, &value))),
             State::Set(values, known) => {
                 let Some(value) = value else { return Ok(0) };
-                let key = order_key::of(value);
+                let key = value.order_key();
                 let bytes = key.len() + size_of::<Vec<u8>>();
-                return Ok(if known.insert(key) { bytes + append(values, value) } else { 0 });
+                return Ok(if known.insert(key) { bytes + append(values, &value) } else { 0 });
             }
             State::Merged(object, charged) => {
-                let part = value.unwrap_or(b"null");
-                if !matches!(value::kind(part), Kind::Object | Kind::Null) {
+                let part = value.unwrap_or(self.expression.model().value(b"null"));
+                if !matches!(part.kind(), Kind::Object | Kind::Null) {
                     return Err(Error::bad_request(format!("expected an object, found {}", quoted(part))));
                 }
-                value::members(part).try_for_each(|(name, value)| object.set(&name, value))?;
+                part.members().try_for_each(|(name, value)| object.set(&name, value))?;
                 let growth = object.memory().saturating_sub(*charged);
                 *charged += growth;
                 return Ok(growth);
             }
             State::Ranked(ranking) => {
                 return Ok(ranking.add(
-                    value.unwrap_or(b"null"),
+                    value.unwrap_or(self.expression.model().value(b"null")),
                     || self.sort.values(document),
                     self.count.unwrap_or(1),
                 ));
@@ -232,7 +232,9 @@ impl Accumulator {
         match state {
             State::Sum(sum) => out.extend(sum.total()?.to_json()),
             State::Average(sum) => out.extend(or_null(sum.average()?)),
-            State::Deviation(deviation, is_sample) => out.extend(or_null(deviation.result(*is_sample)?)),
+            State::Deviation(deviation, is_sample) => {
+                out.extend(or_null(deviation.result(*is_sample, self.expression.model())?))
+            }
             State::Count(count) => out.extend_from_slice(count.to_string().as_bytes()),
             State::One(_, value) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
             State::Merged(object, _) => out.extend(object.to_json()),
@@ -256,7 +258,7 @@ impl Accumulator {
 
 impl Choice {
     /// Replaces the retained value if the new one is preferred, and returns the additional bytes of memory.
-    fn choose(self, kept: &mut Option<Vec<u8>>, value: Option<&[u8]>) -> usize {
+    fn choose(self, kept: &mut Option<Vec<u8>>, value: Option<Value<'_>>) -> usize {
         // As in MongoDB, the least and the greatest are never null.
         let given = value.filter(|value| *value != b"null");
         let is_wanted = match (self, &*kept, given) {
@@ -264,8 +266,8 @@ impl Choice {
             (Choice::Last, ..) => true,
             (_, _, None) => false,
             (_, None, _) => true,
-            (Choice::Least, Some(kept), Some(value)) => value::compare(value, kept).is_lt(),
-            (Choice::Greatest, Some(kept), Some(value)) => value::compare(value, kept).is_gt(),
+            (Choice::Least, Some(kept), Some(value)) => value.compare(value.model().value(kept)).is_lt(),
+            (Choice::Greatest, Some(kept), Some(value)) => value.compare(value.model().value(kept)).is_gt(),
         };
         if !is_wanted {
             return 0;
@@ -273,13 +275,13 @@ impl Choice {
         let kept = kept.get_or_insert_default();
         let before = kept.capacity();
         kept.clear();
-        kept.extend_from_slice(value.unwrap_or(b"null"));
+        kept.extend_from_slice(value.as_deref().unwrap_or(b"null"));
         kept.capacity() - before
     }
 }
 
-fn positive(json: &[u8], at: &Place) -> Result<usize> {
-    let count = value::integer(json).and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0);
+fn positive(json: Value<'_>, at: &Place) -> Result<usize> {
+    let count = json.integer().and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0);
     count.ok_or_else(|| at.error(format!("n must be a positive integer constant, not {}", quoted(json))))
 }
 

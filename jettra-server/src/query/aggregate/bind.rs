@@ -8,7 +8,7 @@ use crate::document::expression::{Expression, is_variable};
 use crate::document::json::push_string;
 use crate::document::names::shown;
 use crate::document::place::Place;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// A name and its value; `None` is missing.
@@ -27,14 +27,14 @@ pub(super) fn check_name(name: &str) -> Result<()> {
 }
 
 /// The stages with the values of the variables. It recurses as deep as the JSON nests, which was checked.
-pub(super) fn pipeline(json: &[u8], variables: &[Variable<'_>]) -> Result<Vec<u8>> {
+pub(super) fn pipeline(json: Value<'_>, variables: &[Variable<'_>]) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(json.len() + 64);
-    if variables.is_empty() || value::kind(json) != Kind::Array {
-        out.extend_from_slice(json);
+    if variables.is_empty() || json.kind() != Kind::Array {
+        out.extend_from_slice(&json);
         return Ok(out);
     }
     let mut stages = ArrayWriter::new(&mut out);
-    for stage in value::elements(json) {
+    for stage in json.elements() {
         members(stage, stages.element(), |name, operand, out| match name {
             "$match" => filter(operand, variables, out),
             "$facet" => members(operand, out, |_, inner, out| append(out, &pipeline(inner, variables)?)),
@@ -53,15 +53,15 @@ fn append(out: &mut Vec<u8>, json: &[u8]) -> Result<()> {
 
 /// Writes an object with new values; what is none stays.
 fn members(
-    json: &[u8],
+    json: Value<'_>,
     out: &mut Vec<u8>,
-    mut write: impl FnMut(&str, &[u8], &mut Vec<u8>) -> Result<()>,
+    mut write: impl FnMut(&str, Value<'_>, &mut Vec<u8>) -> Result<()>,
 ) -> Result<()> {
-    if value::kind(json) != Kind::Object {
-        return append(out, json);
+    if json.kind() != Kind::Object {
+        return append(out, &json);
     }
     let mut object = ObjectWriter::new(out);
-    for (name, value) in value::members(json) {
+    for (name, value) in json.members() {
         write(&name, value, object.key(&name))?;
     }
     object.end();
@@ -69,29 +69,29 @@ fn members(
 }
 
 /// In a filter only `$expr` sees variables.
-fn filter(json: &[u8], variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+fn filter(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
     members(json, out, |name, operand, out| match name {
         "$expr" => expression(operand, variables, out),
-        "$and" | "$or" | "$nor" if value::kind(operand) == Kind::Array => {
+        "$and" | "$or" | "$nor" if operand.kind() == Kind::Array => {
             let mut filters = ArrayWriter::new(out);
-            for inner in value::elements(operand) {
+            for inner in operand.elements() {
                 filter(inner, variables, filters.element())?;
             }
             filters.end();
             Ok(())
         }
-        _ => append(out, operand),
+        _ => append(out, &operand),
     })
 }
 
 /// A variable of an inner `$lookup` hides one of the same name.
-fn lookup(json: &[u8], variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
-    let inner = value::member(json, "let").unwrap_or(b"{}");
-    let seen = without(variables, |name| value::member(inner, name).is_some());
+fn lookup(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    let inner = json.member("let").unwrap_or(json.model().value(b"{}"));
+    let seen = without(variables, |name| inner.member(name).is_some());
     members(json, out, |name, operand, out| match name {
         "let" => expression(operand, variables, out),
         "pipeline" => append(out, &pipeline(operand, &seen)?),
-        _ => append(out, operand),
+        _ => append(out, &operand),
     })
 }
 
@@ -99,41 +99,41 @@ fn without<'a>(variables: &[Variable<'a>], is_hidden: impl Fn(&str) -> bool) -> 
     variables.iter().filter(|(name, _)| !is_hidden(name)).copied().collect()
 }
 
-fn expression(json: &[u8], variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
-    match value::kind(json) {
+fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    match json.kind() {
         Kind::String => reference(json, variables, out),
         Kind::Array => {
             let mut array = ArrayWriter::new(out);
-            for element in value::elements(json) {
+            for element in json.elements() {
                 expression(element, variables, array.element())?;
             }
             array.end();
             Ok(())
         }
         Kind::Object => {
-            let renamed = value::member(json, "as").map(value::text);
+            let renamed = json.member("as").map(Value::text);
             members(json, out, |name, operand, out| match (name, &renamed) {
-                ("$literal", _) => append(out, operand),
+                ("$literal", _) => append(out, &operand),
                 // Inside a loop its own variable is meant.
                 ("in" | "cond", Some(own)) => expression(operand, &without(variables, |name| name == own), out),
-                ("in", None) if value::member(json, "vars").is_some() => {
-                    let own = value::member(json, "vars").unwrap_or_default();
-                    expression(operand, &without(variables, |name| value::member(own, name).is_some()), out)
+                ("in", None) if json.member("vars").is_some() => {
+                    let own = json.member("vars").unwrap_or(json.model().value(b""));
+                    expression(operand, &without(variables, |name| own.member(name).is_some()), out)
                 }
                 _ => expression(operand, variables, out),
             })
         }
-        _ => append(out, json),
+        _ => append(out, &json),
     }
 }
 
 /// `"$$name"` or `"$$name.path"`.
-fn reference(json: &[u8], variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
-    let text = value::text(json);
-    let Some(reference) = text.strip_prefix("$$") else { return append(out, json) };
+fn reference(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    let text = json.text();
+    let Some(reference) = text.strip_prefix("$$") else { return append(out, &json) };
     let (name, path) = reference.split_once('.').map_or((reference, None), |(name, path)| (name, Some(path)));
-    let Some((_, value)) = variables.iter().find(|(known, _)| *known == name) else { return append(out, json) };
-    let path = path.map(Expression::of_path).transpose()?;
+    let Some((_, value)) = variables.iter().find(|(known, _)| *known == name) else { return append(out, &json) };
+    let path = path.map(|path| Expression::of_path(path, json.model())).transpose()?;
     let value = match (value, &path) {
         (Some(value), Some(path)) => path.evaluate(value)?,
         (value, _) => value.map(Into::into),
@@ -152,10 +152,12 @@ fn reference(json: &[u8], variables: &[Variable<'_>], out: &mut Vec<u8>) -> Resu
 ///
 /// # Errors
 /// `bad_request` for an invalid name or expression.
-pub fn with_variables(stages: &[u8], definitions: &[u8]) -> Result<Vec<u8>> {
-    let values = value::members(definitions).map(|(name, json)| {
+pub fn with_variables(stages: Value<'_>, definitions: Value<'_>) -> Result<Vec<u8>> {
+    let values = definitions.members().map(|(name, json)| {
         check_name(&name)?;
-        let value = Expression::parse(json, &Place::of("let"))?.evaluate(b"{}")?.map(|value| value.into_owned());
+        let value = Expression::parse(json, &Place::of("let", stages.model()))?
+            .evaluate(b"{}")?
+            .map(|value| value.into_owned());
         Ok((name, value))
     });
     let values = values.collect::<Result<Vec<_>>>()?;

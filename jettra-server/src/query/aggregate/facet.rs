@@ -6,7 +6,7 @@ use super::memory::Held;
 use super::{Context, Input, Pipeline, after};
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::filter::{Place, quoted};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::Result;
 use crate::query::collections::Documents;
 
@@ -20,17 +20,17 @@ pub(super) struct Facet {
 }
 
 impl Facet {
-    pub fn parse(json: &[u8], at: &Place) -> Result<Facet> {
-        if value::kind(json) != Kind::Object || json == b"{}" {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Facet> {
+        if json.kind() != Kind::Object || json == b"{}" {
             return Err(at.error(format!(
                 "$facet takes an object of pipelines such as {{\"count\":[…]}}, not {}",
                 quoted(json)
             )));
         }
-        let parts = value::members(json).map(|(name, pipeline)| {
+        let parts = json.members().map(|(name, pipeline)| {
             let pipeline = Pipeline::parse_at(pipeline, &at.below(&name))?;
             if let Some(inner) = pipeline.stages.iter().find(|stage| stage.at.ends_with(".$facet")) {
-                return Err(Place::of(&inner.at).error("$facet cannot be nested in $facet"));
+                return Err(Place::of(&inner.at, at.model).error("$facet cannot be nested in $facet"));
             }
             Ok((name.into(), pipeline))
         });

@@ -5,10 +5,10 @@ use std::collections::HashMap;
 use super::accumulator::{Accumulator, State};
 use super::memory::Held;
 use crate::document::compose::{self, ObjectWriter};
-use crate::document::expression::{Expression, Value};
+use crate::document::expression::{Evaluated, Expression};
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::document::{date_literal, order_key};
 use crate::error::{Error, Result};
 use crate::query::collections::Documents;
@@ -43,8 +43,8 @@ struct Running {
 
 impl Group {
     /// That of `$group`.
-    pub fn parse(json: &[u8], at: &Place) -> Result<Group> {
-        let Some(key) = value::member(json, "_id") else {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Group> {
+        let Some(key) = json.member("_id") else {
             return Err(at.error("a group needs an _id: an expression, or null for one group of all"));
         };
         let key = Expression::parse(key, &at.below("_id"))?;
@@ -52,30 +52,30 @@ impl Group {
     }
 
     /// One group for each value of an expression, with its `count`; that of `$sortByCount`.
-    pub fn counted(json: &[u8], at: &Place) -> Result<Group> {
-        Ok(Group { key: Expression::parse(json, at)?, buckets: None, fields: fields(COUNT, at)? })
+    pub fn counted(json: Value<'_>, at: &Place) -> Result<Group> {
+        Ok(Group { key: Expression::parse(json, at)?, buckets: None, fields: fields(at.model.value(COUNT), at)? })
     }
 
     /// That of `$bucket`.
-    pub fn bucket(json: &[u8], at: &Place) -> Result<Group> {
+    pub fn bucket(json: Value<'_>, at: &Place) -> Result<Group> {
         if let Some((other, _)) =
-            value::members(json).find(|(name, _)| !["groupBy", "boundaries", "default", "output"].contains(&&**name))
+            json.members().find(|(name, _)| !["groupBy", "boundaries", "default", "output"].contains(&&**name))
         {
             return Err(at.below(&other).error(format!(
                 "$bucket has no argument {}; it takes groupBy, boundaries, default, output",
                 shown(&other)
             )));
         }
-        let key = value::member(json, "groupBy").ok_or_else(|| at.error("$bucket needs groupBy"))?;
+        let key = json.member("groupBy").ok_or_else(|| at.error("$bucket needs groupBy"))?;
         let stored = |name: &str| {
-            let stored = value::member(json, name).map(date_literal::stored);
+            let stored = json.member(name).map(date_literal::stored);
             stored.transpose().map_err(|message| at.below(name).error(message))
         };
         let bounds: Box<[Box<[u8]>]> =
-            value::elements(&stored("boundaries")?.unwrap_or_default()).map(Into::into).collect();
-        let has_dates = value::member(json, "boundaries").is_some_and(date_literal::occurs_in);
+            at.model.value(&stored("boundaries")?.unwrap_or_default()).elements().map(Into::into).collect();
+        let has_dates = json.member("boundaries").is_some_and(date_literal::occurs_in);
         let are_bounds = bounds.len() > 1 && bounds.windows(2).all(|pair| {
-            matches!(pair, [a, b] if value::kind(a).is_comparable(value::kind(b)) && value::compare(a, b).is_lt())
+            matches!(pair, [a, b] if at.model.value(a).kind().is_comparable(at.model.value(b).kind()) && at.model.value(a).compare(at.model.value(b)).is_lt())
         });
         if !are_bounds {
             return Err(at
@@ -84,7 +84,9 @@ impl Group {
         }
         let default: Option<Box<[u8]>> = stored("default")?.map(Into::into);
         let buckets = Buckets { bounds, default, has_dates, at: (&*at.text).into() };
-        if let Some(default) = buckets.default.as_deref().filter(|default| buckets.start(default).is_some()) {
+        if let Some(default) =
+            buckets.default.as_deref().filter(|default| buckets.start(at.model.value(default)).is_some())
+        {
             return Err(at
                 .below("default")
                 .error(format!("{} lies between the boundaries of $bucket", quoted(default))));
@@ -92,7 +94,7 @@ impl Group {
         Ok(Group {
             key: Expression::parse(key, &at.below("groupBy"))?,
             buckets: Some(buckets),
-            fields: fields(value::member(json, "output").unwrap_or(COUNT), &at.below("output"))?,
+            fields: fields(json.member("output").unwrap_or(at.model.value(COUNT)), &at.below("output"))?,
         })
     }
 
@@ -104,7 +106,7 @@ impl Group {
             let id = self.id(&document)?;
             let id = id.as_deref().unwrap_or(b"null");
             key.clear();
-            order_key::push(&mut key, Some(id), false);
+            order_key::push(&mut key, Some(id), false, self.key.model());
             let place = match places.get(&*key) {
                 Some(place) => *place,
                 None => {
@@ -127,7 +129,7 @@ impl Group {
         }
         drop(places);
         if self.buckets.is_some() {
-            groups.sort_by(|a, b| value::compare(&a.id, &b.id));
+            groups.sort_by(|a, b| self.key.model().value(&a.id).compare(self.key.model().value(&b.id)));
         }
         // What is held is given back after the last one.
         Ok(Box::new(groups.into_iter().map(move |group| {
@@ -143,10 +145,10 @@ impl Group {
         })))
     }
 
-    fn id<'a>(&'a self, document: &'a [u8]) -> Result<Value<'a>> {
+    fn id<'a>(&'a self, document: &'a [u8]) -> Result<Evaluated<'a>> {
         let value = self.key.evaluate(document)?;
         let Some(buckets) = &self.buckets else { return Ok(value) };
-        let start = value.as_deref().and_then(|value| buckets.start(value));
+        let start = value.as_deref().and_then(|value| buckets.start(self.key.model().value(value)));
         start.or(buckets.default.as_deref()).map(|id| Some(id.into())).ok_or_else(|| {
             let found = value.as_deref().map_or_else(|| "a missing value".to_owned(), quoted);
             Error::bad_request(format!("{found} is outside the boundaries: give $bucket a default"))
@@ -157,10 +159,10 @@ impl Group {
 
 impl Buckets {
     /// The start of the bucket that a value is in.
-    fn start(&self, value: &[u8]) -> Option<&[u8]> {
+    fn start(&self, value: Value<'_>) -> Option<&[u8]> {
         let canonical = self.has_dates.then(|| date_literal::canonical(value));
-        let value = canonical.as_deref().unwrap_or(value);
-        let place = self.bounds.partition_point(|bound| value::compare(bound, value).is_le());
+        let value = canonical.as_deref().map_or(value, |canonical| value.model().value(canonical));
+        let place = self.bounds.partition_point(|bound| value.model().value(bound).compare(value).is_le());
         let start = self.bounds.get(place.checked_sub(1)?)?;
         (place < self.bounds.len()).then_some(start)
     }
@@ -169,14 +171,14 @@ impl Buckets {
 /// What is worked out where nothing else is said.
 const COUNT: &[u8] = br#"{"count":{"$sum":1}}"#;
 
-fn fields(json: &[u8], at: &Place) -> Result<Fields> {
-    if value::kind(json) != Kind::Object {
+fn fields(json: Value<'_>, at: &Place) -> Result<Fields> {
+    if json.kind() != Kind::Object {
         return Err(at.error(format!(
             "expected an object such as {{\"total\":{{\"$sum\":\"$amount\"}}}}, not {}",
             quoted(json)
         )));
     }
-    let fields = value::members(json).filter(|(name, _)| name != "_id").map(|(name, accumulator)| {
+    let fields = json.members().filter(|(name, _)| name != "_id").map(|(name, accumulator)| {
         let here = at.below(&name);
         if name.contains('.') || name.starts_with('$') {
             return Err(here.error(format!(

@@ -11,12 +11,11 @@ use super::{Context, Pipeline, bind, both};
 use crate::document::compose::ArrayWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted, sorted};
-use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
-use crate::document::value::{self, Kind};
-use crate::document::{numeric_id, order_key};
+use crate::document::value::{Kind, Value};
+use crate::document::{ValueModel, numeric_id, order_key};
 use crate::error::Result;
 use crate::query::collections::Documents;
 
@@ -34,6 +33,7 @@ pub(super) struct Lookup {
     pipeline: Option<Inner>,
     /// Puts what was found into the document.
     into: Shape,
+    model: ValueModel,
 }
 
 /// `localField` and `foreignField`.
@@ -65,20 +65,21 @@ struct Inner {
 }
 
 impl Lookup {
-    pub fn parse(json: &[u8], at: &Place) -> Result<Lookup> {
-        if let Some((other, _)) = value::members(json).find(|(name, _)| !NAMES.contains(&&**name)) {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Lookup> {
+        if let Some((other, _)) = json.members().find(|(name, _)| !NAMES.contains(&&**name)) {
             return Err(at.below(&other).error(format!(
                 "$lookup has no argument {}; it takes {}",
                 shown(&other),
                 NAMES.join(", ")
             )));
         }
-        let text = |name: &str| match value::member(json, name) {
-            Some(text) if value::kind(text) == Kind::String => Ok(Some(value::text(text))),
+        let text = |name: &str| match json.member(name) {
+            Some(text) if text.kind() == Kind::String => Ok(Some(text.text())),
             Some(other) => Err(at.below(name).error(format!("$lookup takes text as {name}, not {}", quoted(other)))),
             None => Ok(None),
         };
-        let path = |name: &str, text: &str| Path::parse(text).map_err(|error| at.below(name).error(error.message()));
+        let path =
+            |name: &str, text: &str| Path::parse(text, at.model).map_err(|error| at.below(name).error(error.message()));
         let (Some(from), Some(into)) = (text("from")?, text("as")?) else {
             return Err(at.error("$lookup needs from (a collection) and as (the path for the results)"));
         };
@@ -90,17 +91,17 @@ impl Lookup {
             (None, None) => None,
             _ => return Err(at.error("$lookup takes localField and foreignField together")),
         };
-        let variables = value::member(json, "let").into_iter().flat_map(value::members).map(|(name, value)| {
+        let variables = json.member("let").into_iter().flat_map(Value::members).map(|(name, value)| {
             let here = at.below("let").below(&name);
             bind::check_name(&name).map_err(|error| here.error(error.message()))?;
             Ok((name.into(), Expression::parse(value, &here)?))
         });
         let variables: Box<[(Box<str>, Expression)]> = variables.collect::<Result<_>>()?;
-        let pipeline = match value::member(json, "pipeline") {
+        let pipeline = match json.member("pipeline") {
             Some(pipeline) => {
-                let at = Place { has_text_ids: !is_bson(), ..at.below("pipeline") };
+                let at = Place { has_text_ids: at.model.is_json(), ..at.below("pipeline") };
                 let nulls: Vec<_> = variables.iter().map(|(name, _)| (&**name, Some(b"null".as_slice()))).collect();
-                let parsed = Pipeline::parse_at(&bind::pipeline(pipeline, &nulls)?, &at)?;
+                let parsed = Pipeline::parse_at(at.model.value(&bind::pipeline(pipeline, &nulls)?), &at)?;
                 Some(Inner { at, json: pipeline.into(), pipeline: parsed })
             }
             None => None,
@@ -108,10 +109,18 @@ impl Lookup {
         if on.is_none() && pipeline.is_none() {
             return Err(at.error("$lookup needs localField and foreignField, or a pipeline"));
         }
-        let first_stage = pipeline.as_ref().and_then(|inner| value::elements(&inner.json).next());
-        let equality = first_stage
-            .and_then(|stage| Equality::find(value::member(value::member(stage, "$match")?, "$expr")?, &variables));
-        Ok(Lookup { from: from.into(), on, equality, variables, pipeline, into: Shape::putting(path("as", &into)?) })
+        let first_stage = pipeline.as_ref().and_then(|inner| at.model.value(&inner.json).elements().next());
+        let equality =
+            first_stage.and_then(|stage| Equality::find(stage.member("$match")?.member("$expr")?, &variables));
+        Ok(Lookup {
+            from: from.into(),
+            on,
+            equality,
+            variables,
+            pipeline,
+            into: Shape::putting(path("as", &into)?, at.model),
+            model: at.model,
+        })
     }
 
     pub fn run<'a>(&'a self, input: Documents<'a>, context: Context<'a>, mut held: Held<'a>) -> Documents<'a> {
@@ -119,11 +128,11 @@ impl Lookup {
         let (mut remembered, mut searches, mut table) = (0, 0_usize, None);
         Box::new(input.map(move |document| {
             let document = document?;
-            let local = self.on.as_ref().map(|on| on.local_values(&document)).unwrap_or_default();
+            let local = self.on.as_ref().map(|on| on.local_values(self.model.value(&document))).unwrap_or_default();
             let variables = self.variables.iter().map(|(name, value)| Ok((&**name, value.evaluate(&document)?)));
             let variables: Vec<_> = variables.collect::<Result<_>>()?;
             let mut key = Vec::new();
-            local.iter().for_each(|value| order_key::push(&mut key, Some(&value.0), false));
+            local.iter().for_each(|value| order_key::push(&mut key, Some(value.bytes()), false, self.model));
             key.push(0);
             // The pipeline may show how a variable is written, so 1 and 1.0 are two. No JSON has these bytes.
             for (_, value) in &variables {
@@ -158,8 +167,13 @@ impl Lookup {
         let key = match (&self.on, &self.equality) {
             (Some(on), _) => {
                 // The planner's choice does not depend on the value.
-                let probe = Filter(Test::At(on.foreign.clone(), Condition::Equal(Operand(br#""""#.as_slice().into()))));
-                if on.foreign.is_id() || context.collections.access(&self.from, &probe, &Sort::default())?.is_narrowed {
+                let probe = Filter::new(
+                    Test::At(on.foreign.clone(), Condition::Equal(Operand::new(self.model.value(br#""""#)))),
+                    self.model,
+                );
+                if on.foreign.is_id()
+                    || context.collections.access(&self.from, &probe, &Sort::by_id(self.model))?.is_narrowed
+                {
                     return Ok(None);
                 }
                 ForeignKey::Field(&on.foreign)
@@ -178,12 +192,16 @@ impl Lookup {
         table: Option<&LookupTable>,
     ) -> Result<Filter> {
         let Some(on) = &self.on else {
-            let (Some(table), Some(equality)) = (table, &self.equality) else { return Ok(Filter::all()) };
+            let (Some(table), Some(equality)) = (table, &self.equality) else { return Ok(Filter::all(self.model)) };
             return table.candidates(std::iter::once(equality.local_value(variables)?.as_deref()));
         };
-        let candidates = table.map(|table| table.candidates(local.iter().map(|value| Some(&*value.0)))).transpose()?;
+        let candidates =
+            table.map(|table| table.candidates(local.iter().map(|value| Some(value.bytes())))).transpose()?;
         let condition = if local.len() == 1 { Condition::Equal(local.remove(0)) } else { Condition::In(local) };
-        Ok(both(candidates.unwrap_or_else(Filter::all), Filter(Test::At(on.foreign.clone(), condition))))
+        Ok(both(
+            candidates.unwrap_or_else(|| Filter::all(self.model)),
+            Filter::new(Test::At(on.foreign.clone(), condition), self.model),
+        ))
     }
 
     /// The documents that belong to one, as an array.
@@ -196,10 +214,13 @@ impl Lookup {
     ) -> Result<Vec<u8>> {
         let bound;
         let documents = match &self.pipeline {
-            None => context.collections.find(&self.from, &filter, &Sort::default(), context.budget)?,
+            None => context.collections.find(&self.from, &filter, &Sort::by_id(self.model), context.budget)?,
             Some(inner) if variables.is_empty() => inner.pipeline.run_on(&self.from, filter, context)?,
             Some(inner) => {
-                bound = Pipeline::parse_at(&bind::pipeline(&inner.json, variables)?, &inner.at.anew())?;
+                bound = Pipeline::parse_at(
+                    self.model.value(&bind::pipeline(self.model.value(&inner.json), variables)?),
+                    &inner.at.anew(),
+                )?;
                 bound.run_on(&self.from, filter, context)?
             }
         };
@@ -218,23 +239,23 @@ impl Lookup {
 impl On {
     /// The values to search for, sorted. As in MongoDB, the elements of arrays count one by one, at any depth of the
     /// path, and no value at all counts as null.
-    fn local_values(&self, document: &[u8]) -> Vec<Operand> {
+    fn local_values(&self, document: Value<'_>) -> Vec<Operand> {
         let mut found = self.local.values(document);
         found.retain(|value| *value != b"[]");
         if found.is_empty() {
-            found.push(b"null");
+            found.push(document.model().value(b"null"));
         }
         let mut values = Vec::new();
         for whole in found {
-            let itself = (value::kind(whole) != Kind::Array).then_some(whole);
-            for one in value::elements(whole).chain(itself) {
+            let itself = (whole.kind() != Kind::Array).then_some(whole);
+            for one in whole.elements().chain(itself) {
                 if self.foreign.is_id() {
-                    values.push(Operand(numeric_id::of(one).into()));
+                    values.push(Operand::new(document.model().value(&numeric_id::of(one))));
                     continue;
                 }
-                values.push(Operand(one.into()));
+                values.push(Operand::new(one));
                 if self.is_local_id {
-                    values.extend(numeric_id::number(one).map(|number| Operand(number.into())));
+                    values.extend(numeric_id::number(one).map(|number| Operand::new(number)));
                 }
             }
         }
@@ -244,20 +265,20 @@ impl On {
 
 impl Equality {
     /// Finds an equality that an expression requires, alone or inside `$and`.
-    fn find(expression: &[u8], variables: &[(Box<str>, Expression)]) -> Option<Equality> {
-        if let Some(parts) = value::member(expression, "$and") {
-            return value::elements(parts).find_map(|part| Equality::find(part, variables));
+    fn find(expression: Value<'_>, variables: &[(Box<str>, Expression)]) -> Option<Equality> {
+        if let Some(parts) = expression.member("$and") {
+            return parts.elements().find_map(|part| Equality::find(part, variables));
         }
-        let sides: Vec<_> = value::elements(value::member(expression, "$eq")?).map(value::text).collect();
+        let sides: Vec<_> = expression.member("$eq")?.elements().map(Value::text).collect();
         let [a, b] = &sides[..] else { return None };
         [(a, b), (b, a)].into_iter().find_map(|(field, reference)| {
             let (field, reference) = (field.strip_prefix('$')?, reference.strip_prefix("$$")?);
             let (name, path) = reference.split_once('.').map_or((reference, None), |(name, path)| (name, Some(path)));
             Some(Equality {
-                foreign: Expression::of_path(field).ok()?,
+                foreign: Expression::of_path(field, expression.model()).ok()?,
                 is_foreign_id: field == "_id",
                 variable: variables.iter().position(|(known, _)| **known == *name)?,
-                path: path.map(Expression::of_path).transpose().ok()?,
+                path: path.map(|path| Expression::of_path(path, expression.model())).transpose().ok()?,
             })
         })
     }
@@ -268,6 +289,12 @@ impl Equality {
             (Some(value), Some(path)) => path.evaluate(value)?,
             (value, _) => value.map(Into::into),
         };
-        Ok(value.map(|value| if self.is_foreign_id { numeric_id::of(&value).into_owned() } else { value.into_owned() }))
+        Ok(value.map(|value| {
+            if self.is_foreign_id {
+                numeric_id::of(self.foreign.model().value(&value)).into_owned()
+            } else {
+                value.into_owned()
+            }
+        }))
     }
 }

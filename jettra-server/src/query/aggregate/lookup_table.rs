@@ -7,12 +7,12 @@ use std::hash::{BuildHasher, RandomState};
 
 use super::Context;
 use super::memory::Held;
+use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, Filter, Operand, Test};
 use crate::document::order_key;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
-use crate::document::value;
 use crate::error::Result;
 
 /// The largest table, which leaves half of a request's memory to the other stages.
@@ -37,6 +37,7 @@ pub(super) struct LookupTable {
     ids: Vec<Operand>,
     /// Hashes with positions in `ids`, sorted.
     entries: Vec<(u64, usize)>,
+    model: ValueModel,
 }
 
 impl LookupTable {
@@ -47,11 +48,17 @@ impl LookupTable {
         context: Context<'_>,
         held: &mut Held<'_>,
     ) -> Result<Option<LookupTable>> {
-        let mut table = LookupTable { hasher: RandomState::new(), ids: Vec::new(), entries: Vec::new() };
+        let mut table =
+            LookupTable { hasher: RandomState::new(), ids: Vec::new(), entries: Vec::new(), model: context.model };
         let mut total = 0;
-        for document in context.collections.find(collection, &Filter::all(), &Sort::default(), context.budget)? {
+        for document in context.collections.find(
+            collection,
+            &Filter::all(context.model),
+            &Sort::by_id(context.model),
+            context.budget,
+        )? {
             let document = document?;
-            let id = value::member(&document, "_id").unwrap_or_default();
+            let id = context.model.value(&document).member("_id").unwrap_or(context.model.value(b""));
             let hashes = table.hashes(key, &document)?;
             let bytes = id.len() + ID_OVERHEAD + hashes.len() * ENTRY_BYTES;
             if total + bytes > MAX_TABLE_BYTES || held.take(bytes).is_err() {
@@ -61,7 +68,7 @@ impl LookupTable {
             total += bytes;
             let position = table.ids.len();
             table.entries.extend(hashes.into_iter().map(|hash| (hash, position)));
-            table.ids.push(Operand(id.into()));
+            table.ids.push(Operand::new(id));
         }
         table.entries.sort_unstable();
         Ok(Some(table))
@@ -78,7 +85,7 @@ impl LookupTable {
         positions.sort_unstable();
         positions.dedup();
         let ids = positions.into_iter().map(|position| self.ids[position].clone()).collect();
-        Ok(Filter(Test::At(Path::parse("_id")?, Condition::In(ids))))
+        Ok(Filter::new(Test::At(Path::parse("_id", self.model)?, Condition::In(ids)), self.model))
     }
 
     fn hashes(&self, key: ForeignKey<'_>, document: &[u8]) -> Result<Vec<u64>> {
@@ -86,18 +93,18 @@ impl LookupTable {
             ForeignKey::Expression(expression) => {
                 return Ok(vec![self.hash(expression.evaluate(document)?.as_deref())]);
             }
-            ForeignKey::Field(path) => path.values(document),
+            ForeignKey::Field(path) => path.values(self.model.value(document)),
         };
         if values.is_empty() {
             return Ok(vec![self.hash(Some(b"null"))]);
         }
-        let keys = values.into_iter().flat_map(|value| value::elements(value).chain([value]));
-        Ok(keys.map(|key| self.hash(Some(key))).collect())
+        let keys = values.into_iter().flat_map(|value| value.elements().chain([value]));
+        Ok(keys.map(|key| self.hash(Some(&key))).collect())
     }
 
     fn hash(&self, key: Option<&[u8]>) -> u64 {
         let mut bytes = Vec::new();
-        order_key::push(&mut bytes, key, false);
+        order_key::push(&mut bytes, key, false, self.model);
         self.hasher.hash_one(bytes)
     }
 }

@@ -49,10 +49,10 @@ use unwind::Unwind;
 
 use super::collections::Documents;
 use super::{Budget, Collections};
+use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Test, quoted};
-use crate::document::json::is_object;
 use crate::document::sort::Sort;
 use crate::error::{Error, Result};
 
@@ -60,6 +60,7 @@ use crate::error::{Error, Result};
 #[derive(Debug, Clone)]
 pub struct Pipeline {
     stages: Box<[Stage]>,
+    model: ValueModel,
 }
 
 #[derive(Debug, Clone)]
@@ -100,6 +101,7 @@ enum Work {
 struct Context<'a> {
     collections: &'a dyn Collections,
     budget: &'a Budget<'a>,
+    model: ValueModel,
 }
 
 /// Starts the stages before one; where that is done again, the same documents come again.
@@ -117,7 +119,11 @@ impl Pipeline {
         collections: &'a dyn Collections,
         budget: &'a Budget<'a>,
     ) -> Result<Documents<'a>> {
-        let mut documents = Some(self.run_on(collection, Filter::all(), Context { collections, budget })?);
+        let mut documents = Some(self.run_on(
+            collection,
+            Filter::all(self.model),
+            Context { collections, budget, model: self.model },
+        )?);
         Ok(Box::new(std::iter::from_fn(move || {
             let next = documents.as_mut()?.next();
             if !matches!(next, Some(Ok(_))) {
@@ -133,10 +139,10 @@ impl Pipeline {
     /// Those of its stages.
     pub fn run_on_rows(&self, rows: &[Bytes], budget: &Budget<'_>) -> Result<Vec<Bytes>> {
         let collections = super::Sources(|_: &str| {
-            Ok(std::rc::Rc::new(super::Held::new([])) as std::rc::Rc<dyn super::source::Source>)
+            Ok(std::rc::Rc::new(super::Held::new([], self.model)) as std::rc::Rc<dyn super::source::Source>)
         });
         let start = || Ok(Box::new(rows.iter().cloned().map(Ok)) as Documents<'_>);
-        after(&self.stages, &start, Context { collections: &collections, budget })?.collect()
+        after(&self.stages, &start, Context { collections: &collections, budget, model: self.model })?.collect()
     }
 
     /// Applies a pipeline from [`Pipeline::parse_update`] to one document.
@@ -158,11 +164,11 @@ impl Pipeline {
             filter = both(filter, own.clone());
             stages = rest;
         }
-        let (mut sort, mut most) = (&Sort::default(), None);
+        let (mut sort, mut most) = (&Sort::by_id(self.model), None);
         if let [Stage { work: Work::Sort { sort: own, first }, .. }, rest @ ..] = stages {
             (sort, most, stages) = (own, *first, rest);
         }
-        let Context { collections, budget } = context;
+        let Context { collections, budget, .. } = context;
         let start = || match most {
             Some(first) => collections.find_first(collection, &filter, sort, first, budget),
             None => collections.find(collection, &filter, sort, budget),
@@ -173,10 +179,11 @@ impl Pipeline {
 
 /// The filter that both pass.
 fn both(a: Filter, b: Filter) -> Filter {
+    let model = a.model();
     match (a.is_all(), b.is_all()) {
         (true, _) => b,
         (_, true) => a,
-        _ => Filter(Test::All(vec![a.0, b.0])),
+        _ => Filter::new(Test::All(vec![a.test, b.test]), model),
     }
 }
 
@@ -240,8 +247,10 @@ impl Stage {
     fn replaced(&self, expression: &Expression, document: &Bytes) -> Result<Bytes> {
         match expression.evaluate(document)? {
             // Not a part of the document: that would keep all of it.
-            Some(Cow::Borrowed(object)) if is_object(object) => Ok(Bytes::copy_from_slice(object)),
-            Some(Cow::Owned(object)) if is_object(&object) => Ok(object.into()),
+            Some(Cow::Borrowed(object)) if expression.model().value(object).is_object() => {
+                Ok(Bytes::copy_from_slice(object))
+            }
+            Some(Cow::Owned(object)) if expression.model().value(&object).is_object() => Ok(object.into()),
             other => {
                 let found = other.map_or_else(|| "missing".to_owned(), |value| quoted(&value));
                 Err(Error::bad_request(format!("the new document would be {found}, which is not an object"))

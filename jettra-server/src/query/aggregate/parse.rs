@@ -11,14 +11,14 @@ use super::shape::Shape;
 use super::union::Union;
 use super::unwind::Unwind;
 use super::{Pipeline, Stage, Work, both};
+use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::json;
-use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Bytes in the longest pipeline.
@@ -29,7 +29,7 @@ const DEEPEST: usize = 5;
 const MOST: usize = 100;
 
 /// How a stage is parsed, and whether an operand leaves `_id` as it is stored.
-type Definition = (fn(&[u8], &Place) -> Result<Vec<Work>>, fn(&[u8]) -> bool);
+type Definition = (fn(Value<'_>, &Place) -> Result<Vec<Work>>, fn(Value<'_>) -> bool);
 
 static STAGES: &[Entry<Definition>] = &[
     entry("$match", "A [filter](#filters). At the start of a pipeline it uses indexes", (filter, always)),
@@ -72,23 +72,23 @@ impl Pipeline {
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`, such as `2.$group.total`.
-    pub fn parse(text: &[u8]) -> Result<Pipeline> {
+    pub fn parse(text: &[u8], model: ValueModel) -> Result<Pipeline> {
         if text.len() > LONGEST {
             return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {LONGEST}", text.len())));
         }
-        let json =
-            json::compact(text).map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        Pipeline::parse_at(&json, &Place { has_text_ids: !is_bson(), ..Place::default() })
+        let json = json::compact(text, model)
+            .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
+        Pipeline::parse_at(model.value(&json), &Place { has_text_ids: model.is_json(), ..Place::root(model) })
     }
 
     /// Parses the pipeline of an update, whose stages turn one document into another.
     ///
     /// # Errors
     /// As [`Pipeline::parse`].
-    pub fn parse_update(text: &[u8]) -> Result<Pipeline> {
-        let pipeline = Pipeline::parse(text)?;
+    pub fn parse_update(text: &[u8], model: ValueModel) -> Result<Pipeline> {
+        let pipeline = Pipeline::parse(text, model)?;
         match pipeline.stages.iter().find(|stage| !matches!(stage.work, Work::Shape(_) | Work::Replace(_))) {
-            Some(stage) => Err(Place::of(&stage.at).error(
+            Some(stage) => Err(Place::of(&stage.at, model).error(
                 "an update pipeline supports only $set, $addFields, $unset, $project, $replaceWith and $replaceRoot",
             )),
             None => Ok(pipeline),
@@ -96,13 +96,13 @@ impl Pipeline {
     }
 
     /// Parses checked, compact JSON, which may be inside a stage of another pipeline.
-    pub(super) fn parse_at(json: &[u8], at: &Place) -> Result<Pipeline> {
+    pub(super) fn parse_at(json: Value<'_>, at: &Place) -> Result<Pipeline> {
         pipeline(json, at)
     }
 }
 
-fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
-    if value::kind(json) != Kind::Array {
+fn pipeline(json: Value<'_>, at: &Place) -> Result<Pipeline> {
+    if json.kind() != Kind::Array {
         return Err(
             at.error(format!("a pipeline is an array of stages such as [{{\"$match\":{{…}}}}], not {}", quoted(json)))
         );
@@ -113,12 +113,12 @@ fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
     }
     let mut stages: Vec<Stage> = Vec::new();
     let mut has_text_ids = at.has_text_ids;
-    for (n, json) in value::elements(json).enumerate() {
+    for (n, json) in json.elements().enumerate() {
         if n == MOST {
             return Err(at.error(format!("the pipeline has more than {MOST} stages")));
         }
         let here = at.below(&n.to_string());
-        let mut members = value::members(json);
+        let mut members = json.members();
         let (Some((name, operand)), None) = (members.next(), members.next()) else {
             return Err(here.error(format!(
                 "a stage is an object with one name such as {{\"$match\":{{…}}}}, not {}",
@@ -131,42 +131,42 @@ fn pipeline(json: &[u8], at: &Place) -> Result<Pipeline> {
         for work in parse(operand, &here)? {
             match (stages.last_mut(), work) {
                 (Some(Stage { work: Work::Match(before), .. }), Work::Match(filter)) => {
-                    *before = both(std::mem::replace(before, Filter::all()), filter);
+                    *before = both(std::mem::replace(before, Filter::all(at.model)), filter);
                 }
                 (_, work) => stages.push(Stage { at: (&*here.text).into(), work }),
             }
         }
     }
     note_what_is_wanted(&mut stages);
-    Ok(Pipeline { stages: stages.into() })
+    Ok(Pipeline { stages: stages.into(), model: at.model })
 }
 
-fn always(_: &[u8]) -> bool {
+fn always(_: Value<'_>) -> bool {
     true
 }
 
-fn never(_: &[u8]) -> bool {
+fn never(_: Value<'_>) -> bool {
     false
 }
 
-fn omits_id(operand: &[u8]) -> bool {
-    value::member(operand, "_id").is_none()
+fn omits_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_none()
 }
 
-fn projects_id(operand: &[u8]) -> bool {
-    value::member(operand, "_id").is_none_or(|id| matches!(id, b"1" | b"true" | br#""$_id""#))
+fn projects_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_none_or(|id| matches!(id.bytes(), b"1" | b"true" | br#""$_id""#))
 }
 
-fn groups_by_id(operand: &[u8]) -> bool {
-    value::member(operand, "_id").is_some_and(|id| id == br#""$_id""#)
+fn groups_by_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_some_and(|id| id == br#""$_id""#)
 }
 
-fn joins_beside_id(operand: &[u8]) -> bool {
-    value::member(operand, "as").is_none_or(|path| path != br#""_id""#)
+fn joins_beside_id(operand: Value<'_>) -> bool {
+    operand.member("as").is_none_or(|path| path != br#""_id""#)
 }
 
-fn appends_stored(operand: &[u8]) -> bool {
-    let mut stages = value::member(operand, "pipeline").into_iter().flat_map(value::elements).flat_map(value::members);
+fn appends_stored(operand: Value<'_>) -> bool {
+    let mut stages = operand.member("pipeline").into_iter().flat_map(Value::elements).flat_map(Value::members);
     stages.all(|(name, operand)| table::find(STAGES, &name).is_some_and(|stage| (stage.value.1)(operand)))
 }
 
@@ -186,76 +186,79 @@ fn note_what_is_wanted(stages: &mut [Stage]) {
     }
 }
 
-fn filter(json: &[u8], at: &Place) -> Result<Vec<Work>> {
-    Ok(vec![Work::Match(Filter::parse_beside(json, at).map_err(|error| placed(&error, at))?)])
+fn filter(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![Work::Match(Filter::parse_beside(&json, at).map_err(|error| placed(&error, at))?)])
 }
 
-fn project(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn project(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Shape(Shape::project(json, at)?)])
 }
 
-fn add_fields(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn add_fields(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Shape(Shape::add_fields(json, at)?)])
 }
 
-fn unset(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn unset(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Shape(Shape::unset(json, at)?)])
 }
 
-fn group(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn group(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Group(Group::parse(json, at)?)])
 }
 
-fn bucket(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn bucket(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Group(Group::bucket(json, at)?)])
 }
 
-fn sort_by_count(json: &[u8], at: &Place) -> Result<Vec<Work>> {
-    Ok(vec![Work::Group(Group::counted(json, at)?), Work::Sort { sort: Sort::parse("count:desc")?, first: None }])
+fn sort_by_count(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
+    Ok(vec![
+        Work::Group(Group::counted(json, at)?),
+        Work::Sort { sort: Sort::parse("count:desc", at.model)?, first: None },
+    ])
 }
 
-fn limit(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn limit(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Limit(whole("$limit", json, 1, at)?)])
 }
 
-fn skip(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn skip(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Skip(whole("$skip", json, 0, at)?)])
 }
 
-fn unwind(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn unwind(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Unwind(Unwind::parse(json, at)?)])
 }
 
-fn lookup(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Lookup(Box::new(Lookup::parse(json, at)?))])
 }
 
-fn union(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn union(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Union(Union::parse(json, at)?)])
 }
 
-fn facet(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Facet(Facet::parse(json, at)?)])
 }
 
-fn replace_with(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn replace_with(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     Ok(vec![Work::Replace(Expression::parse(json, at)?)])
 }
 
-fn replace_root(json: &[u8], at: &Place) -> Result<Vec<Work>> {
-    match value::member(json, "newRoot") {
-        Some(root) if value::members(json).count() == 1 => replace_with(root, &at.below("newRoot")),
+fn replace_root(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
+    match json.member("newRoot") {
+        Some(root) if json.members().count() == 1 => replace_with(root, &at.below("newRoot")),
         _ => Err(at.error(format!("$replaceRoot takes {{\"newRoot\":…}}, not {}", quoted(json)))),
     }
 }
 
-fn sort(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn sort(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     let sort = Sort::of_json(json).map_err(|error| at.error(error.message()))?;
-    if sort.0.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(vec![Work::Sort { sort, first: None }]) }
+    if sort.parts.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(vec![Work::Sort { sort, first: None }]) }
 }
 
-fn count(json: &[u8], at: &Place) -> Result<Vec<Work>> {
-    let name = value::text(json);
+fn count(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
+    let name = json.text();
     if name.is_empty() || name.starts_with('$') || name.contains('.') {
         return Err(at.error(format!("$count takes a field name without dots or $, not {}", quoted(json))));
     }
@@ -280,16 +283,16 @@ fn placed(error: &Error, at: &Place) -> Error {
     }
 }
 
-fn whole(name: &str, json: &[u8], least: usize, at: &Place) -> Result<usize> {
-    let whole = value::integer(json);
+fn whole(name: &str, json: Value<'_>, least: usize, at: &Place) -> Result<usize> {
+    let whole = json.integer();
     let whole = whole.and_then(|whole| usize::try_from(whole).ok()).filter(|whole| *whole >= least);
     whole.ok_or_else(|| at.error(format!("{name} takes an integer of at least {least}, not {}", quoted(json))))
 }
 
 /// Without a seed each pipeline has its own.
-fn sample(json: &[u8], at: &Place) -> Result<Vec<Work>> {
+fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Work>> {
     let (mut size, mut seed) = (None, RandomState::new().hash_one(0));
-    for (name, operand) in value::members(json) {
+    for (name, operand) in json.members() {
         let here = at.below(&name);
         match &*name {
             "size" => size = Some(whole("size", operand, 1, &here)?),

@@ -5,13 +5,14 @@
 
 use bytes::Bytes;
 
+use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
-use crate::document::expression::{Expression, Value};
+use crate::document::expression::{Evaluated, Expression};
 use crate::document::filter::{Place, quoted};
 use crate::document::json::Fields;
 use crate::document::number::Number;
 use crate::document::path::Path;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 use crate::limits;
 
@@ -23,6 +24,7 @@ pub(super) struct Shape {
     /// Whether any member, also further inside, gets a value.
     sets: bool,
     parts: Vec<(Box<str>, Part)>,
+    model: ValueModel,
 }
 
 #[derive(Debug, Clone)]
@@ -43,12 +45,12 @@ struct Source<'a> {
 }
 
 impl Shape {
-    fn new(others_stay: bool) -> Shape {
-        Shape { others_stay, sets: false, parts: Vec::new() }
+    fn new(others_stay: bool, model: ValueModel) -> Shape {
+        Shape { others_stay, sets: false, parts: Vec::new(), model }
     }
 
     /// That of `$project`.
-    pub fn project(json: &[u8], at: &Place) -> Result<Shape> {
+    pub fn project(json: Value<'_>, at: &Place) -> Result<Shape> {
         let mut parts = Vec::new();
         collect(json, "", at, true, &mut parts)?;
         let about_id = parts.iter().find(|(path, ..)| path.is_id()).map(|(_, part, _)| matches!(part, Part::Goes));
@@ -64,7 +66,7 @@ impl Shape {
             (None, Some(_)) => false,
             (None, None) => about_id.unwrap_or(true),
         };
-        let mut shape = Shape::new(others_stay);
+        let mut shape = Shape::new(others_stay, at.model);
         if !others_stay && !parts.iter().any(|(path, ..)| path.names().next() == Some("_id")) {
             shape.parts.push(("_id".into(), Part::Stays));
         }
@@ -72,33 +74,33 @@ impl Shape {
     }
 
     /// That of `$addFields`.
-    pub fn add_fields(json: &[u8], at: &Place) -> Result<Shape> {
+    pub fn add_fields(json: Value<'_>, at: &Place) -> Result<Shape> {
         let mut parts = Vec::new();
         collect(json, "", at, false, &mut parts)?;
-        Shape::new(true).with(parts)
+        Shape::new(true, at.model).with(parts)
     }
 
     /// That of `$unset`: a path, or a list of them.
-    pub fn unset(json: &[u8], at: &Place) -> Result<Shape> {
-        let paths = if value::kind(json) == Kind::Array { value::elements(json).collect() } else { vec![json] };
-        let parts = paths.into_iter().map(|path| match value::kind(path) {
-            Kind::String => Ok((parse_path(&value::text(path), at)?, Part::Goes, at.clone())),
+    pub fn unset(json: Value<'_>, at: &Place) -> Result<Shape> {
+        let paths = if json.kind() == Kind::Array { json.elements().collect() } else { vec![json] };
+        let parts = paths.into_iter().map(|path| match path.kind() {
+            Kind::String => Ok((parse_path(&path.text(), at)?, Part::Goes, at.clone())),
             _ => Err(at.error(format!("$unset takes a path or a list of them, not {}", quoted(path)))),
         });
-        Shape::new(true).with(parts.collect::<Result<_>>()?)
+        Shape::new(true, at.model).with(parts.collect::<Result<_>>()?)
     }
 
     /// Puts what it is given at a path.
-    pub fn putting(path: Path) -> Shape {
-        let mut shape = Shape::new(true);
+    pub fn putting(path: Path, model: ValueModel) -> Shape {
+        let mut shape = Shape::new(true, model);
         // The first path can meet no other.
         let _is_first = shape.insert(&path, Part::GetsGiven);
         shape
     }
 
     /// Takes a member away.
-    pub fn without(path: Path) -> Shape {
-        let mut shape = Shape::new(true);
+    pub fn without(path: Path, model: ValueModel) -> Shape {
+        let mut shape = Shape::new(true, model);
         let _is_first = shape.insert(&path, Part::Goes);
         shape
     }
@@ -129,7 +131,7 @@ impl Shape {
             }
             let others_stay = shape.others_stay;
             let place = known.unwrap_or_else(|| {
-                shape.parts.push((name.into(), Part::Inside(Shape::new(others_stay))));
+                shape.parts.push((name.into(), Part::Inside(Shape::new(others_stay, shape.model))));
                 shape.parts.len() - 1
             });
             shape = match shape.parts.get_mut(place) {
@@ -198,17 +200,17 @@ impl Shape {
 
     /// Whether anything is left of a value.
     fn shows(&self, value: &[u8]) -> bool {
-        self.others_stay || self.sets || matches!(value::kind(value), Kind::Object | Kind::Array)
+        self.others_stay || self.sets || matches!(self.model.value(value).kind(), Kind::Object | Kind::Array)
     }
 
     /// Writes a value; what is no object becomes one where a member of it is to be set.
     fn write(&self, value: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
-        match value::kind(value) {
+        match self.model.value(value).kind() {
             Kind::Object => self.write_object(value, source, out)?,
             Kind::Array => {
                 let mut array = ArrayWriter::new(out);
-                for element in value::elements(value).filter(|element| self.shows(element)) {
-                    self.write(element, source, array.element())?;
+                for element in self.model.value(value).elements().filter(|element| self.shows(element)) {
+                    self.write(&element, source, array.element())?;
                 }
                 array.end();
             }
@@ -220,7 +222,7 @@ impl Shape {
 }
 
 impl Part {
-    fn value<'a>(&'a self, source: Source<'a>) -> Result<Value<'a>> {
+    fn value<'a>(&'a self, source: Source<'a>) -> Result<Evaluated<'a>> {
         match self {
             Part::Gets(expression) => expression.evaluate(source.document),
             Part::GetsGiven => Ok(source.given.map(Into::into)),
@@ -231,22 +233,28 @@ impl Part {
 
 /// Collects what is said of each path. An object without operators speaks of the members inside. Where `choices` are
 /// taken, 1 and 0, true and false say whether a member is shown.
-fn collect(json: &[u8], above: &str, at: &Place, choices: bool, parts: &mut Vec<(Path, Part, Place)>) -> Result<()> {
-    if value::kind(json) != Kind::Object || json == b"{}" {
+fn collect(
+    json: Value<'_>,
+    above: &str,
+    at: &Place,
+    choices: bool,
+    parts: &mut Vec<(Path, Part, Place)>,
+) -> Result<()> {
+    if json.kind() != Kind::Object || json == b"{}" {
         return Err(at.error(format!("expected an object with at least one field, not {}", quoted(json))));
     }
-    for (name, value) in value::members(json) {
+    for (name, value) in json.members() {
         let here = at.below(&name);
         let path = format!("{above}{name}");
-        let is_nested = value::members(value).next().is_some_and(|(name, _)| !name.starts_with('$'));
+        let is_nested = value.members().next().is_some_and(|(name, _)| !name.starts_with('$'));
         if is_nested {
             collect(value, &format!("{path}."), &here, choices, parts)?;
             continue;
         }
         let path = parse_path(&path, &here)?;
         let shown = |is_shown| if is_shown { Part::Stays } else { Part::Goes };
-        let part = match value::kind(value) {
-            Kind::Number if choices => shown(!Number::of(value).is_zero()),
+        let part = match value.kind() {
+            Kind::Number if choices => shown(!Number::of(&value).is_zero()),
             Kind::True | Kind::False if choices => shown(value == b"true"),
             _ => Part::Gets(Expression::parse(value, &here)?),
         };
@@ -256,5 +264,5 @@ fn collect(json: &[u8], above: &str, at: &Place, choices: bool, parts: &mut Vec<
 }
 
 fn parse_path(text: &str, at: &Place) -> Result<Path> {
-    Path::parse(text).map_err(|error| at.error(error.message()))
+    Path::parse(text, at.model).map_err(|error| at.error(error.message()))
 }

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use super::memory::Held;
 use crate::document::order_key;
 use crate::document::sort::Sort;
-use crate::document::value;
 use crate::error::Result;
 use crate::query::collections::Documents;
 
@@ -26,7 +25,7 @@ pub(super) fn by_values<'a>(
 ) -> Result<Documents<'a>> {
     let key = |document: &[u8], key: &mut Vec<u8>| {
         sort.push_values(key, document);
-        order_key::push(key, value::member(document, "_id"), false);
+        order_key::push(key, sort.model().value(document).member("_id").as_deref(), false, sort.model());
     };
     by_keys(input, key, first.unwrap_or(usize::MAX), held)
 }

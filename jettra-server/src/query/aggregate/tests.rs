@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::document::json::compact;
-use crate::document::value;
+use crate::document::{Value, ValueModel};
 use crate::query::budget::MEMORY;
 
 /// Collections in memory that note what they are asked for.
@@ -16,8 +16,8 @@ pub(super) struct Store {
 impl Store {
     pub fn of(collections: &[(&'static str, &str)]) -> Store {
         let documents = |text: &str| {
-            let json = compact(text.as_bytes()).unwrap();
-            value::elements(&json).map(Bytes::copy_from_slice).collect()
+            let json = compact(text.as_bytes(), ValueModel::Json).unwrap();
+            ValueModel::Json.value(&json).elements().map(|element| Bytes::copy_from_slice(&element)).collect()
         };
         Store {
             collections: collections.iter().map(|(name, text)| (*name, documents(text))).collect(),
@@ -49,8 +49,9 @@ impl Collections for Store {
                 found.push(document.clone());
             }
         }
-        let key =
-            |document: &Bytes| sort.key(&value::member(document, "_id").map(value::text).unwrap_or_default(), document);
+        let key = |document: &Bytes| {
+            sort.key(&ValueModel::Json.value(document).member("_id").map(Value::text).unwrap_or_default(), document)
+        };
         if !sort.is_by_id() {
             found.sort_by_cached_key(key);
         }
@@ -59,7 +60,7 @@ impl Collections for Store {
 }
 
 pub(super) fn run(store: &Store, pipeline: &str) -> Result<Vec<String>> {
-    let pipeline = Pipeline::parse(pipeline.as_bytes())?;
+    let pipeline = Pipeline::parse(pipeline.as_bytes(), ValueModel::Json)?;
     let budget = Budget::new(|| Ok(()));
     let answer = pipeline
         .run("orders", store, &budget)?
@@ -385,7 +386,7 @@ fn the_deepest_pipeline_fits_the_stack() {
 
 #[test]
 fn an_error_ends_the_answer() {
-    let pipeline = Pipeline::parse(br#"[{"$project":{"x":{"$add":["$total",1]}}}]"#).unwrap();
+    let pipeline = Pipeline::parse(br#"[{"$project":{"x":{"$add":["$total",1]}}}]"#, ValueModel::Json).unwrap();
     let (store, budget) = (shop(), Budget::new(|| Ok(())));
     let answer: Vec<bool> = pipeline.run("orders", &store, &budget).unwrap().map(|document| document.is_ok()).collect();
     assert_eq!(answer, [true, true, true, false]);

@@ -6,11 +6,12 @@ use bytes::Bytes;
 
 use super::shape::Shape;
 use super::{Context, memory::Held};
+use crate::document::ValueModel;
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
 use crate::document::numeric::Numeric;
 use crate::document::path::Path;
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::Result;
 use crate::query::collections::Documents;
 
@@ -23,28 +24,37 @@ pub(super) struct Unwind {
     place: Option<Shape>,
     /// Whether a document without elements stays.
     keeps_empty: bool,
+    model: ValueModel,
 }
 
 impl Unwind {
-    pub fn parse(json: &[u8], at: &Place) -> Result<Unwind> {
-        let path_of = |json: &[u8], at: &Place| match value::text(json).strip_prefix('$') {
-            Some(path) => Path::parse(path).map_err(|error| at.error(error.message())),
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Unwind> {
+        let path_of = |json: Value<'_>, at: &Place| match json.text().strip_prefix('$') {
+            Some(path) => Path::parse(path, at.model).map_err(|error| at.error(error.message())),
             None => Err(at.error(format!("$unwind takes a path such as \"$lines\", not {}", quoted(json)))),
         };
-        if value::kind(json) != Kind::Object {
+        if json.kind() != Kind::Object {
             let path = path_of(json, at)?;
-            return Ok(Unwind { without: Shape::without(path.clone()), path, place: None, keeps_empty: false });
+            return Ok(Unwind {
+                without: Shape::without(path.clone(), at.model),
+                path,
+                place: None,
+                keeps_empty: false,
+                model: at.model,
+            });
         }
         let (mut path, mut place, mut keeps_empty) = (None, None, false);
-        for (name, operand) in value::members(json) {
+        for (name, operand) in json.members() {
             let here = at.below(&name);
             match (&*name, operand) {
                 ("path", path_json) => path = Some(path_of(path_json, &here)?),
-                ("includeArrayIndex", name) if value::kind(name) == Kind::String => {
-                    let path = Path::parse(&value::text(name)).map_err(|error| here.error(error.message()))?;
-                    place = Some(Shape::putting(path));
+                ("includeArrayIndex", name) if name.kind() == Kind::String => {
+                    let path = Path::parse(&name.text(), at.model).map_err(|error| here.error(error.message()))?;
+                    place = Some(Shape::putting(path, at.model));
                 }
-                ("preserveNullAndEmptyArrays", b"true" | b"false") => keeps_empty = operand == b"true",
+                ("preserveNullAndEmptyArrays", _) if matches!(operand.kind(), Kind::True | Kind::False) => {
+                    keeps_empty = operand == b"true"
+                }
                 ("includeArrayIndex" | "preserveNullAndEmptyArrays", _) => {
                     return Err(here.error(format!("$unwind: {name} cannot be {}", quoted(operand))));
                 }
@@ -55,7 +65,7 @@ impl Unwind {
             }
         }
         let path = path.ok_or_else(|| at.error("$unwind needs a path"))?;
-        Ok(Unwind { without: Shape::without(path.clone()), path, place, keeps_empty })
+        Ok(Unwind { without: Shape::without(path.clone(), at.model), path, place, keeps_empty, model: at.model })
     }
 
     pub fn run<'a>(&'a self, input: Documents<'a>, context: Context<'a>, at: &'a str) -> Documents<'a> {
@@ -66,22 +76,26 @@ impl Unwind {
     }
 
     fn unwound<'a>(&'a self, document: Bytes, context: Context<'a>, at: &'a str) -> Result<Documents<'a>> {
-        let value = self.path.value(&document);
-        let Some(array) = value.filter(|value| value::kind(value) == Kind::Array && *value != b"[]") else {
+        let value = self.path.value(self.model.value(&document));
+        let Some(array) = value.filter(|value| value.kind() == Kind::Array && *value != b"[]") else {
             // What is no array counts as its only element.
             let is_one = value.is_some_and(|value| value != b"[]" && value != b"null");
             if !is_one && !self.keeps_empty {
                 return Ok(Box::new(std::iter::empty()));
             }
-            let document = if value == Some(b"[]") { self.without.apply(&document, None, at)? } else { document };
+            let document = if value.is_some_and(|value| value == b"[]") {
+                self.without.apply(&document, None, at)?
+            } else {
+                document
+            };
             return Ok(Box::new(std::iter::once(self.placed(document, b"null", at))));
         };
-        let place_of = |part: &[u8]| {
+        let place_of = |part: Value<'_>| {
             let start = part.as_ptr() as usize - document.as_ptr() as usize;
             start..start + part.len()
         };
         let (array, elements): (Range<usize>, Vec<Range<usize>>) =
-            (place_of(array), value::elements(array).map(place_of).collect());
+            (place_of(array), array.elements().map(place_of).collect());
         let mut held = Held::new(context.budget, at);
         held.take(size_of::<Range<usize>>() * elements.len())?;
         Ok(Box::new(elements.into_iter().enumerate().map(move |(n, element)| {
@@ -89,7 +103,7 @@ impl Unwind {
             held.give_back(size_of::<Range<usize>>());
             // The ranges were made from the document itself.
             let unwound = [&document[..array.start], &document[element], &document[array.end..]].concat();
-            self.placed(unwound.into(), &Numeric::long(n as i64).to_json(), at)
+            self.placed(unwound.into(), &Numeric::long(n as i64, self.model).to_json(), at)
         })))
     }
 

@@ -18,9 +18,8 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(super) use self::reservation::Reservation;
 use crate::cluster::{Call, Consistency};
 use crate::document::extended::id::for_client;
-use crate::document::model::is_bson;
-use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch};
+use crate::document::names::shown_in;
+use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::formats::documents::Entry;
@@ -139,6 +138,7 @@ pub(super) struct Loader {
     /// Where nothing is to be written.
     trial: Option<DryRun>,
     report: Report,
+    model: ValueModel,
 }
 
 impl Loader {
@@ -149,6 +149,7 @@ impl Loader {
         place: (DatabaseName, CollectionName),
         mode: Mode,
         skips: bool,
+        model: ValueModel,
     ) -> Self {
         let session = uuid::Uuid::new_v4().to_string();
         let (sequence, bytes, piece, under_way, trial) = (0, 0, BATCH, None, None);
@@ -170,6 +171,7 @@ impl Loader {
             expected_replaced: 0,
             trial,
             report,
+            model,
         }
     }
 
@@ -226,7 +228,7 @@ impl Loader {
     }
 
     fn identified(&mut self, json: &Bytes, line: u64, needs_fresh_id: bool) -> Result<IdentifiedDocument> {
-        let document = Document::parse(json, self.service.config.max_body_bytes).map_err(|error| {
+        let document = Document::parse(json, self.service.config.max_body_bytes, self.model).map_err(|error| {
             if std::str::from_utf8(json).is_err() {
                 Error::bad_request(NOT_TEXT)
             } else if line == 1 && !json.trim_ascii_start().starts_with(b"{") {
@@ -237,10 +239,10 @@ impl Loader {
         })?;
         self.report.numeric_ids += u64::from(document.has_numeric_id());
         let document =
-            if needs_fresh_id { document.with_id(fresh_id()?) } else { document.with_imported_id(fresh_id) }?;
-        if self.mode == Mode::Merge && is_bson() {
+            if needs_fresh_id { document.with_id(fresh_id(self.model)?) } else { document.with_imported_id(fresh_id) }?;
+        if self.mode == Mode::Merge && self.model.is_bson() {
             // A null in the `_id` would remove a part of it.
-            MergePatch::parse(&document.json, &document.id)?;
+            MergePatch::parse(&document.json, &document.id, self.model)?;
         }
         Ok(document)
     }
@@ -253,13 +255,16 @@ impl Loader {
         let (exists, id_hash) = (known.is_some(), xxh3_64(document.id.as_str().as_bytes()));
         let is_repeated = trial.id_hashes.contains(&id_hash);
         if is_repeated && self.mode == Mode::Insert {
-            return Err(Error::conflict(format!("the id {} occurs earlier in the file", shown(document.id.as_str()))));
+            return Err(Error::conflict(format!(
+                "the id {} occurs earlier in the file",
+                shown_in(document.id.as_str(), self.model)
+            )));
         }
         trial.existing += u64::from(exists);
         let json = match known {
             _ if self.mode != Mode::Merge => document.json,
-            Some(known) => merged(document.json, &known.body)?,
-            None => merged(document.json, b"{}")?,
+            Some(known) => merged(document.json, &known.body, self.model)?,
+            None => merged(document.json, b"{}", self.model)?,
         };
         state.check_rules(db, col, &json)?;
         if trial.sample.len() < SAMPLED && json.len() <= SAMPLED_BYTES {
@@ -279,7 +284,7 @@ impl Loader {
         let state = self.service.cluster.state()?;
         if self.mode == Mode::Insert && state.count(db, col) > 0 {
             let known = state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?;
-            Condition::Absent.check(known.map(|known| known.rev), &document.id)?;
+            Condition::Absent.check(known.map(|known| known.rev), &document.id, self.model)?;
         }
         Ok(document)
     }
@@ -455,7 +460,7 @@ impl Loader {
                     action = Action::Update { id: document.id.clone(), patch };
                 } else {
                     // This node may not know of it yet. What is null is left out, as it is the next time.
-                    let json = merged(document.json.clone(), b"{}")?;
+                    let json = merged(document.json.clone(), b"{}", self.model)?;
                     action = Action::Save(IdentifiedDocument { json, ..document.clone() });
                     condition = Some(Condition::Absent);
                 }
@@ -524,8 +529,9 @@ impl Loader {
         let place = error.detail("operation").and_then(Value::as_u64).map(|place| place as usize);
         // Of two with the same unique key the first is written first, whichever of them is named.
         let other = error.detail("id").and_then(Value::as_str).filter(|_| error.detail("index").is_some());
-        let other = other
-            .and_then(|other| batch.iter().rposition(|(_, document)| for_client(document.id.as_str(), None) == other));
+        let other = other.and_then(|other| {
+            batch.iter().rposition(|(_, document)| for_client(document.id.as_str(), None, self.model) == other)
+        });
         let later = other.filter(|other| place.is_some_and(|place| *other > place));
         let place =
             later.or(place).or((batch.len() == 1).then_some(0)).filter(|place| is_of_one && *place < batch.len());
@@ -547,8 +553,8 @@ impl Loader {
 }
 
 /// What becomes of a document that `patch` is merged into.
-fn merged(patch: Bytes, into: &[u8]) -> Result<Bytes> {
-    let merged = MergePatch::trusted(patch).merged_into(into);
+fn merged(patch: Bytes, into: &[u8], model: ValueModel) -> Result<Bytes> {
+    let merged = MergePatch::trusted(patch).merged_into(model.value(into));
     merged.map(Bytes::from).map_err(|e| Error::bad_request(e.to_string()))
 }
 

@@ -104,11 +104,10 @@ pub async fn open(
     let model = query.model;
     if let Rows::Find(find) = &query.rows
         && (size > 0 && find.skip == 0 && context.transaction.is_none())
-        && let Some(id) = model.scope(|| find.filter.only_id())
+        && let Some(id) = find.filter.only_id()
     {
         let found = documents::get(service, context, query.namespace.clone(), id).await?.document;
-        let row =
-            model.scope(|| found.map(|found| project_match(&find.fields, &find.filter, found.body)).transpose())?;
+        let row = found.map(|found| project_match(&find.fields, &find.filter, found.body)).transpose()?;
         return Ok(Batch { rows: row.into_iter().collect(), model, cursor: None });
     }
     let mut cursor = Cursor {

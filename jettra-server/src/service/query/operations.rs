@@ -79,7 +79,7 @@ pub async fn count(
         return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
     }
     let model = service.model(context, &db).await.unwrap_or_default();
-    let filter = model.scope(|| parse_filter(filter.as_deref()))?;
+    let filter = parse_filter(filter.as_deref(), model)?;
     view::compute(service, context, Scope { at, ..Scope::parsed_in(model, (db, col.clone())) }, move |view, budget| {
         engine::count(view.database.source(col.as_str()), &filter, hint.as_deref(), budget)
     })
@@ -95,7 +95,7 @@ pub async fn aggregate(
     format: impl RowFormat,
 ) -> Result<QueryResult<Output>> {
     let model = service.model(context, &db).await.unwrap_or_default();
-    let pipeline = model.scope(|| Pipeline::parse(json))?;
+    let pipeline = Pipeline::parse(json, model)?;
     if let Some(owner) = relay::owner(service, context) {
         let pipeline = String::from_utf8_lossy(json).into_owned();
         let operation = Operation::Aggregate { db: db.to_string(), col: col.to_string(), pipeline };
@@ -111,7 +111,7 @@ pub async fn aggregate(
 
 fn parse(model: Option<ValueModel>, namespace: Namespace, spec: FindSpec) -> Result<(Scope, ParsedFind)> {
     let (at, model) = (spec.at, model.unwrap_or_default());
-    let query = model.scope(|| ParsedFind::parse_with_arrays(spec))?;
+    let query = ParsedFind::parse_with_arrays(spec, model)?;
     let is_full_scan = query.limit.is_none() || query.offset > LARGE_OFFSET;
     Ok((Scope { at, is_full_scan, ..Scope::parsed_in(model, namespace) }, query))
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::document::projection::{ArrayProjections, QueryProjection};
-use crate::document::{Filter, Projection, Sort};
+use crate::document::{Filter, Projection, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::{Cursor, Find};
 
@@ -53,10 +53,10 @@ pub struct ParsedFind {
 }
 
 impl ParsedFind {
-    pub fn parse(spec: FindSpec) -> Result<Self> {
-        let filter = parse_filter(spec.filter.as_deref())?;
-        let sort = Sort::parse(spec.sort.as_deref().unwrap_or_default())?;
-        let fields = Projection::parse(spec.fields.as_deref())?;
+    pub fn parse(spec: FindSpec, model: ValueModel) -> Result<Self> {
+        let filter = parse_filter(spec.filter.as_deref(), model)?;
+        let sort = Sort::parse(spec.sort.as_deref().unwrap_or_default(), model)?;
+        let fields = Projection::parse(spec.fields.as_deref(), model)?;
         let limit = usize::try_from(spec.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
         let after = spec.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
         Ok(ParsedFind {
@@ -73,9 +73,9 @@ impl ParsedFind {
 
     /// The input of the query engine.
     /// Parses a query whose projection may use `$slice`, `$elemMatch` and `$`.
-    pub fn parse_with_arrays(spec: FindSpec) -> Result<Self> {
-        let QueryProjection { arrays, fields } = QueryProjection::parse(spec.fields.as_deref())?;
-        Ok(ParsedFind { arrays, fields, ..ParsedFind::parse(FindSpec { fields: None, ..spec })? })
+    pub fn parse_with_arrays(spec: FindSpec, model: ValueModel) -> Result<Self> {
+        let QueryProjection { arrays, fields } = QueryProjection::parse(spec.fields.as_deref(), model)?;
+        Ok(ParsedFind { arrays, fields, ..ParsedFind::parse(FindSpec { fields: None, ..spec }, model)? })
     }
 
     pub fn as_find(&self) -> Find<'_> {
@@ -84,6 +84,6 @@ impl ParsedFind {
     }
 }
 
-pub(super) fn parse_filter(json: Option<&str>) -> Result<Filter> {
-    json.map_or(Ok(Filter::all()), |json| Filter::parse(json.as_bytes()))
+pub(super) fn parse_filter(json: Option<&str>, model: ValueModel) -> Result<Filter> {
+    json.map_or(Ok(Filter::all(model)), |json| Filter::parse(json.as_bytes(), model))
 }

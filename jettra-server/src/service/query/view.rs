@@ -143,14 +143,12 @@ pub async fn stream(
     let quota = service.quotas.queries.acquire(&context.principal, 1, limits::SCAN_TURN).await?;
     let job = move |sink: &mut Sink<Head>| {
         let _quota = quota;
-        let (db, mut _model) = (namespace.0.clone(), None);
-        let view = open(&state, namespace, &overlay, (at, pin), entered).and_then(|(database, pin)| {
-            let actual =
-                state.value_model_at(&db, &pin).or(model).or_else(|| state.value_model(&db)).unwrap_or_default();
+        let db = namespace.0.clone();
+        let view = open(&state, namespace, &overlay, (at, pin), entered, model).and_then(|(database, pin)| {
+            let actual = database.model();
             if model.is_some_and(|expected| expected != actual) {
                 return Err(actual.mismatch(db.as_str()));
             }
-            _model = Some(actual.enter());
             // Another database may have been renamed to this name since the access check.
             grant.check(&state)?;
             Ok(View { database, pin, deadline: Instant::now() + timeout, state, grant })
@@ -198,21 +196,23 @@ fn open(
     overlay: &HashMap<String, Bytes>,
     (at, held): (Option<(u64, Snapshots, String)>, Option<Pin>),
     entered: Option<Entered>,
+    expected: Option<ValueModel>,
 ) -> Result<(Database, Pin)> {
     let pin = match (&entered, &at) {
         (_, Some((rev, snapshots, user))) => snapshots.at(state, (&db, &col), *rev, user)?,
         (Some(entered), None) => entered.pin.clone(),
         (None, None) => held.unwrap_or_else(|| state.pin()),
     };
-    let database = Database::new(state.clone(), db.clone(), pin.clone());
+    let model = state.value_model_at(&db, &pin).or(expected).or_else(|| state.value_model(&db)).unwrap_or_default();
+    let database = Database::new(state.clone(), db.clone(), pin.clone(), model);
     if !overlay.is_empty() {
-        return Ok((database.with(col.as_str(), overlaid(state, (&db, &col), overlay, &pin)?), pin));
+        return Ok((database.with(col.as_str(), overlaid(state, (&db, &col), overlay, &pin, model)?), pin));
     }
     // Another revision contains none of the transaction's writes and never changes, so it is not part of the read set.
     let Some(session) = entered.filter(|_| at.is_none()).map(Entered::session) else { return Ok((database, pin)) };
     let source = move |col: &str| match CollectionName::parse(col) {
-        Ok(col) => session.source(&(db.clone(), col)),
-        Err(_) => Rc::new(Held::new([])),
+        Ok(col) => session.source(&(db.clone(), col), model),
+        Err(_) => Rc::new(Held::new([], model)),
     };
     Ok((database.seen(Box::new(source)), pin))
 }
@@ -222,6 +222,7 @@ fn overlaid(
     (db, col): (&DatabaseName, &CollectionName),
     overlay: &HashMap<String, Bytes>,
     pin: &Pin,
+    model: ValueModel,
 ) -> Result<Rc<dyn Source>> {
     let documents = state.scan(db, col, None, pin).map(|doc| {
         let doc = doc.map_err(internal)?;
@@ -229,5 +230,5 @@ fn overlaid(
         let body = overlay.get(&id).cloned().unwrap_or(doc.body);
         Ok((id, body))
     });
-    Ok(Rc::new(Held::new(documents.collect::<Result<Vec<_>>>()?)))
+    Ok(Rc::new(Held::new(documents.collect::<Result<Vec<_>>>()?, model)))
 }

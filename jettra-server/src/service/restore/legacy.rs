@@ -9,7 +9,7 @@ use super::options::{RestoreOptions, Restored};
 use super::target::{Finished, Target};
 use crate::cluster::Call;
 use crate::document::rule::Rules;
-use crate::document::{CollectionName, IndexDefinition, ValueModel, value};
+use crate::document::{CollectionName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::legacy::walk::{self, Holds, OldBackup, OldFile};
 use crate::service::shared::Service;
@@ -58,7 +58,7 @@ pub(super) fn restore(
     let mut engine = None;
     for file in files.extract_if(.., |file| file.col == "_engine") {
         let json = restored.note(&file, read(&mut old, &file))?;
-        engine = engine.or_else(|| Some(value::text(value::member(&json?, "name")?).into_owned()));
+        engine = engine.or_else(|| Some(ValueModel::Json.value(&json?).member("name")?.text().into_owned()));
     }
     let mut target = Target::begin(service.clone(), call.clone(), options, engine, ValueModel::Json, is_cancelled)?;
     target.skips = true;

@@ -68,6 +68,7 @@ pub(super) struct Target {
     finished: Finished,
     /// Identifies a retry of the last step.
     key: Option<RequestKey>,
+    model: ValueModel,
 }
 
 impl Target {
@@ -119,6 +120,7 @@ impl Target {
             keeps_ttl: options.keeps_ttl,
             finished: Finished::default(),
             key: options.key.clone(),
+            model,
         })
     }
 
@@ -213,7 +215,7 @@ impl Target {
 
     fn new_loader(&self, place: &CollectionName, skips: bool) -> Loader {
         let place = (self.staging.db().clone(), place.clone());
-        Loader::new(self.service.clone(), self.call.clone(), place, Mode::Upsert, skips).with_digest()
+        Loader::new(self.service.clone(), self.call.clone(), place, Mode::Upsert, skips, self.model).with_digest()
     }
 
     fn check_wanted(&self) -> Result<()> {

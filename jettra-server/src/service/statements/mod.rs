@@ -39,7 +39,7 @@ pub async fn execute(
         });
     }
     let model = service.model(context, &db).await.unwrap_or_default();
-    let statement = model.scope(|| dialect::parse(&text, &parameters, service.cluster.time_ms()))?;
+    let statement = dialect::parse(&text, &parameters, service.cluster.time_ms(), model)?;
     run(service, context, (db, model), statement, format).await
 }
 

@@ -14,8 +14,8 @@ use crate::document::index::PRIMARY;
 use crate::document::json::push_string;
 use crate::document::path::Path;
 use crate::document::projection::QueryProjection;
-use crate::document::value::{self, Kind};
-use crate::document::{CollectionName, DatabaseName, Sort, order_key};
+use crate::document::value::Kind;
+use crate::document::{CollectionName, DatabaseName, Sort};
 use crate::error::{Error, Result};
 use crate::query::aggregate::Pipeline;
 use crate::query::source::{Found, Index, Source};
@@ -93,12 +93,12 @@ fn write(sink: &mut Sink<Head>, view: &View, statement: &Statement, format: impl
             view.write_rows(sink, format, documents)
         }
         Statement::Distinct { collection, path, filter } => {
-            let sort = Sort::default();
+            let sort = Sort::by_id(view.database.model());
             let found = find(database.source(collection.as_str()), &Find::of(filter, &sort), &budget)?;
-            view.write_rows(sink, format, distinct(found, path, &budget)?.into_values().map(Ok))
+            view.write_rows(sink, format, distinct(found, path, &budget, view.database.model())?.into_values().map(Ok))
         }
         Statement::Aggregate { collection, pipeline } => {
-            let pipeline = Pipeline::parse(pipeline)?;
+            let pipeline = Pipeline::parse(pipeline, view.database.model())?;
             view.write_rows(sink, format, pipeline.run(collection.as_str(), database, &budget)?)
         }
         Statement::Select(select) => {
@@ -119,10 +119,10 @@ fn index_name(source: &dyn Source, hint: &IndexChoice) -> Result<String> {
     let keys = match hint {
         IndexChoice::Name(name) if name == "_id_" => return Ok(PRIMARY.to_owned()),
         IndexChoice::Name(name) => return Ok(name.clone()),
-        IndexChoice::Keys(keys) if keys.0.len() == 1 && keys.is_by_id() => return Ok(PRIMARY.to_owned()),
+        IndexChoice::Keys(keys) if keys.parts.len() == 1 && keys.is_by_id() => return Ok(PRIMARY.to_owned()),
         IndexChoice::Keys(keys) => keys,
     };
-    let mut matching = source.indexes().iter().filter(|index| index.definition.keys == keys.0);
+    let mut matching = source.indexes().iter().filter(|index| index.definition.keys == keys.parts);
     let keys = String::from_utf8_lossy(&keys.to_json()).into_owned();
     match (matching.next(), matching.next()) {
         (Some(index), None) => Ok(index.definition.name.clone()),
@@ -138,7 +138,7 @@ fn describe(Index { definition, is_ready, .. }: &Index) -> Bytes {
     push_string(object.key("name"), &definition.name);
     let flag = |is_set: bool| is_set.then(|| b"true".to_vec());
     let members = [
-        ("key", Some(Sort(definition.keys.clone()).to_json())),
+        ("key", Some(Sort::new(definition.keys.clone(), definition.model).to_json())),
         ("unique", flag(definition.unique)),
         ("sparse", flag(definition.sparse)),
         ("partialFilterExpression", definition.filter.as_ref().map(|filter| filter.to_json())),
@@ -163,18 +163,19 @@ fn distinct(
     documents: impl Iterator<Item = Result<Found>>,
     path: &Path,
     budget: &Budget<'_>,
+    model: ValueModel,
 ) -> Result<BTreeMap<Vec<u8>, Bytes>> {
     let mut values = BTreeMap::new();
     for document in documents {
         let document = document?;
         budget.step()?;
-        for value in path.values(&document.body) {
-            let scalar = (value::kind(value) != Kind::Array).then_some(value);
-            for value in value::elements(value).chain(scalar) {
-                if let Entry::Vacant(entry) = values.entry(order_key::of(value)) {
+        for value in path.values(model.value(&document.body)) {
+            let scalar = (value.kind() != Kind::Array).then_some(value);
+            for value in value.elements().chain(scalar) {
+                if let Entry::Vacant(entry) = values.entry(value.order_key()) {
                     let bytes = entry.key().len() + value.len() + VALUE_OVERHEAD;
                     budget.take(bytes, || "collecting the distinct values".to_owned())?;
-                    entry.insert(Bytes::copy_from_slice(value));
+                    entry.insert(Bytes::copy_from_slice(&value));
                 }
             }
         }

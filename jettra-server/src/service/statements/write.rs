@@ -42,13 +42,13 @@ pub(super) async fn execute(
         }
         Statement::Update { collection, condition, change, is_many, is_upsert } => {
             let modification =
-                Modification { condition, change: Some(change), is_many, is_upsert, sort: Sort::default() };
+                Modification { condition, change: Some(change), is_many, is_upsert, sort: Sort::by_id(model) };
             let spec = UpdateSpec { returning, ..UpdateSpec::new(model, modification) };
             update(service, context, (db, collection), spec).await?
         }
         Statement::Delete { collection, condition, is_many } => {
             let modification =
-                Modification { condition, change: None, is_many, is_upsert: false, sort: Sort::default() };
+                Modification { condition, change: None, is_many, is_upsert: false, sort: Sort::by_id(model) };
             let spec = UpdateSpec { returning, ..UpdateSpec::new(model, modification) };
             update(service, context, (db, collection), spec).await?
         }
@@ -141,7 +141,7 @@ async fn create_indexes(
     (namespace, model): (Namespace, ValueModel),
     wanted: &[Index],
 ) -> Result<WriteSummary> {
-    let definitions = model.scope(|| wanted.iter().map(Index::definition).collect::<Result<Vec<_>>>())?;
+    let definitions = wanted.iter().map(|index| index.definition(model)).collect::<Result<Vec<_>>>()?;
     let (mut targets, mut last) = (Vec::new(), None::<IndexCreation>);
     for definition in definitions {
         let fields = definition.as_ref().map_or_else(|| "_id".to_owned(), |definition| definition.field());
@@ -168,11 +168,10 @@ async fn save(
     access::check_write(&context.principal, &db, &col)?;
     update_many::check_count(texts.len())?;
     let texts: Vec<Bytes> = texts.into_iter().map(Bytes::from).collect();
-    let parse = |json| Document::parse(json, service.config.max_body_bytes);
-    let saved = model
-        .scope(|| texts.iter().map(|json| parse(json)?.with_own_id(documents::fresh_id)).collect::<Result<Vec<_>>>())?;
+    let parse = |json| Document::parse(json, service.config.max_body_bytes, model);
+    let saved = texts.iter().map(|json| parse(json)?.with_own_id(documents::fresh_id)).collect::<Result<Vec<_>>>()?;
     let rows_of = |documents: &[IdentifiedDocument]| {
-        let (budget, _model) = (Budget::new(|| Ok(())), model.enter());
+        let budget = Budget::new(|| Ok(()));
         let rows = |list: &Returning| {
             documents.iter().map(|document| list.row(&document.json, &budget)).collect::<Result<Vec<_>>>()
         };
@@ -180,8 +179,9 @@ async fn save(
     };
     // A column that cannot be evaluated must fail the statement before anything is written.
     let mut rows: Option<Vec<Bytes>> = rows_of(&saved)?;
-    let id_of = |document: &IdentifiedDocument| for_client(document.id.as_str(), Some(&document.json)).into_owned();
-    let proposed: Vec<String> = model.scope(|| saved.iter().map(id_of).collect());
+    let id_of =
+        |document: &IdentifiedDocument| for_client(document.id.as_str(), Some(&document.json), model).into_owned();
+    let proposed: Vec<String> = saved.iter().map(id_of).collect();
     let write = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition };
     let written = documents::write_batch(service, context, saved.into_iter().map(write).collect()).await?;
     // A retry has its own log entry, so the revision is taken from the documents.
@@ -189,8 +189,8 @@ async fn save(
     let ids: Vec<String> = written.results.into_iter().map(|result| result.id).collect();
     if rows.is_some() && ids != proposed {
         // A retry returns the ids that the first attempt generated.
-        let stored = texts.iter().zip(&ids).map(|(json, id)| parse(json)?.with_id(DocumentId::of_text(id)?));
-        rows = rows_of(&model.scope(|| stored.collect::<Result<Vec<_>>>())?)?;
+        let stored = texts.iter().zip(&ids).map(|(json, id)| parse(json)?.with_id(DocumentId::of_text(id, model)?));
+        rows = rows_of(&stored.collect::<Result<Vec<_>>>()?)?;
     }
     let index = written.index;
     Ok((WriteSummary::Inserted { ids, rev, index }, rows.map(|rows| Returned { rows, index })))
@@ -208,13 +208,15 @@ async fn drop_index(
             return Err(Error::conflict("the _id index is built in and cannot be dropped"));
         }
         IndexChoice::Name(name) => (Some(name.clone()), name),
-        IndexChoice::Keys(Sort(keys)) => match indexes::name_by_keys(service, context, &namespace, &keys).await {
-            // A retry no longer finds the index, and gets the result of the first attempt.
-            Err(error) if error.code() == ErrorCode::NotFound && service.was_applied(context).await? => {
-                return Ok(WriteSummary::IndexDropped { collection, name: None, missing: None, index: None });
+        IndexChoice::Keys(Sort { parts: keys, .. }) => {
+            match indexes::name_by_keys(service, context, &namespace, &keys).await {
+                // A retry no longer finds the index, and gets the result of the first attempt.
+                Err(error) if error.code() == ErrorCode::NotFound && service.was_applied(context).await? => {
+                    return Ok(WriteSummary::IndexDropped { collection, name: None, missing: None, index: None });
+                }
+                resolved => (None, resolved?),
             }
-            resolved => (None, resolved?),
-        },
+        }
     };
     let (existed, index) = indexes::drop(service, context, namespace, resolved.clone(), IndexBy::Name).await?;
     Ok(WriteSummary::IndexDropped { collection, name, missing: (!existed).then_some(resolved), index: Some(index) })

@@ -12,7 +12,7 @@ pub(super) struct WatchFilter {
 impl WatchFilter {
     /// Parses a filter that must be valid in `model`.
     pub fn parse(text: &str, model: ValueModel) -> Result<WatchFilter> {
-        let parse = |other: ValueModel| match other.scope(|| Filter::parse(text.as_bytes())) {
+        let parse = |other: ValueModel| match Filter::parse(text.as_bytes(), other) {
             Err(error) if other == model => Err(error),
             parsed => Ok(parsed.ok()),
         };
@@ -22,6 +22,6 @@ impl WatchFilter {
     /// Whether a document matches. None does if the filter is invalid in its model.
     pub fn matches(&self, document: &[u8], model: ValueModel) -> bool {
         let filter = if model.is_json() { &self.json } else { &self.bson };
-        filter.as_ref().is_some_and(|filter| model.scope(|| filter.matches(document)).unwrap_or(false))
+        filter.as_ref().is_some_and(|filter| filter.matches(document).unwrap_or(false))
     }
 }

@@ -37,9 +37,10 @@ pub(super) fn amend(
 fn no_others(stage: &Stage<'_>, search: &Search, place: &Write, found: &[Write]) -> Result<(), AnswerOrHalt> {
     let (db, col) = (place.db.as_str(), place.col.as_str());
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(()) };
-    let _model = stage.core.catalog.model(db).unwrap_or_default().enter();
+    let model = stage.core.catalog.model(db).unwrap_or_default();
     // One that cannot be read lets everything pass: that is safe, and the same everywhere.
-    let filter = Filter::parse_replicated(&search.filter, stage.core.feature_level).unwrap_or_else(|_| Filter::all());
+    let filter = Filter::parse_replicated(&search.filter, stage.core.feature_level, model)
+        .unwrap_or_else(|_| Filter::all(model));
     let mut known: BTreeSet<String> = found.iter().map(|write| write.action.id().to_string()).collect();
     let is_whole = look_back(stage, search.since, |rev, changed| {
         let id = match &changed.change {

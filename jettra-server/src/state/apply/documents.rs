@@ -12,10 +12,10 @@ use super::rules::{self, References};
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::id::{self, for_client};
 use crate::document::json::push_string;
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 use crate::document::steps::Shape;
-use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, too_large};
-use crate::document::{ValueModel, difference, value};
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, Value, too_large};
+use crate::document::{ValueModel, difference};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
@@ -34,8 +34,17 @@ const DIFFERENCE_BYTE_STEPS: u64 = 16;
 
 /// Carries the writes out in order; the first error is the answer to all of them.
 pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
+    writes_showing_ids(stage, writes, ValueModel::Json)
+}
+
+/// Like [`writes`], with the `id_model` of [`Claims::check`].
+pub(super) fn writes_showing_ids(
+    stage: &mut Stage<'_>,
+    writes: &[Write],
+    id_model: ValueModel,
+) -> Result<Answer, AnswerOrHalt> {
     let mut results = Vec::with_capacity(writes.len());
-    in_order(stage, writes.iter(), |result| results.push(result))?;
+    in_order(stage, writes.iter(), id_model, |result| results.push(result))?;
     Ok(Answer::Written(results))
 }
 
@@ -48,7 +57,9 @@ pub(super) fn load(
 ) -> Result<Answer, AnswerOrHalt> {
     let save = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None };
     let mut replaced = 0;
-    in_order(stage, documents.iter().cloned().map(save), |result| replaced += u64::from(result.existed))?;
+    in_order(stage, documents.iter().cloned().map(save), ValueModel::Json, |result| {
+        replaced += u64::from(result.existed)
+    })?;
     let counts = stage.core.feature_level >= feature::LOAD_COUNTS;
     Ok(if counts { Answer::Loaded { replaced } } else { Answer::Done { changed: true } })
 }
@@ -56,6 +67,7 @@ pub(super) fn load(
 fn in_order(
     stage: &mut Stage<'_>,
     writes: impl ExactSizeIterator<Item: Borrow<Write>>,
+    id_model: ValueModel,
     mut tell: impl FnMut(WriteResult),
 ) -> Result<(), AnswerOrHalt> {
     let (mut touched, are_many) = (0, writes.len() > 1);
@@ -67,7 +79,7 @@ fn in_order(
             Err(stop) => return Err(stop),
         }
     }
-    claims.check(stage, are_many)?;
+    claims.check(stage, are_many, id_model)?;
     references.check(stage, are_many)
 }
 
@@ -86,7 +98,9 @@ pub(super) fn delete(
     let id = id.to_owned();
     let change = if is_expired { Change::Expired { id } } else { Change::Deleted { id } };
     let is_bson = stage.core.catalog.model(db) == Some(ValueModel::Bson);
-    let detail = old.body().filter(|_| is_bson).map(|old| detail("delete", old, stage.now_ms(), None));
+    // The detail is stored, so expiry must keep reading `_id` as plain JSON.
+    let model = if is_expired { ValueModel::Json } else { ValueModel::Bson };
+    let detail = old.body().filter(|_| is_bson).map(|old| detail("delete", model.value(old), stage.now_ms(), None));
     stage.note_with_detail(collection, (db, col), &change, detail.as_deref());
     Ok(Some(old.body().map_or(0, Bytes::len)))
 }
@@ -103,7 +117,6 @@ fn one(
         return Err(Error::forbidden("the documents of _system are changed by cluster commands only").into());
     }
     let model = stage.core.catalog.model(write.db.as_str()).unwrap_or_default();
-    let _model = model.enter();
     check_model(stage, write, model)?;
     let collection = match &write.action {
         Action::Save(_) | Action::Rewrite(_) => Some(collection_for_writing(stage, &write.db, &write.col)?),
@@ -137,19 +150,19 @@ fn one(
             return Err(Error::too_large(message).into());
         }
     }
-    write.check(live.map(|(rev, _)| rev))?;
+    write.check(live.map(|(rev, _)| rev), model)?;
     let existed = live.is_some();
     let shown_id =
-        for_client(id.as_str(), write.action.document().or(live.map(|(_, body)| body)).map(|body| &body[..]));
+        for_client(id.as_str(), write.action.document().or(live.map(|(_, body)| body)).map(|body| &body[..]), model);
     let written = WriteResult { id: shown_id.into_owned(), rev: stage.rev, existed };
     let (body, collection) = match (&write.action, collection) {
         (Action::Save(document) | Action::Rewrite(document), Some(collection)) => (document.json.clone(), collection),
         (Action::Update { patch, .. }, Some(collection)) => {
-            let (_, body) = live.ok_or_else(|| absent(id))?;
+            let (_, body) = live.ok_or_else(|| absent(id, model))?;
             // Each level of the patch scans its part of the document again.
             stage.budget.charge((body.len() + patch.json().len()) as u64 * Shape::of(patch.json()).depth)?;
             let merged = patch
-                .merged_into(body)
+                .merged_into(model.value(body))
                 .map_err(|error| Halt::damage(format!("document {:?} is not JSON: {error}", id.as_str())))?;
             (Bytes::from(merged), collection)
         }
@@ -158,7 +171,7 @@ fn one(
                 Some(newest) => version_of(|key| stage.get(key), newest, collection, id, *version, stage.now_ms())?,
                 None => None,
             };
-            let state = state.ok_or_else(|| no_version(id, *version))?;
+            let state = state.ok_or_else(|| no_version(id, *version, model))?;
             let body = state.body().cloned().unwrap_or_default();
             stage.budget.charge(RESTORED_BYTE_STEPS * body.len() as u64)?;
             (body, collection)
@@ -180,8 +193,8 @@ fn one(
             let rev = old.filter(|old| !old.is_expired(now_ms)).map_or(0, |old| old.rev);
             return Ok(WriteResult { rev, ..written });
         }
-        (Action::RestoreVersion { version, .. }, None) => return Err(no_version(id, *version).into()),
-        (Action::Save(_) | Action::Rewrite(_) | Action::Update { .. }, None) => return Err(absent(id).into()),
+        (Action::RestoreVersion { version, .. }, None) => return Err(no_version(id, *version, model).into()),
+        (Action::Save(_) | Action::Rewrite(_) | Action::Update { .. }, None) => return Err(absent(id, model).into()),
     };
     let limit = stage.core.settings.max_document_bytes;
     if body.len() as u64 > limit {
@@ -202,11 +215,11 @@ fn one(
         (None, _) => ("insert", None),
         (Some((_, old)), Action::Rewrite(_) | Action::Update { .. }) => {
             stage.budget.charge(DIFFERENCE_BYTE_STEPS * (old.len() + body.len()) as u64)?;
-            ("update", Some(difference::describe(old, &body)))
+            ("update", Some(difference::describe(model.value(old), model.value(&body))))
         }
         (Some(_), _) => ("replace", None),
     };
-    let detail = detail(operation, &body, stage.now_ms(), update);
+    let detail = detail(operation, model.value(&body), stage.now_ms(), update);
     stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail));
     Ok(written)
 }
@@ -221,8 +234,8 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
     if model.is_json() && (!id::is_key(id) || stage.core.feature_level < feature::BSON) {
         return Ok(());
     }
-    let own = value::member(document, "_id").unwrap_or_default();
-    let expected = if model.is_json() { value::text(own) } else { id::key(own).into() };
+    let own = model.value(document).member("_id").unwrap_or(model.value(b""));
+    let expected = if model.is_json() { own.text() } else { id::key(&own).into() };
     if expected != id {
         return Err(model.mismatch(write.db.as_str()));
     }
@@ -233,11 +246,11 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
 }
 
 /// See [`Changed::detail`](crate::state::Changed::detail).
-fn detail(operation: &str, document: &[u8], now_ms: u64, update: Option<Vec<u8>>) -> Vec<u8> {
+fn detail(operation: &str, document: Value<'_>, now_ms: u64, update: Option<Vec<u8>>) -> Vec<u8> {
     let mut out = Vec::with_capacity(96);
     let mut object = ObjectWriter::new(&mut out);
     push_string(object.key("op"), operation);
-    object.key("_id").extend_from_slice(value::member(document, "_id").unwrap_or(b"null"));
+    object.key("_id").extend_from_slice(document.member("_id").map_or(b"null", Value::bytes));
     object.key("time").extend(now_ms.to_string().bytes());
     update.into_iter().for_each(|update| object.key("update").extend(update));
     object.end();
@@ -262,13 +275,13 @@ pub(in crate::state) fn version_of(
     Ok((state.time_ms == version.time_ms && state.body().is_some()).then_some(state))
 }
 
-fn absent(id: &DocumentId) -> Error {
-    Error::not_found(format!("there is no document {}; save it first", shown(id.as_str())))
+fn absent(id: &DocumentId, model: ValueModel) -> Error {
+    Error::not_found(format!("there is no document {}; save it first", shown_in(id.as_str(), model)))
 }
 
-fn no_version(id: &DocumentId, version: Version) -> Error {
+fn no_version(id: &DocumentId, version: Version, model: ValueModel) -> Error {
     Error::not_found(format!(
         "document {} has no version {version}; take one of those that GET /api/versions lists",
-        shown(id.as_str())
+        shown_in(id.as_str(), model)
     ))
 }

@@ -9,10 +9,9 @@ use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::rules;
 use crate::document::extended::id::for_client;
 use crate::document::index::duplicate_key;
-use crate::document::model::is_bson;
-use crate::document::names::shown;
+use crate::document::names::{shown, shown_in};
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
-use crate::document::{CollectionName, DatabaseName, IndexDefinition};
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::IndexBy;
@@ -278,7 +277,10 @@ impl Claims {
     }
 
     /// Refuses the command where a unique key has two documents; an index that is being built fails instead.
-    pub fn check(self, stage: &mut Stage<'_>, is_batch: bool) -> Result<()> {
+    ///
+    /// An index build that fails here stores its ids as `id_model` shows them. That is the model of the database for
+    /// `modify`, and `json` for every other command; changing it requires a feature level.
+    pub fn check(self, stage: &mut Stage<'_>, is_batch: bool, id_model: ValueModel) -> Result<()> {
         for Claim { index, key, id, write } in self.all {
             let Some(now) = stage.core.catalog.index(index.collection, index.id).cloned() else { continue };
             if !now.is_kept() || !is_there(stage, &now, &key, &id)? {
@@ -286,23 +288,24 @@ impl Claims {
             }
             let Some(other) = stage.other_holder(index.id, &key, &id)? else { continue };
             if !now.is_ready() {
-                fail(stage, &now, vec![other, id])?;
+                fail(stage, &now, vec![other, id], id_model)?;
                 continue;
             }
             let name = &index.definition.name;
-            let _model = index.definition.model.enter();
+            let model = index.definition.model;
             let message = format!(
                 "document {} has the same {} as {}, and the index {} is unique: change one of them",
-                shown(&id),
+                shown_in(&id, model),
                 index.definition.field(),
-                shown(&other),
+                shown_in(&other, model),
                 shown(name)
             );
-            let mut error = Error::conflict(message).with("index", name.clone()).with("id", for_client(&other, None));
-            if is_bson()
+            let mut error =
+                Error::conflict(message).with("index", name.clone()).with("id", for_client(&other, None, model));
+            if model.is_bson()
                 && let Some(body) = stage.live(index.collection, &id)?.and_then(Envelope::into_body)
             {
-                error = duplicate_key(error, &index.definition.keys, &body);
+                error = duplicate_key(error, &index.definition.keys, model.value(&body));
             }
             return Err(if is_batch { error.with("operation", write as u64) } else { error }.into());
         }
@@ -316,10 +319,10 @@ fn is_there(stage: &Stage<'_>, index: &Index, key: &[u8], id: &str) -> Result<bo
     Ok(lives.is_some_and(|lives| lives.is_alive()))
 }
 
-fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>) -> Result<()> {
-    let named: Vec<String> = ids.iter().map(|id| shown(id)).collect();
+fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>, model: ValueModel) -> Result<()> {
+    let named: Vec<String> = ids.iter().map(|id| shown_in(id, model)).collect();
     let why = format!("documents have the same {}: {}", index.definition.field(), named.join(", "));
-    let ids = ids.iter().map(|id| for_client(id, None).into_owned()).collect();
+    let ids = ids.iter().map(|id| for_client(id, None, model).into_owned()).collect();
     forget_entries(stage, index);
     set(stage, Index { state: IndexState::Failed { why, ids }, ..index.clone() })
 }
@@ -327,7 +330,7 @@ fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>) -> Result<()> {
 /// `build_index`: takes the next documents into an index; fine where there is nothing more to do.
 pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
     let Some(index) = stage.core.catalog.index(collection, id).cloned() else { return Ok(UNCHANGED) };
-    let _model = index.definition.model.enter();
+    let model = index.definition.model;
     let IndexState::Building { after, looked_at } = &index.state else { return Ok(UNCHANGED) };
     let (mut documents, mut last) = next_documents(stage, collection, after)?;
     if stage.core.feature_level >= feature::APPLY_BUDGET {
@@ -338,7 +341,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
                 last = documents.last().map(|(id, _)| id.clone());
             }
             Err(id) => {
-                let why = format!("indexing document {} exceeds the work limit of one write", shown(&id));
+                let why = format!("indexing document {} exceeds the work limit of one write", shown_in(&id, model));
                 forget_entries(stage, &index);
                 set(stage, Index { state: IndexState::Failed { why, ids: vec![id] }, ..(*index).clone() })?;
                 return Ok(CHANGED);
@@ -352,7 +355,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
         let keys = match index.definition.keys_of(body) {
             Ok(keys) => keys,
             Err(error) => {
-                let why = format!("document {} cannot be in it: {}", shown(id), error.message());
+                let why = format!("document {} cannot be in it: {}", shown_in(id, model), error.message());
                 forget_entries(stage, &index);
                 set(stage, Index { state: IndexState::Failed { why, ids: vec![id.to_owned()] }, ..(*index).clone() })?;
                 return Ok(CHANGED);
@@ -381,7 +384,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
     }
     clashes.truncate(NAMED);
     if !clashes.is_empty() {
-        fail(stage, &index, clashes)?;
+        fail(stage, &index, clashes, model)?;
         return Ok(CHANGED);
     }
     let state = match last {

@@ -8,10 +8,10 @@ use bytes::Bytes;
 use super::{LOOKUP_STEPS, documents};
 use crate::document::index::duplicate_id;
 use crate::document::index_key::KEPT;
-use crate::document::names::shown;
+use crate::document::names::shown_in;
 use crate::document::steps::{Shape, StepBudget};
 use crate::document::update::Update;
-use crate::document::{Document, DocumentId, Filter, IdentifiedDocument};
+use crate::document::{Document, DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::Error;
 use crate::state::command::{Access, Action, DECLINED, Image, Modify, Range, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Envelope};
@@ -44,14 +44,14 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
     if model != command.model {
         return Err(model.mismatch(command.db.as_str()).into());
     }
-    let _model = model.enter();
     let bytes =
         command.filter.len() + command.update.as_ref().map_or(0, |(update, filters)| update.len() + filters.len());
-    let mut search = Search { filter: Filter::all(), budget: StepBudget::new(MAX_STEPS) };
+    let mut search = Search { filter: Filter::all(model), budget: StepBudget::new(MAX_STEPS) };
     search.charge(stage, PARSE_STEPS * bytes as u64)?;
-    search.filter = Filter::parse_replicated(&command.filter, stage.core.feature_level).map_err(|_| declined())?;
+    search.filter =
+        Filter::parse_replicated(&command.filter, stage.core.feature_level, model).map_err(|_| declined())?;
     let update =
-        command.update.as_ref().map(|(update, filters)| Update::parse_filtered(update, filters)).transpose()?;
+        command.update.as_ref().map(|(update, filters)| Update::parse_filtered(update, filters, model)).transpose()?;
     if search.filter.has_regex() || update.as_ref().is_some_and(|update| !update.is_replicable()) {
         return Err(declined());
     }
@@ -77,7 +77,7 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
     let document = document.map(|json| String::from_utf8_lossy(json).into_owned());
     let write =
         action.map(|action| Write { db: command.db.clone(), col: command.col.clone(), action, condition: None });
-    match documents::writes(stage, write.as_slice())? {
+    match documents::writes_showing_ids(stage, write.as_slice(), model)? {
         Answer::Written(written) => Ok(Answer::Amended { matched: found.is_some().into(), written, document }),
         other => Ok(other),
     }
@@ -91,20 +91,20 @@ fn upserted(
     fresh: &DocumentId,
 ) -> Result<IdentifiedDocument> {
     let json = update.upserted(filter, stage.now_ms())?;
-    let document = Document::parse(&json.into(), usize::MAX)?.with_own_id(|| Ok(fresh.clone()))?;
+    let document = Document::parse(&json.into(), usize::MAX, filter.model())?.with_own_id(|_| Ok(fresh.clone()))?;
     let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
     if collection.map(|collection| stage.live(collection, document.id.as_str())).transpose()?.flatten().is_some() {
-        return Err(upsert_conflict(&document).into());
+        return Err(upsert_conflict(&document, filter.model()).into());
     }
     Ok(document)
 }
 
 /// The error of an upsert whose new document has the id of one that does not match the filter.
-pub fn upsert_conflict(document: &IdentifiedDocument) -> Error {
+pub fn upsert_conflict(document: &IdentifiedDocument, model: ValueModel) -> Error {
     let id = document.id.as_str();
-    let message = format!("document {} exists but does not match the filter: nothing was written", shown(id));
-    let id = crate::document::extended::id::for_client(id, Some(&document.json));
-    duplicate_id(Error::conflict(message).with("id", id), &document.json)
+    let message = format!("document {} exists but does not match the filter: nothing was written", shown_in(id, model));
+    let id = crate::document::extended::id::for_client(id, Some(&document.json), model);
+    duplicate_id(Error::conflict(message).with("id", id), model.value(&document.json))
 }
 
 impl Search {

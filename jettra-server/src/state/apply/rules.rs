@@ -7,12 +7,12 @@ use std::sync::Arc;
 use jettra_client::wire::ErrorCode;
 
 use super::{LOOKUP_STEPS, charge_read};
+use crate::document::ValueModel;
 use crate::document::names::shown;
-use crate::document::order_key;
 use crate::document::path::Path;
 use crate::document::rule::{Rules, SIMPLE, Work, document_with};
 use crate::document::steps::{Shape, charge_path};
-use crate::document::value::{self, Kind};
+use crate::document::value::{Kind, Value};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{AnswerOrHalt, RESTORING, RULES};
@@ -149,7 +149,7 @@ pub(super) fn keep(
                 let Some((target, path, values)) = rule.refers(new) else { continue };
                 let to = |value: &[u8]| (target.to_owned(), path.text().to_owned(), value.to_vec());
                 for value in values {
-                    references.add(Reference { db: db.to_owned(), write, of: of(), to: to(value), from: None })?;
+                    references.add(Reference { db: db.to_owned(), write, of: of(), to: to(&value), from: None })?;
                 }
             }
         }
@@ -159,13 +159,18 @@ pub(super) fn keep(
             references.work.take_too(old.len() + new.map_or(0, <[u8]>::len), SIMPLE)?;
             for (document, shape) in [(Some(old), &old_shape), (new, &new_shape)] {
                 let Some(document) = document else { continue };
-                charge_path(&stage.budget, path, (document, *shape.get_or_init(|| Shape::of(document))), VALUE_STEPS)?;
+                charge_path(
+                    &stage.budget,
+                    path,
+                    (ValueModel::Json.value(document), *shape.get_or_init(|| Shape::of(document))),
+                    VALUE_STEPS,
+                )?;
             }
-            let left: BTreeSet<_> = new.iter().flat_map(|new| each(path, new)).map(order_key::of).collect();
+            let left: BTreeSet<_> = new.iter().flat_map(|new| each(path, new)).map(Value::order_key).collect();
             // What is null refers to nothing.
-            let is_one = |value: &&[u8]| **value != *b"null" || stage.core.feature_level < feature::RULES_HOLD;
+            let is_one = |value: &Value<'_>| !value.is_null() || stage.core.feature_level < feature::RULES_HOLD;
             let gone = each(path, old).into_iter().filter(is_one);
-            let gone = gone.filter(|value| !left.contains(&order_key::of(value)));
+            let gone = gone.filter(|value| !left.contains(&value.order_key()));
             for value in gone {
                 let to = (col.to_owned(), path.text().to_owned(), value.to_vec());
                 let from = Some((source.to_owned(), rule.sources()));
@@ -177,11 +182,11 @@ pub(super) fn keep(
 }
 
 /// What stands at a path; of arrays the elements.
-fn each<'a>(path: &Path, document: &'a [u8]) -> Vec<&'a [u8]> {
+fn each<'a>(path: &Path, document: &'a [u8]) -> Vec<Value<'a>> {
     let mut each = Vec::new();
-    for value in path.values(document) {
-        if value::kind(value) == Kind::Array {
-            each.extend(value::elements(value));
+    for value in path.values(ValueModel::Json.value(document)) {
+        if value.kind() == Kind::Array {
+            each.extend(value.elements());
         } else {
             each.push(value);
         }
@@ -222,11 +227,9 @@ impl References {
             let is_there = has(&target, &path)?;
             let Some((source, paths)) = from else {
                 if !is_there {
-                    let value = if value::kind(&value) == Kind::String {
-                        value::text(&value)
-                    } else {
-                        String::from_utf8_lossy(&value)
-                    };
+                    let value = ValueModel::Json.value(&value);
+                    let value =
+                        if value.kind() == Kind::String { value.text() } else { String::from_utf8_lossy(&value) };
                     let value = self.work.told(&value);
                     let message = format!("Referential Integrity Error: {target} with {path}={value} does not exist.");
                     return Err(placed(Error::new(ErrorCode::ValidationFailed, message)).into());
@@ -252,9 +255,9 @@ impl References {
 /// Whether a document has this value at a path.
 fn has(stage: &Stage<'_>, db: &str, col: &str, path: &str, value: &[u8]) -> Result<bool> {
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(false) };
-    if Path::parse(path)?.is_id() {
-        let found =
-            if value::kind(value) == Kind::String { stage.live(collection, &value::text(value))? } else { None };
+    if Path::parse(path, ValueModel::Json)?.is_id() {
+        let value = ValueModel::Json.value(value);
+        let found = if value.kind() == Kind::String { stage.live(collection, &value.text())? } else { None };
         charge_read(stage, found.as_ref())?;
         return Ok(found.is_some());
     }

@@ -22,12 +22,14 @@ fn id(text: &str) -> DocumentId {
 
 fn save(id: &str) -> Action {
     let body = Bytes::from_static(br#"{"name": "Ann \"A\" Smith", "n": 12345678901234567890123, "x": 1.50}"#);
-    Action::Save(Document::parse(&body, 1000).unwrap().with_id(DocumentId::parse(id).unwrap()).unwrap())
+    Action::Save(
+        Document::parse(&body, 1000, ValueModel::Json).unwrap().with_id(DocumentId::parse(id).unwrap()).unwrap(),
+    )
 }
 
 fn patch(id: &str) -> Action {
     let id = DocumentId::parse(id).unwrap();
-    let patch = MergePatch::parse(&Bytes::from_static(br#"{ "n": null }"#), &id).unwrap();
+    let patch = MergePatch::parse(&Bytes::from_static(br#"{ "n": null }"#), &id, ValueModel::Json).unwrap();
     Action::Update { id, patch }
 }
 
@@ -134,7 +136,7 @@ fn commands() -> Vec<Command> {
                 returned: None,
                 matched: 3,
                 writes: vec![write(Action::Delete { id: id("u1") }, Some(Condition::Rev(4)))],
-                search: Some(Search::new(5, &Filter::parse(br#"{"n":{"$gt":1}}"#).unwrap())),
+                search: Some(Search::new(5, &Filter::parse(br#"{"n":{"$gt":1}}"#, ValueModel::Json).unwrap())),
             },
             Op::CreateIndex { db: db(), col: "users".parse().unwrap(), definition: Box::new(definition) },
             Op::DeleteIndex { db: db(), col: "users".parse().unwrap(), name: "by n".into(), by: None },
@@ -182,7 +184,9 @@ fn commands() -> Vec<Command> {
                 db: db(),
                 col: "users".parse().unwrap(),
                 documents: ["u1", "a\"b", "u1"]
-                    .map(|text| Document::parse(&"{}".into(), 100).unwrap().with_id(id(text)).unwrap())
+                    .map(|text| {
+                        Document::parse(&"{}".into(), 100, ValueModel::Json).unwrap().with_id(id(text)).unwrap()
+                    })
                     .into(),
             },
             Op::FinishRestore {

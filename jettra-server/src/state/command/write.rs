@@ -2,8 +2,8 @@
 
 use crate::document::index::duplicate_id;
 use crate::document::json::parse_u64;
-use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, MergePatch};
+use crate::document::names::{shown, shown_in};
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::Error;
 use bytes::Bytes;
 
@@ -58,10 +58,10 @@ impl Write {
     ///
     /// # Errors
     /// `conflict`.
-    pub fn check(&self, rev: Option<u64>) -> Result<(), Error> {
+    pub fn check(&self, rev: Option<u64>, model: ValueModel) -> Result<(), Error> {
         let Some(condition) = self.condition else { return Ok(()) };
-        condition.check(rev, self.action.id()).map_err(|error| match self.action.document() {
-            Some(document) if condition == Condition::Absent => duplicate_id(error, document),
+        condition.check(rev, self.action.id(), model).map_err(|error| match self.action.document() {
+            Some(document) if condition == Condition::Absent => duplicate_id(error, model.value(document)),
             _ => error,
         })
     }
@@ -99,8 +99,8 @@ impl Condition {
     ///
     /// # Errors
     /// `conflict` with the actual `rev`; 0 where there is none.
-    pub fn check(self, rev: Option<u64>, id: &DocumentId) -> Result<(), Error> {
-        let id = shown(id.as_str());
+    pub fn check(self, rev: Option<u64>, id: &DocumentId, model: ValueModel) -> Result<(), Error> {
+        let id = shown_in(id.as_str(), model);
         match (self, rev) {
             (Condition::Absent, None) => Ok(()),
             (Condition::Rev(wanted), Some(rev)) if wanted == rev => Ok(()),

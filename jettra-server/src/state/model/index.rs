@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{CatalogDoc, Halt, id_text, made_at, parse_id};
 use crate::document::IndexDefinition;
-use crate::document::ValueModel;
 use crate::storage::keys::CollectionId;
 
 /// An index.
@@ -92,9 +91,7 @@ impl Index {
     ) -> Result<Index, Halt> {
         let broken = |what: &str| Halt::damage(format!("the catalog's index {}: {what}", id_text(id.0)));
         let number = |text: &str| parse_id(text).map(CollectionId).ok_or_else(|| broken("an id is invalid"));
-        let definition = ValueModel::Json
-            .scope(|| IndexDefinition::parse(definition.as_bytes()))
-            .map_err(|error| broken(error.message()))?;
+        let definition = IndexDefinition::parse(definition.as_bytes()).map_err(|error| broken(error.message()))?;
         let due = due.map(number).transpose()?;
         Ok(Index { id, collection: number(collection)?, definition: Arc::new(definition), state, is_multikey, due })
     }

@@ -160,8 +160,8 @@ impl Saved {
             return Ok(());
         }
         let Some(body) = Envelope::decode(value)?.into_body() else { return Ok(()) };
-        match json::compact(&body) {
-            Ok(compact) if compact.len() == body.len() && json::is_object(&body) => Ok(()),
+        match json::compact(&body, ValueModel::Json) {
+            Ok(compact) if compact.len() == body.len() && ValueModel::Json.value(&body).is_object() => Ok(()),
             _ => Err(Halt::damage(format!("the backup's document at {key:?} is not valid compact JSON"))),
         }
     }

@@ -6,6 +6,7 @@ use jettra_client::wire::Position;
 
 use super::model::{Model, text};
 use super::*;
+use crate::document::ValueModel;
 
 const ALL: ChangesLimit = ChangesLimit { records: 1000, bytes: 1 << 20 };
 
@@ -318,7 +319,9 @@ fn saves_that_share_a_record_are_told_as_if_each_had_its_own() {
 
 #[test]
 fn a_load_leaves_what_as_many_saves_leave() {
-    let document = |(id, body): (&str, &'static str)| Document::parse(&body.into(), 100).unwrap().with_id(doc_id(id));
+    let document = |(id, body): (&str, &'static str)| {
+        Document::parse(&body.into(), 100, ValueModel::Json).unwrap().with_id(doc_id(id))
+    };
     let documents = [("b", "{}"), ("a", "{}"), ("b", r#"{"n":2}"#)].map(|one| document(one).unwrap());
     let writes = documents.clone().map(|document| write("db", "c", Action::Save(document))).into();
     let load = Op::Load { db: database("db"), col: collection("c"), documents: documents.into() };

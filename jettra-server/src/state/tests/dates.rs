@@ -1,7 +1,7 @@
 //! TTL dates and date literals below, at and across [`feature::DATES`].
 
 use super::*;
-use crate::document::IndexDefinition;
+use crate::document::{IndexDefinition, ValueModel};
 
 const TTL_MS: u64 = 1_700_000_000_000;
 
@@ -42,11 +42,16 @@ fn entries_from_before_the_upgrade_do_not_expire_a_document() {
 #[test]
 fn date_literals_reach_apply_only_at_the_level() {
     let json = br#"{"k":1,"t":{"$lt":{"$date":"2024-05-01T00:00:00.000Z"}}}"#;
-    let filter = Filter::parse(json).unwrap();
+    let filter = Filter::parse(json, ValueModel::Json).unwrap();
     assert_eq!(filter.replicable(feature::DATES).to_json(), json);
     assert_eq!(filter.replicable(feature::DATES - 1).to_json(), br#"{"k":1}"#);
-    assert!(Filter::parse_replicated(json, feature::DATES - 1).is_err());
-    assert!(!Filter::parse_replicated(br#"{"_id":2}"#, feature::DATES).unwrap().matches(br#"{"_id":"2"}"#).unwrap());
+    assert!(Filter::parse_replicated(json, feature::DATES - 1, ValueModel::Json).is_err());
+    assert!(
+        !Filter::parse_replicated(br#"{"_id":2}"#, feature::DATES, ValueModel::Json)
+            .unwrap()
+            .matches(br#"{"_id":"2"}"#)
+            .unwrap()
+    );
 
     let definition = IndexDefinition::parse(&[br#"{"field":"a","filter":"#.as_slice(), json, b"}"].concat()).unwrap();
     let create = Op::CreateIndex { db: database("db"), col: collection("c"), definition: Box::new(definition) };

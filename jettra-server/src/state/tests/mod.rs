@@ -108,12 +108,12 @@ fn write_if(condition: Condition, write: Write) -> Write {
 }
 
 fn save(id: &str, body: &str) -> Action {
-    let document = Document::parse(&Bytes::copy_from_slice(body.as_bytes()), 1 << 20).unwrap();
+    let document = Document::parse(&Bytes::copy_from_slice(body.as_bytes()), 1 << 20, ValueModel::Json).unwrap();
     Action::Save(document.with_id(doc_id(id)).unwrap())
 }
 
 fn update(id: &str, patch: &str) -> Action {
-    let patch = MergePatch::parse(&Bytes::copy_from_slice(patch.as_bytes()), &doc_id(id)).unwrap();
+    let patch = MergePatch::parse(&Bytes::copy_from_slice(patch.as_bytes()), &doc_id(id), ValueModel::Json).unwrap();
     Action::Update { id: doc_id(id), patch }
 }
 

@@ -3,6 +3,7 @@
 use jettra_client::wire::{ErrorCode, Role, Status};
 
 use super::*;
+use crate::document::ValueModel;
 use crate::storage::keys;
 
 #[test]
@@ -365,7 +366,10 @@ fn documents_are_changed_together_where_a_search_finds_the_same_ones() {
         returned: None,
         matched: 1,
         writes: vec![write_if(Condition::Rev(rev), write("shop", "orders", save("a", r#"{"open":true}"#)))],
-        search: Some(Search::new(since, &Filter::parse(filter.as_bytes()).unwrap().replicable(feature::LEVEL))),
+        search: Some(Search::new(
+            since,
+            &Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap().replicable(feature::LEVEL),
+        )),
     };
     let lost = |replica: &mut Replica, filter: &str, since: u64| {
         let error = replica.run(close(filter, since)).unwrap_err();

@@ -1,15 +1,15 @@
 //! Writes that were prepared for the wrong value model.
 
 use super::*;
+use crate::document::ValueModel;
 
 #[test]
 fn a_write_with_a_json_id_is_rejected_by_a_bson_database() {
     let mut replica = Replica::at_level(feature::BSON);
     replica.run(Op::CreateDatabase { name: database("db"), engine: None, model: ValueModel::Bson }).unwrap();
-    let saved = ValueModel::Bson.scope(|| {
-        let document = Document::parse(&Bytes::from_static(br#"{"_id":"a"}"#), 1 << 20).unwrap();
-        document.with_client_id("a").unwrap()
-    });
+
+    let document = Document::parse(&Bytes::from_static(br#"{"_id":"a"}"#), 1 << 20, ValueModel::Bson).unwrap();
+    let saved = document.with_client_id("a").unwrap();
     let key = saved.id.clone();
     replica.run(Op::Write(write("db", "c", Action::Save(saved)))).unwrap();
 

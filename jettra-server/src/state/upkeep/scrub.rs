@@ -126,7 +126,7 @@ impl State {
                 let entry = self.store().get(&keys::entry(index.id, &key, id))?;
                 if !entry.map(|entry| Lives::decode(&entry)).transpose()?.is_some_and(|lives| lives.is_alive()) {
                     let (name, col) = (&index.definition.name, self.collection_name(collection));
-                    let id = index.definition.model.scope(|| for_client(id, Some(body)));
+                    let id = for_client(id, Some(body), index.definition.model);
                     return Err(Halt::damage(format!(
                         "the index {name} of {col} has no entry for the document {id:?}"
                     )));
