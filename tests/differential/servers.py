@@ -79,10 +79,11 @@ class Node:
 
 
 @contextlib.contextmanager
-def jettra(program: str) -> Iterator[Node]:
+def jettra(program: str, settings: dict[str, Any] | None = None) -> Iterator[Node]:
     port = free_port()
+    config = {**(settings or {}), "Host": "127.0.0.1", "Port": port, "distributed": False}
     with tempfile.TemporaryDirectory() as directory:
-        Path(directory, "config.json").write_text(json.dumps({"Host": "127.0.0.1", "Port": port, "distributed": False}))
+        Path(directory, "config.json").write_text(json.dumps(config))
         with serve([str(Path(program).resolve())], directory, port) as pid:
             node = Node(port, pid)
             deadline = time.monotonic() + START_SECONDS
