@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::scalar::Scalar;
 use crate::document::ValueModel;
+use crate::document::expression::Expression;
 use crate::document::filter::Filter;
 use crate::document::json::push_string;
 use crate::document::path::Path;
@@ -92,20 +93,23 @@ impl Editor<'_> {
 /// The fields that are set, and to what.
 #[derive(Debug, Clone)]
 pub struct Assignments {
-    values: Vec<(Path, Scalar)>,
-    model: ValueModel,
+    values: Vec<(Path, Expression)>,
+    is_constant: bool,
 }
 
 impl Assignments {
     pub(super) fn new(assignments: Vec<(Path, Scalar)>, model: ValueModel) -> Assignments {
-        Assignments { values: assignments, model }
+        let is_constant = assignments.iter().all(|(_, value)| matches!(value, Scalar::Literal(_)));
+        Assignments {
+            values: assignments.into_iter().map(|(path, value)| (path, value.lower(model))).collect(),
+            is_constant,
+        }
     }
 
     /// The same operators for all documents, where none is needed for the values.
     pub(super) fn into_change(self) -> Change {
-        let is_constant = self.values.iter().all(|(_, value)| matches!(value, Scalar::Literal(_)));
         match self.operators(&Bytes::new()) {
-            Ok(operators) if is_constant => Change::Operators(operators),
+            Ok(operators) if self.is_constant => Change::Operators(operators),
             _ => Change::Assignments(self),
         }
     }
@@ -123,7 +127,7 @@ impl Assignments {
             }
             push_string(&mut operators, path.text());
             operators.push(b':');
-            operators.extend_from_slice(value.value(row, self.model)?.as_deref().unwrap_or(b"null"));
+            operators.extend_from_slice(value.evaluate_row(row)?.as_deref().unwrap_or(b"null"));
         }
         operators.extend_from_slice(b"}}");
         Ok(operators)

@@ -2,10 +2,10 @@
 //! `ISODate("…")`, `/regex/i`, and parameters. What comes out is strict, checked and compact.
 
 use super::parameters::Dollars;
-use super::scalar::number;
 use super::text::Reader;
 use crate::document::ValueModel;
 use crate::document::date_literal;
+use crate::document::expression::sql::numbers::json_number;
 use crate::document::extended::Typed;
 use crate::document::extended::id::new_object_id;
 use crate::document::json::{self, push_string};
@@ -164,7 +164,7 @@ fn write_array(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: 
 fn write_number(reader: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<()> {
     let place = reader.place();
     let text = reader.run(|c| c.is_alphanumeric() || matches!(c, '.' | '-' | '+'));
-    let json = number(text, reader.model).ok_or_else(|| place.error(format!("invalid number: {text}")))?;
+    let json = json_number(text).ok_or_else(|| place.error(format!("invalid number: {text}")))?;
     out.extend_from_slice(&json);
     Ok(())
 }
@@ -210,7 +210,7 @@ fn write_word(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: D
     match (reader.model.value(&inside).kind(), wants_number) {
         (Kind::String, false) | (Kind::Number, true) => out.extend_from_slice(&inside),
         (Kind::String, true) => {
-            let json = number(&reader.model.value(&inside).text(), reader.model);
+            let json = json_number(&reader.model.value(&inside).text());
             out.extend_from_slice(&json.ok_or_else(|| place.error(format!("{word} takes a number")))?);
         }
         _ => {

@@ -7,6 +7,7 @@ use super::change::Change;
 use super::scalar::{Scalar, superset};
 use super::select::{Output, Select, Subqueries};
 use crate::document::ValueModel;
+use crate::document::expression::Expression;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
 use crate::document::names::CollectionName;
@@ -173,13 +174,16 @@ pub struct Condition {
     filter: Filter,
     /// What decides; `None` where the filter does.
     exact: Option<Scalar>,
+    /// `exact`, ready for evaluation.
+    lowered: Option<Box<Expression>>,
     pub(super) ambiguities: Vec<Ambiguity>,
     pub(super) subqueries: Subqueries,
 }
 
 impl Condition {
     pub(super) fn exact(filter: Filter, exact: Scalar) -> Condition {
-        Condition { filter, exact: Some(exact), ambiguities: Vec::new(), subqueries: Subqueries::default() }
+        let lowered = Some(Box::new(exact.lower(filter.model())));
+        Condition { filter, exact: Some(exact), lowered, ambiguities: Vec::new(), subqueries: Subqueries::default() }
     }
 
     /// Whether the condition reads collections itself, and therefore needs [`Condition::resolved`].
@@ -224,8 +228,8 @@ impl Condition {
     /// # Errors
     /// `bad_request` for what cannot be worked out, such as a division by 0.
     pub fn holds(&self, document: &Bytes) -> Result<bool> {
-        match &self.exact {
-            Some(condition) => condition.is_true(std::slice::from_ref(document), self.filter.model()),
+        match &self.lowered {
+            Some(condition) => condition.holds_for_row(std::slice::from_ref(document)),
             None => self.filter.matches(document),
         }
     }
@@ -233,7 +237,7 @@ impl Condition {
 
 impl From<Filter> for Condition {
     fn from(filter: Filter) -> Self {
-        Condition { filter, exact: None, ambiguities: Vec::new(), subqueries: Subqueries::default() }
+        Condition { filter, exact: None, lowered: None, ambiguities: Vec::new(), subqueries: Subqueries::default() }
     }
 }
 

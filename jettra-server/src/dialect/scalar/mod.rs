@@ -1,38 +1,25 @@
-//! Scalar expressions of SQL: what they are worth for one row.
+//! The syntax tree of SQL expressions, after names are resolved.
 //!
-//! A value is compact JSON, as it stands in a document or as it was worked out. NULL is no value: neither JSON's `null`
-//! nor what is missing is one. Logic has three values: true, false, and unknown, which is NULL.
-//!
-//! - `test`: comparisons and logic; `like`: patterns
-//! - `function`: arithmetic and calls; `library`, `dates`: the named functions, with their `arguments`; `cast`: types
+//! - `lower`: the translation to the shared expressions, which evaluate it
 //! - `superset`: the filter that every document passes for which an expression is true, for the sake of indexes
 
-mod arguments;
-mod cast;
-mod dates;
-mod function;
-mod library;
-mod like;
+mod lower;
 mod superset;
-mod test;
-
-use std::borrow::Cow;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
 
 use bytes::Bytes;
 
-pub(super) use cast::{Type, number};
-pub(super) use function::{Function, Operator};
-pub(super) use library::FUNCTIONS;
-pub(super) use like::Like;
+pub(super) use crate::document::expression::sql::{Arithmetic as Operator, Constants, FUNCTIONS, Like, Relation, Type};
 pub(super) use superset::superset;
-pub(super) use test::{Constants, Relation, Test};
 
+use crate::document::expression::Evaluated;
+use crate::document::expression::sql::Definition;
 use crate::document::path::Path;
+use crate::document::table::Entry;
 use crate::document::{Value, ValueModel};
 use crate::error::Result;
-
-/// What an expression is worth; `None` is NULL.
-pub(super) type Evaluated<'a> = Option<Cow<'a, [u8]>>;
 
 /// An expression whose names are resolved. A row has a value for each place: a document, or what was worked out for a
 /// group; an empty one is NULL.
@@ -50,6 +37,54 @@ pub(super) enum Scalar {
     Test(Test, Vec<Scalar>),
 }
 
+/// Computes a value from operands. Except for `CASE` and lazy functions, the result is NULL if an operand is.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Function {
+    /// Operators from left to right, one less than operands.
+    Arithmetic(Vec<Operator>),
+    Negated,
+    /// Conditions, each followed by its result; then the result if none is true.
+    Case,
+    /// Values, each followed by its result; then the result if none equals the last operand; then that operand.
+    Switch,
+    /// A function of the library.
+    Named(&'static Entry<Definition>),
+    /// The operand as it is compared with `_id`. The binder inserts it; it has no name in SQL.
+    AsId,
+    Cast {
+        to: Type,
+        /// Whether the result is NULL if the conversion fails.
+        is_lenient: bool,
+    },
+}
+
+/// What may hold for operands, or not, or be unknown.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Test {
+    /// All of them are true.
+    And,
+    /// One of them is true.
+    Or,
+    /// The one is false.
+    Not,
+    /// The first one is to the second one as said.
+    Compare(Relation),
+    /// The first one is neither less than the second one nor greater than the third one.
+    Between,
+    /// The first one is one of the constants, or of the other operands.
+    In(Constants),
+    /// The first one, a text, fits the second one.
+    Like(Like),
+    IsNull,
+    /// The one is known to be so, or, with `None`, to be unknown: `IS TRUE`, `IS FALSE`, `IS UNKNOWN`.
+    Is(Option<bool>),
+    /// The first one is so to an element of the second one, an array.
+    AnyOf(Relation),
+    /// The subquery with this number returns the operand (`IN`), or without an operand any row (`EXISTS`). It is replaced
+    /// by its result before the statement runs.
+    Subquery(usize),
+}
+
 impl Scalar {
     /// A text as a constant.
     pub fn text(text: &str) -> Scalar {
@@ -63,41 +98,19 @@ impl Scalar {
         Scalar::Literal((json != b"null").then(|| json.into()))
     }
 
-    /// What it is worth for a row.
-    ///
-    /// # Errors
-    /// `bad_request` where it cannot be worked out: a text where a number is wanted, a division by 0, too many digits.
+    /// The value of a literal other than NULL.
+    pub fn constant(&self, model: ValueModel) -> Option<Value<'_>> {
+        if let Scalar::Literal(Some(json)) = self { Some(model.value(json)) } else { None }
+    }
+
+    /// Its value for a single row. For many rows, call [`Scalar::lower`] once.
     pub fn value<'a>(&'a self, row: &'a [Bytes], model: ValueModel) -> Result<Evaluated<'a>> {
-        let found = match self {
-            Scalar::Literal(value) => value.as_deref(),
-            Scalar::Field { place, path } => {
-                row.get(*place).and_then(|document| path.value(model.value(document))).map(Value::bytes)
-            }
-            Scalar::Whole(place) => row.get(*place).map(|value| &**value).filter(|value| !value.is_empty()),
-            Scalar::Call(function, operands) => return function.apply(operands, row, model),
-            Scalar::Test(test, operands) => {
-                test.holds(operands, row, model)?.map(|truth| if truth { &b"true"[..] } else { b"false" })
-            }
-        };
-        Ok(found.filter(|value| *value != b"null").map(Cow::Borrowed))
+        Ok(self.lower(model).evaluate_row(row)?.map(|value| value.into_owned().into()))
     }
 
-    /// Whether it is true for a row; `None` where that is unknown. A value that is neither true nor false says nothing: so
-    /// that `NOT deleted` does not mean documents in which that is a number.
-    pub fn truth(&self, row: &[Bytes], model: ValueModel) -> Result<Option<bool>> {
-        match self {
-            Scalar::Test(test, operands) => test.holds(operands, row, model),
-            other => Ok(other.value(row, model)?.and_then(|value| match &*value {
-                b"true" => Some(true),
-                b"false" => Some(false),
-                _ => None,
-            })),
-        }
-    }
-
-    /// Whether it is true for a row, and neither false nor unknown.
+    /// Whether it is true for a single row, and neither false nor unknown.
     pub fn is_true(&self, row: &[Bytes], model: ValueModel) -> Result<bool> {
-        Ok(self.truth(row, model)? == Some(true))
+        self.lower(model).holds_for_row(row)
     }
 
     fn operands(&self) -> &[Scalar] {
@@ -139,12 +152,12 @@ impl Scalar {
     /// The same, worked out already where it does not depend on the row.
     ///
     /// # Errors
-    /// As [`Scalar::value`].
+    /// `bad_request` if it cannot be evaluated, as for a division by 0.
     pub fn folded(self, model: ValueModel) -> Result<Scalar> {
         if matches!(self, Scalar::Literal(_)) || self.reads_row() {
             return Ok(self);
         }
-        let value = self.value(&[], model)?.map(|value| value.into_owned().into());
+        let value = self.lower(model).evaluate_row(&[])?.map(|value| value.into_owned().into());
         Ok(Scalar::Literal(value))
     }
 }

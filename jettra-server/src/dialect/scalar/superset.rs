@@ -6,9 +6,11 @@
 //! includes SQL's; but not their negations, nor "it is null" below an array.
 
 use super::{Constants, Relation, Scalar, Test};
+use crate::document::expression::sql::compare::typed_text;
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test as FilterTest};
 use crate::document::json::push_string;
 use crate::document::path::Path;
+use crate::document::value::Kind;
 use crate::document::{Value, ValueModel};
 
 /// The longest array of `= ANY(…)` that becomes a filter. Each element then takes far more memory than its text.
@@ -26,36 +28,41 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
         return here(field(condition)?, Condition::Equal(Operand::new(model.value(b"true"))));
     };
     match (test, &operands[..]) {
-        (Test::And, operands) => {
-            let mut all = Vec::new();
-            operands.iter().filter_map(|operand| self::test(operand, at, model)).for_each(|test| add(&mut all, test));
-            if all.len() > 1 { Some(FilterTest::All(all)) } else { all.pop() }
-        }
+        (Test::And, operands) => conjunction(operands.iter().filter_map(|operand| self::test(operand, at, model))),
         (Test::Or, operands) => {
-            operands.iter().map(|operand| self::test(operand, at, model)).collect::<Option<_>>().map(FilterTest::Any)
+            let mut branches = Vec::new();
+            for operand in operands {
+                match self::test(operand, at, model)? {
+                    // The planner finds no index for the nested alternatives of a date range.
+                    FilterTest::Any(nested) if model.is_bson() => branches.extend(nested),
+                    branch => branches.push(branch),
+                }
+            }
+            Some(FilterTest::Any(branches))
         }
-        (Test::Compare(relation), [a, b]) => match (field(a), constant(b, model)) {
-            (Some(path), Some(constant)) => here(path, compared(*relation, constant)),
-            _ => here(field(b)?, compared(relation.turned(), constant(a, model)?)),
+        (Test::Compare(relation), [a, b]) => match (field(a), b.constant(model)) {
+            (Some(path), Some(constant)) => Some(comparison(path, *relation, constant)),
+            _ => Some(comparison(field(b)?, relation.turned(), a.constant(model)?)),
         },
         (Test::Between, [one, low, high]) => {
-            let low = constant(low, model).map(|low| compared(Relation::GreaterOrEqual, low));
-            let high = constant(high, model).map(|high| compared(Relation::LessOrEqual, high));
-            let bounds: Vec<Condition> = low.into_iter().chain(high).collect();
-            if bounds.is_empty() { None } else { here(field(one)?, Condition::All(bounds)) }
+            let path = field(one)?;
+            let low = low.constant(model).map(|low| comparison(path, Relation::GreaterOrEqual, low));
+            let high = high.constant(model).map(|high| comparison(path, Relation::LessOrEqual, high));
+            conjunction(low.into_iter().chain(high))
         }
         (Test::In(constants), [one]) => here(field(one)?, among(constants, model)),
-        (Test::AnyOf(Relation::Equal), [one, array]) => match (constant(one, model), field(array)) {
-            (Some(constant), Some(path)) => here(path, Condition::Equal(Operand::new(constant))),
+        (Test::AnyOf(Relation::Equal), [one, array]) => match (one.constant(model), field(array)) {
+            (Some(constant), Some(path)) => Some(comparison(path, Relation::Equal, constant)),
             _ => {
-                let array = constant(array, model).filter(|array| array.elements().nth(MAX_ELEMENTS).is_none())?;
+                let array = array.constant(model).filter(|array| array.elements().nth(MAX_ELEMENTS).is_none())?;
                 let elements = array.elements().filter(|element| *element != b"null");
-                let elements = elements.map(|element| Some(element.into())).collect();
+                let typed = array.elements().filter_map(typed_text).map(Vec::into_boxed_slice);
+                let elements = elements.map(Box::<[u8]>::from).chain(typed).map(Some).collect();
                 here(field(one)?, among(&Constants::new(elements, model), model))
             }
         },
         (Test::Like(like), [text, pattern]) => {
-            here(field(text)?, begins_with(&like.beginning(constant(pattern, model)?), model)?)
+            here(field(text)?, begins_with(&like.beginning(pattern.constant(model)?), model)?)
         }
         // Below an array there may be values where SQL sees none.
         (Test::IsNull, [one]) => here(
@@ -72,8 +79,48 @@ fn path_at(scalar: &Scalar, at: usize) -> Option<&Path> {
     if let Scalar::Field { place, path } = scalar { Some(path).filter(|_| *place == at) } else { None }
 }
 
-fn constant(scalar: &Scalar, model: ValueModel) -> Option<Value<'_>> {
-    if let Scalar::Literal(constant) = scalar { constant.as_deref().map(|json| model.value(json)) } else { None }
+/// A comparison of a field with a constant. Text that spells a date or an ObjectId matches values of either type.
+fn comparison(path: &Path, relation: Relation, constant: Value<'_>) -> FilterTest {
+    let here = |condition| FilterTest::At(path.clone(), condition);
+    let typed = typed_text(constant);
+    match (relation, typed.as_deref().map(|json| constant.model().value(json))) {
+        (Relation::NotEqual, _) | (_, None) => here(compared(relation, constant)),
+        // Strings sort before ObjectIds and dates.
+        (Relation::Equal, Some(typed)) => here(Condition::In(vec![Operand::new(constant), Operand::new(typed)])),
+        (_, Some(typed)) => FilterTest::Any(vec![here(compared(relation, constant)), here(compared(relation, typed))]),
+    }
+}
+
+fn conjunction(tests: impl Iterator<Item = FilterTest>) -> Option<FilterTest> {
+    let mut all = Vec::new();
+    tests.for_each(|test| add(&mut all, test));
+    if all.len() > 1 { Some(FilterTest::All(all)) } else { all.pop() }
+}
+
+/// The path and the second type, if the branches compare one path with a string and with a date or an ObjectId.
+fn two_ranges(branches: &[FilterTest]) -> Option<(&Path, Kind)> {
+    let [FilterTest::At(path, Condition::Compare(_, text)), FilterTest::At(other, Condition::Compare(_, typed))] =
+        branches
+    else {
+        return None;
+    };
+    (path == other && text.kind() == Kind::String && matches!(typed.kind(), Kind::Date | Kind::ObjectId))
+        .then(|| (path, typed.kind()))
+}
+
+/// Adds alternatives to the tests that must all hold. SQL sees one value of one type at a path, so two bounds that both
+/// have [`two_ranges`] combine branch by branch, and an index reads only the values between them.
+fn add_alternatives(all: &mut Vec<FilterTest>, branches: Vec<FilterTest>) {
+    let same = two_ranges(&branches).and_then(|ranges| {
+        all.iter().position(|test| matches!(test, FilterTest::Any(known) if two_ranges(known) == Some(ranges)))
+    });
+    match same.and_then(|position| all.get_mut(position)) {
+        Some(FilterTest::Any(known)) => {
+            let pairs = std::mem::take(known).into_iter().zip(branches);
+            known.extend(pairs.filter_map(|(a, b)| conjunction([a, b].into_iter())));
+        }
+        _ => all.push(FilterTest::Any(branches)),
+    }
 }
 
 fn among(constants: &Constants, model: ValueModel) -> Condition {
@@ -85,6 +132,7 @@ fn add(all: &mut Vec<FilterTest>, test: FilterTest) {
     let (path, condition) = match test {
         FilterTest::All(tests) => return tests.into_iter().for_each(|test| add(all, test)),
         FilterTest::At(path, condition) => (path, condition),
+        FilterTest::Any(branches) => return add_alternatives(all, branches),
         other => return all.push(other),
     };
     let new = if let Condition::All(conditions) = condition { conditions } else { vec![condition] };

@@ -113,7 +113,7 @@ impl Binder<'_> {
             };
             return Err(self.error(format!("the function {name} is not supported; {hint}")));
         };
-        if !(function.value.min_arguments..=function.value.max_arguments).contains(&operands.len()) {
+        if !function.value.arity().contains(&operands.len()) {
             return Err(self.error(format!("{name} does not take {} values", operands.len())));
         }
         if let Some(position) = function.value.time_argument {
@@ -171,8 +171,14 @@ impl Binder<'_> {
         Ok(Scalar::Whole(place))
     }
 
-    fn type_of(&mut self, data_type: &DataType) -> Result<Type> {
+    /// The target of a cast, or the type of a typed constant.
+    pub fn type_of(&mut self, data_type: &DataType) -> Result<Type> {
+        let is_bson = self.model.is_bson();
         Ok(match data_type {
+            DataType::BigInt(None) if is_bson => Type::Long,
+            DataType::Date if is_bson => Type::Date,
+            DataType::Timestamp(None, _) | DataType::Datetime(None) if is_bson => Type::Timestamp,
+            DataType::Custom(..) if is_bson && data_type.to_string().eq_ignore_ascii_case("OBJECTID") => Type::ObjectId,
             DataType::Text | DataType::String(None) => Type::Text(None),
             DataType::Varchar(most)
             | DataType::CharacterVarying(most)
@@ -197,12 +203,18 @@ impl Binder<'_> {
             DataType::Float(ExactNumberInfo::None)
             | DataType::Double(ExactNumberInfo::None)
             | DataType::DoublePrecision
-            | DataType::Real => Type::Number,
+            | DataType::Real => {
+                if is_bson {
+                    Type::Double
+                } else {
+                    Type::Number
+                }
+            }
             DataType::Boolean | DataType::Bool => Type::Boolean,
             other => {
-                let other = other.to_string();
+                let typed = if is_bson { "BIGINT, DATE, TIMESTAMP, OBJECTID, " } else { "" };
                 return Err(self.error(format!(
-                    "CAST to {other} is not supported; use TEXT, INTEGER, DECIMAL, DOUBLE and BOOLEAN"
+                    "CAST to {other} is not supported; use TEXT, INTEGER, {typed}DECIMAL, DOUBLE and BOOLEAN"
                 )));
             }
         })

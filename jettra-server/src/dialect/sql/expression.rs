@@ -4,8 +4,10 @@ use sqlparser::ast::{BinaryOperator, CaseWhen, Expr, InTarget, UnaryOperator, Va
 
 use super::binder::{Binder, Clause};
 use crate::dialect::ambiguity::Usage;
-use crate::dialect::scalar::{Constants, Function, Like, Operator, Relation, Scalar, Test, number};
+use crate::dialect::scalar::{Constants, Function, Like, Operator, Relation, Scalar, Test};
 use crate::dialect::text::Place;
+use crate::document::expression::sql::compare::typed_text;
+use crate::document::expression::sql::numbers;
 use crate::document::numeric_id;
 use crate::document::value::Kind;
 use crate::error::{Error, Result};
@@ -24,6 +26,11 @@ impl Binder<'_> {
             Expr::Identifier(name) => self.name(std::slice::from_ref(name)),
             Expr::CompoundIdentifier(names) => self.name(names),
             Expr::Value(value) => self.literal(value),
+            Expr::TypedString(typed) if self.model.is_bson() => {
+                let text = self.literal(&typed.value)?;
+                let cast = Function::Cast { to: self.type_of(&typed.data_type)?, is_lenient: false };
+                self.folded(Scalar::Call(cast, vec![text]))
+            }
             Expr::BinaryOp { op, .. } => self.binary(expression, op),
             Expr::UnaryOp { op, expr } => self.unary(op, expr),
             Expr::IsNull(one) => self.test(Test::IsNull, one),
@@ -97,7 +104,9 @@ impl Binder<'_> {
     }
 
     fn number(&self, digits: &str) -> Result<Scalar> {
-        number(digits, self.model).map(Scalar::literal).ok_or_else(|| self.error(format!("invalid number: {digits}")))
+        numbers::literal(digits, self.model)
+            .map(Scalar::literal)
+            .ok_or_else(|| self.error(format!("invalid number: {digits}")))
     }
 
     fn unary(&mut self, operator: &UnaryOperator, operand: &Expr) -> Result<Scalar> {
@@ -219,6 +228,7 @@ impl Binder<'_> {
             }
         };
         let one = self.scalar(expression)?;
+        let is_field = matches!(one, Scalar::Field { .. });
         let (mut constants, mut operands) = (Vec::new(), vec![one]);
         for item in items {
             let item = match operands.first() {
@@ -228,9 +238,11 @@ impl Binder<'_> {
                 }
                 None => continue,
             };
-            match item {
-                Scalar::Literal(constant) => constants.push(constant),
-                other => operands.push(other),
+            match (item.constant(self.model).and_then(typed_text), item) {
+                (None, Scalar::Literal(constant)) => constants.push(constant),
+                // Computed text is itself converted, and would then match other spellings of the same date.
+                (Some(typed), Scalar::Literal(text)) if is_field => constants.extend([text, Some(typed.into())]),
+                (_, other) => operands.push(other),
             }
         }
         Ok(Scalar::Test(Test::In(Constants::new(constants, self.model)), operands))
@@ -248,7 +260,7 @@ impl Binder<'_> {
             }
             Some(_) => return Err(self.error("ESCAPE takes one character: ESCAPE '!'")),
         };
-        let like = self.placed(Like::new(&pattern, escape, ignores_case, self.model))?;
+        let like = self.placed(Like::new(pattern.constant(self.model), escape, ignores_case))?;
         Ok(Scalar::Test(Test::Like(like), vec![text, pattern]))
     }
 

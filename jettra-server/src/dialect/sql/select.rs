@@ -258,6 +258,7 @@ impl Binder<'_> {
             Scalar::Literal(Some(json)) if json.first().is_some_and(|byte| byte.is_ascii_digit()) => {
                 Number::of(&json).to_i64()
             }
+            Scalar::Literal(Some(json)) if self.model.is_bson() => self.model.value(&json).integer(),
             _ => None,
         };
         count

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
+use bytes::Bytes;
+
 use super::{Call, Coercion, Evaluated, Node, Prepared, is_true};
 use crate::document::compose::{self, ArrayWriter};
 use crate::document::json::push_string;
@@ -104,6 +106,8 @@ pub(super) struct Variable<'a> {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scope<'a, 'w> {
     pub document: Value<'a>,
+    /// The columns of the row after `document`, which is column 0.
+    other_columns: &'a [Bytes],
     variables: Option<&'a Variable<'a>>,
     /// Bytes gone through.
     work: &'w Cell<usize>,
@@ -111,7 +115,16 @@ pub(super) struct Scope<'a, 'w> {
 
 impl<'a, 'w> Scope<'a, 'w> {
     pub fn new(document: Value<'a>, work: &'w Cell<usize>) -> Self {
-        Scope { document, variables: None, work }
+        Scope { document, other_columns: &[], variables: None, work }
+    }
+
+    pub fn with_columns(self, other_columns: &'a [Bytes]) -> Self {
+        Scope { other_columns, ..self }
+    }
+
+    pub fn column(&self, n: usize) -> Option<Value<'a>> {
+        let Some(other) = n.checked_sub(1) else { return Some(self.document) };
+        self.other_columns.get(other).map(|column| self.document.model().value(column))
     }
 
     /// The variable that so many others came after.
@@ -146,7 +159,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.call.arguments.len()
     }
 
-    fn node(&self, n: usize) -> Option<&'a Node> {
+    pub fn node(&self, n: usize) -> Option<&'a Node> {
         self.call.arguments.get(n)?.as_ref()
     }
 

@@ -69,7 +69,8 @@ fn double(number: Numeric) -> Option<f64> {
     }
 }
 
-fn string(json: Value<'_>) -> Option<String> {
+/// The result of `$toString`.
+pub(super) fn string(json: Value<'_>) -> Option<String> {
     Some(match (json.kind(), Typed::parse(json.bytes())) {
         (Kind::String, _) => json.text().into_owned(),
         (_, Some(Typed::ObjectId(id))) => id.to_hex(),

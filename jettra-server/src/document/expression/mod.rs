@@ -6,6 +6,7 @@
 //! - `parse`: from JSON to nodes
 //! - `path`: `"$a.b"`
 //! - `arguments`: what an operator sees of its place, and how it answers
+//! - `sql`: the operators of SQL, which have no name in JSON
 //! - `operators`: the list of operator families. Each other module is one family, with its table
 
 mod arguments;
@@ -21,6 +22,7 @@ mod operators;
 mod parse;
 mod path;
 mod sets;
+pub(crate) mod sql;
 mod strings;
 mod summaries;
 #[cfg(test)]
@@ -33,6 +35,8 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
+
 use arguments::{Arguments, Operator, Scope, Yields};
 #[cfg(test)]
 pub(crate) use operators::reference;
@@ -41,6 +45,7 @@ use path::FieldPath;
 
 use super::compose::{self, ArrayWriter, ObjectWriter};
 use super::number::Number;
+use super::path::Path;
 use super::pattern::Pattern;
 use super::place::{Place, Together};
 use super::sort::ElementOrder;
@@ -66,12 +71,18 @@ enum Node {
     Literal(Box<[u8]>),
     /// A date literal, as its canonical string.
     Date(Box<[u8]>),
-    /// `$$REMOVE`.
+    /// `$$REMOVE`, or SQL's NULL.
     Missing,
     Path(FieldPath),
     Object(Box<[(Box<str>, Node)]>),
     Array(Box<[Node]>),
     Call(Box<Call>),
+    /// A column of the row. An empty column or `null` yields no value.
+    Column(usize),
+    /// The value at a path in a column, without searching arrays. `null` yields no value.
+    Field(usize, Box<Path>),
+    /// An SQL operator. It has no position for errors, and no loops that would need a work limit.
+    Sql(Box<Call>),
 }
 
 /// An operator with its arguments.
@@ -92,6 +103,7 @@ enum Prepared {
     None,
     Pattern(Pattern),
     Order(ElementOrder),
+    Sql(sql::Parameter),
 }
 
 /// How the arguments of a comparison are converted before they are compared.
@@ -142,8 +154,32 @@ impl Expression {
     /// # Errors
     /// `bad_request` where it cannot be worked out, with the place as `at`; `too_large` where that takes too much.
     pub fn evaluate<'a>(&'a self, document: &'a [u8]) -> Result<Evaluated<'a>> {
+        self.evaluate_in(document, &[])
+    }
+
+    /// Its value for a row of checked, compact JSON values. A pipeline expression reads column 0. SQL's NULL is `None`.
+    ///
+    /// # Errors
+    /// As [`Expression::evaluate`].
+    pub fn evaluate_row<'a>(&'a self, row: &'a [Bytes]) -> Result<Evaluated<'a>> {
+        match row {
+            [first, others @ ..] => self.evaluate_in(first, others),
+            [] => self.evaluate_in(&[], &[]),
+        }
+    }
+
+    /// Whether its value for a row is the boolean `true`, as an SQL condition requires.
+    ///
+    /// # Errors
+    /// As [`Expression::evaluate`].
+    pub fn holds_for_row(&self, row: &[Bytes]) -> Result<bool> {
+        Ok(self.evaluate_row(row)?.is_some_and(|value| &*value == b"true"))
+    }
+
+    fn evaluate_in<'a>(&'a self, document: &'a [u8], other_columns: &'a [Bytes]) -> Result<Evaluated<'a>> {
         let share = arguments::MOST_WORK / self.together.loops.load(Ordering::Relaxed).max(1);
-        self.node.evaluate(Scope::new(self.model.value(document), &Cell::new(arguments::MOST_WORK - share)))
+        let work = Cell::new(arguments::MOST_WORK - share);
+        self.node.evaluate(Scope::new(self.model.value(document), &work).with_columns(other_columns))
     }
 
     /// Whether its value counts as true: all do but false, null, zero and what is missing.
@@ -154,7 +190,7 @@ impl Expression {
         Ok(self.evaluate(document)?.is_some_and(|value| is_true(self.model.value(&value))))
     }
 
-    /// As it was written.
+    /// As it was written; empty for an SQL expression.
     pub fn json(&self) -> &[u8] {
         &self.json
     }
@@ -181,7 +217,7 @@ impl Node {
                 Yields::Other => false,
             },
             Node::Path(path) => path.is_date,
-            Node::Literal(_) | Node::Missing => false,
+            Node::Literal(_) | Node::Missing | Node::Column(_) | Node::Field(..) | Node::Sql(_) => false,
         }
     }
 
@@ -191,6 +227,11 @@ impl Node {
             Node::Literal(json) | Node::Date(json) => Some(Cow::Borrowed(&**json)),
             Node::Missing => None,
             Node::Path(path) => return path.value(scope),
+            Node::Column(column) => return Ok(sql::non_null(scope.column(*column))),
+            Node::Field(column, path) => {
+                return Ok(sql::non_null(scope.column(*column).and_then(|document| path.value(document))));
+            }
+            Node::Sql(call) => return (call.operator.run)(Arguments { call, scope }),
             Node::Object(members) => {
                 let mut out = Vec::new();
                 let mut object = ObjectWriter::new(&mut out);

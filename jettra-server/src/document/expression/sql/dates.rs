@@ -4,49 +4,59 @@
 
 use std::fmt::Write;
 
-use super::arguments::{Arguments, Returned, number, text};
-use super::cast;
-use crate::document::ValueModel;
+use super::cast::text_of;
+use super::numbers::json_number;
+use super::operands::{Operands, Returned};
 use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::decimal::{Decimal, Rounding};
+use crate::document::expression::arguments::{integer, number, text};
+use crate::document::expression::bson_casts;
 use crate::document::names::shown;
+use crate::document::numeric::Numeric;
 use crate::document::value::Kind;
 use crate::error::Result;
 
 /// The start of 1970, in milliseconds since Julian day 0.
 const JULIAN_EPOCH_MS: i64 = 210_866_760_000_000;
 
-pub(super) fn date(args: &Arguments<'_>) -> Returned {
+pub(super) fn date(args: &Operands<'_>) -> Returned {
     formatted(args, "%F", 0)
 }
 
-pub(super) fn time(args: &Arguments<'_>) -> Returned {
+pub(super) fn time(args: &Operands<'_>) -> Returned {
     formatted(args, "%T", 0)
 }
 
-pub(super) fn date_time(args: &Arguments<'_>) -> Returned {
+pub(super) fn date_time(args: &Operands<'_>) -> Returned {
     formatted(args, "%F %T", 0)
 }
 
-pub(super) fn strftime(args: &Arguments<'_>) -> Returned {
+pub(super) fn strftime(args: &Operands<'_>) -> Returned {
     formatted(args, &args.text(0)?, 1)
 }
 
-pub(super) fn unix_epoch(args: &Arguments<'_>) -> Returned {
-    moment(args, 0)?.map_or(Ok(None), |time| number(time.ms().div_euclid(SECOND)))
+pub(super) fn unix_epoch(args: &Operands<'_>) -> Returned {
+    moment(args, 0)?.map_or(Ok(None), |time| integer(time.ms().div_euclid(SECOND)))
 }
 
-pub(super) fn julian_day(args: &Arguments<'_>) -> Returned {
-    let days = moment(args, 0)?.and_then(|time| Decimal::from(time.ms() + JULIAN_EPOCH_MS).divide(DAY.into()));
-    Ok(days.map(Decimal::to_json))
+pub(super) fn julian_day(args: &Operands<'_>) -> Returned {
+    let numeric = |value| Numeric::of_i64(value, args.model);
+    let days = moment(args, 0)?.and_then(|time| numeric(time.ms() + JULIAN_EPOCH_MS).divide(numeric(DAY)));
+    days.map_or(Ok(None), number)
 }
 
 /// The time at argument `n`, after the modifiers that follow it.
-pub(super) fn moment(args: &Arguments<'_>, n: usize) -> Result<Option<Moment>> {
+pub(super) fn moment(args: &Operands<'_>, n: usize) -> Result<Option<Moment>> {
     let is_unix = args.value(n + 1).text().eq_ignore_ascii_case("unixepoch");
     let mut time = if is_unix {
-        milliseconds(args.number(n)?, SECOND).and_then(Moment::of_ms)
+        let seconds = match args.number(n)? {
+            Numeric::Exact(seconds) => Some(seconds),
+            _ => Decimal::of(text_of(args.value(n)).as_bytes()).ok(),
+        };
+        seconds.and_then(|seconds| milliseconds(seconds, SECOND)).and_then(Moment::of_ms)
+    } else if matches!(args.value(n).kind(), Kind::Date | Kind::ObjectId | Kind::Timestamp) {
+        bson_casts::date_ms(&args.value(n)).and_then(Moment::of_ms)
     } else if args.value(n).kind() == Kind::Number {
         return Err(
             args.error("takes a number only with the modifier 'unixepoch', as seconds: DATETIME(x, 'unixepoch')")
@@ -58,7 +68,7 @@ pub(super) fn moment(args: &Arguments<'_>, n: usize) -> Result<Option<Moment>> {
     };
     for n in n + 1 + usize::from(is_unix)..args.values.len() {
         let written = args.text(n)?;
-        let modifier = Modifier::parse(&written.to_ascii_lowercase(), args.model).ok_or_else(|| {
+        let modifier = Modifier::parse(&written.to_ascii_lowercase()).ok_or_else(|| {
             let known = "'+1 day' and other units, 'start of day', 'start of month', 'start of year' or 'weekday 0'";
             args.error(format_args!("does not support the modifier {}; use {known}", shown(&written)))
         })?;
@@ -83,14 +93,14 @@ enum Modifier {
 }
 
 impl Modifier {
-    fn parse(text: &str, model: ValueModel) -> Option<Modifier> {
+    fn parse(text: &str) -> Option<Modifier> {
         Some(match text.split_once(' ')? {
             ("start", "of day") => Modifier::StartOfDay,
             ("start", "of month") => Modifier::StartOfMonth,
             ("start", "of year") => Modifier::StartOfYear,
             ("weekday", day) => Modifier::Weekday(day.parse().ok().filter(|day| (0..7).contains(day))?),
             (amount, unit) => {
-                let (amount, unit) = (Decimal::of(&cast::number(amount, model)?).ok()?, unit.trim_start());
+                let (amount, unit) = (Decimal::of(&json_number(amount)?).ok()?, unit.trim_start());
                 match unit.strip_suffix('s').unwrap_or(unit) {
                     "second" => Modifier::Elapsed(amount, SECOND),
                     "minute" => Modifier::Elapsed(amount, MINUTE),
@@ -121,7 +131,7 @@ impl Modifier {
     }
 }
 
-fn formatted(args: &Arguments<'_>, format: &str, n: usize) -> Returned {
+fn formatted(args: &Operands<'_>, format: &str, n: usize) -> Returned {
     let Some(time) = moment(args, n)? else { return Ok(None) };
     let (mut out, mut rest) = (String::new(), format.chars());
     while let Some(c) = rest.next() {

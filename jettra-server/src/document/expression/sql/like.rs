@@ -3,12 +3,14 @@
 //! A pattern is what stands between its `%`s, in order. Of each of them the first place that fits is the right one, so a text
 //! is gone through once, however many there are.
 
-use bytes::Bytes;
-
-use super::Scalar;
-use crate::document::ValueModel;
+use super::{Definition, Parameter, unprepared};
+use crate::document::expression::Evaluated;
+use crate::document::expression::arguments::{Arguments, truth};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
+
+/// Requires [`Parameter::Like`].
+pub(crate) static LIKE: Definition = Definition::new("LIKE", 2, 2, like);
 
 /// Bytes in the longest pattern.
 const LONGEST: usize = 4 << 10;
@@ -18,7 +20,7 @@ const MOST_STEPS: usize = 1 << 27;
 
 /// How a pattern is read.
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::dialect) struct Like {
+pub(crate) struct Like {
     /// What takes the meaning from the character behind it.
     escape: Option<char>,
     ignores_case: bool,
@@ -40,32 +42,30 @@ struct Part {
     text: Option<String>,
 }
 
+/// Only strings match.
+fn like<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    let Parameter::Like(like) = args.call.parameter() else { return unprepared(args) };
+    let Some(text) = args.value(0)? else { return Ok(None) };
+    let (text, is_text) = (args.model().value(&text), |value: Value<'_>| value.kind() == Kind::String);
+    if let Some(known) = &like.known {
+        return truth(is_text(text) && known.fits(&text.text(), like.ignores_case)?);
+    }
+    let Some(pattern) = args.value(1)? else { return Ok(None) };
+    let pattern = args.model().value(&pattern);
+    truth(is_text(text) && is_text(pattern) && like.pattern(&pattern.text())?.fits(&text.text(), like.ignores_case)?)
+}
+
 impl Like {
     /// Gets ready for `pattern`, which is read now where it is a constant.
     ///
     /// # Errors
     /// `bad_request` for what is no pattern.
-    pub fn new(pattern: &Scalar, escape: Option<char>, ignores_case: bool, model: ValueModel) -> Result<Like> {
+    pub fn new(pattern: Option<Value<'_>>, escape: Option<char>, ignores_case: bool) -> Result<Like> {
         let mut like = Like { escape, ignores_case, known: None };
-        if let Scalar::Literal(Some(pattern)) = pattern
-            && model.value(pattern).kind() == Kind::String
-        {
-            like.known = Some(like.pattern(&model.value(pattern).text())?);
+        if let Some(pattern) = pattern.filter(|pattern| pattern.kind() == Kind::String) {
+            like.known = Some(like.pattern(&pattern.text())?);
         }
         Ok(like)
-    }
-
-    /// Whether `text` fits; only texts do.
-    pub fn holds(&self, text: Value<'_>, pattern: &Scalar, row: &[Bytes]) -> Result<Option<bool>> {
-        let is_text = |value: Value<'_>| value.kind() == Kind::String;
-        if let Some(known) = &self.known {
-            return Ok(Some(is_text(text) && known.fits(&text.text(), self.ignores_case)?));
-        }
-        let Some(pattern) = pattern.value(row, text.model())? else { return Ok(None) };
-        let fits = is_text(text)
-            && is_text(text.model().value(&pattern))
-            && self.pattern(&text.model().value(&pattern).text())?.fits(&text.text(), self.ignores_case)?;
-        Ok(Some(fits))
     }
 
     /// What all texts begin with that fit `pattern`.

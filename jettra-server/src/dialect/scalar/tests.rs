@@ -1,0 +1,142 @@
+//! SQL expressions in both value models.
+
+use bytes::Bytes;
+use serde_json::value::RawValue;
+
+use crate::dialect::statement::Condition;
+use crate::dialect::{Change, Statement, parse};
+use crate::document::ValueModel::{self, Bson, Json};
+use crate::document::filter::Filter;
+use crate::error::Result;
+
+const TYPED: &str = concat!(
+    r#"{"_id":{"$oid":"65a000000000000000000001"},"d":{"$numberDecimal":"12345678901234567.89"},"#,
+    r#""price":{"$numberDecimal":"19.99"},"l":{"$numberLong":"5"},"p":12.5,"nan":{"$numberDouble":"NaN"},"#,
+    r#""at":{"$date":"2024-05-01T10:00:00.000Z"},"days":[{"$date":"2024-05-01T00:00:00.000Z"}],"s":"2024-05-01"}"#
+);
+
+fn text(json: &[u8]) -> String {
+    String::from_utf8(json.to_vec()).unwrap()
+}
+
+fn change(assignments: &str, model: ValueModel) -> Result<Change> {
+    let statement = parse(&format!("UPDATE c SET {assignments} WHERE TRUE"), &[], 0, model)?;
+    let Statement::Update { change, .. } = statement else { panic!("{statement:?}") };
+    Ok(change)
+}
+
+fn value(expression: &str, model: ValueModel) -> Result<String> {
+    let change = change(&format!("v = {expression}"), model)?;
+    let document = change.editor(model)?.apply(&Bytes::from(TYPED), &Filter::all(model), 0)?;
+    Ok(text(&model.value(&document).member("v").unwrap()))
+}
+
+fn condition(sql: &str, parameters: &[&str], model: ValueModel) -> Condition {
+    let parameters: Vec<_> = parameters.iter().map(|json| RawValue::from_string((*json).into()).unwrap()).collect();
+    let statement = parse(&format!("DELETE FROM c WHERE {sql}"), &parameters, 0, model).unwrap();
+    let Statement::Delete { condition, .. } = statement else { panic!("{statement:?}") };
+    condition
+}
+
+#[test]
+fn bson_results_keep_their_types() {
+    for (expression, expected) in [
+        ("d + 1", r#"{"$numberDecimal":"12345678901234568.89"}"#),
+        ("d + 0.1", r#"{"$numberDecimal":"12345678901234567.99"}"#),
+        ("price * (1 + 0.14)", r#"{"$numberDecimal":"22.7886"}"#),
+        ("ROUND(price, 1)", r#"{"$numberDecimal":"20.0"}"#),
+        ("l + 1", r#"{"$numberLong":"6"}"#),
+        ("ABS(-l)", r#"{"$numberLong":"5"}"#),
+        ("l / 5", r#"{"$numberLong":"1"}"#),
+        ("l / 2", "2.5"),
+        ("p * 2", "25.0"),
+        ("2147483647 + 1", "2147483648"),
+        ("absent + 1", "null"),
+        ("ROUND(2.675, 2)", "2.68"),
+        ("10.00", "10.0"),
+        ("1e3", "1000.0"),
+        ("9223372036854775808", r#"{"$numberDecimal":"9223372036854775808"}"#),
+        ("TRY_CAST('1.10' AS DOUBLE)", "1.1"),
+        ("CAST('1.10' AS DECIMAL)", r#"{"$numberDecimal":"1.10"}"#),
+        ("CAST(p AS DECIMAL(5, 2))", r#"{"$numberDecimal":"12.50"}"#),
+        ("CAST(p AS BIGINT)", r#"{"$numberLong":"13"}"#),
+        ("CAST(price AS INTEGER)", "20"),
+        ("TRY_CAST(nan AS INTEGER)", "null"),
+        ("CAST(l AS TEXT)", r#""5""#),
+        ("CAST(at AS DATE)", r#"{"$date":"2024-05-01T00:00:00.000Z"}"#),
+        ("TIMESTAMP '2024-05-01 12:00+02:00'", r#"{"$date":"2024-05-01T10:00:00.000Z"}"#),
+        ("CAST(CAST(_id AS TEXT) AS OBJECTID)", r#"{"$oid":"65a000000000000000000001"}"#),
+        ("CONCAT(l, ' ', price, ' ', at)", r#""5 19.99 2024-05-01T10:00:00.000Z""#),
+        ("CURRENT_DATE", r#""1970-01-01""#),
+        ("YEAR(at) + YEAR(_id)", "4048"),
+        ("DATETIME(at, '+1.50 hours')", r#""2024-05-01 11:30:00""#),
+        ("TIME(l, 'unixepoch')", r#""00:00:05""#),
+        ("JULIANDAY(s)", "2460431.5"),
+    ] {
+        assert_eq!(value(expression, Bson).unwrap(), expected, "{expression}");
+    }
+}
+
+#[test]
+fn impossible_results_are_errors() {
+    for (expression, model, message) in [
+        ("l + 9223372036854775807", Bson, "overflows an int64"),
+        ("l / 0", Bson, "division by 0"),
+        ("at + 1", Bson, "+ takes numbers"),
+        ("DATE '2024-13-01'", Bson, "is not a date"),
+        ("CAST(1e30 AS BIGINT)", Bson, "is not a 64-bit integer"),
+        ("l + 1", Json, "+ takes numbers"),
+        ("YEAR(at)", Json, "YEAR takes text"),
+        ("DATE '2024-05-01'", Json, "dates are text"),
+    ] {
+        let error = value(expression, model).unwrap_err();
+        assert!(error.message().contains(message), "{expression}: {error}");
+    }
+}
+
+#[test]
+fn true_bson_conditions_pass_their_filters() {
+    let check = |sql: &str, parameters: &[&str]| {
+        let condition = condition(sql, parameters, Bson);
+        assert!(condition.holds(&Bytes::from(TYPED)).unwrap(), "{sql}");
+        assert!(condition.filter().matches(TYPED.as_bytes()).unwrap(), "the filter of {sql}");
+    };
+    for sql in [
+        "p = 12.50 AND price = 19.99 AND d = 12345678901234567.89",
+        "at = '2024-05-01 10:00' AND '2020-01-01' < at AND at < '2025-01-01' AND at > CURRENT_DATE",
+        "at BETWEEN '2024-05-01' AND DATE '2024-05-02'",
+        "s BETWEEN '2024-05-01' AND '2024-05-02'",
+        "at IN ('x', '2024-05-01T10:00:00Z') AND s IN ('2024-05-01')",
+        "COALESCE(at, 1) IN ('2024-05-01 10:00') AND DATE(at) IN (DATE '2024-05-01')",
+        "DATE(at) NOT IN ('2024-05-01 00:00')",
+        "at < DATETIME(at, '+1 day') AND DATE(at) = DATE '2024-05-01'",
+        "'2024-05-01' = ANY(days)",
+        "_id = '65a000000000000000000001' AND _id > '65a000000000000000000000'",
+        "CASE _id WHEN '65A000000000000000000001' THEN TRUE END",
+        "NULLIF(at, '2024-05-01 10:00') IS NULL",
+        "(at > '2020-13-01') IS UNKNOWN AND at <> 'x'",
+        "s <> DATE '2024-05-01'",
+        "NOT (nan < 1) AND NOT (nan > 1)",
+    ] {
+        check(sql, &[]);
+    }
+    check("at > ? AND _id = ANY(?)", &[r#""2020-01-01""#, r#"["65a000000000000000000001"]"#]);
+}
+
+#[test]
+fn a_text_range_becomes_one_bounded_range_for_each_type() {
+    let strings = r#"{"at":{"$gte":"2024-01-01","$lte":"2025-01-01"}}"#;
+    let dates = r#"{"at":{"$gte":{"$date":"2024-01-01T00:00:00.000Z"},"$lte":{"$date":"2025-01-01T00:00:00.000Z"}}}"#;
+    for sql in ["at BETWEEN '2024-01-01' AND '2025-01-01'", "at >= '2024-01-01' AND at <= '2025-01-01'"] {
+        let filter = |model| text(&condition(sql, &[], model).filter().to_json());
+        assert_eq!(filter(Json), strings);
+        assert_eq!(filter(Bson), format!(r#"{{"$or":[{strings},{dates}]}}"#));
+    }
+}
+
+#[test]
+fn mongosh_text_takes_any_spelling_of_a_double() {
+    let statement = parse("db.c.insertOne({_id: 1, a: 12.50, b: 1e3})", &[], 0, Bson).unwrap();
+    let Statement::Insert { documents, .. } = statement else { panic!("{statement:?}") };
+    assert_eq!(text(&documents[0]), r#"{"_id":1,"a":12.5,"b":1000.0}"#);
+}
