@@ -4,9 +4,8 @@ use bytes::Bytes;
 
 use super::scalar::Scalar;
 use crate::document::ValueModel;
-use crate::document::expression::Expression;
+use crate::document::compose::ObjectWriter;
 use crate::document::filter::Filter;
-use crate::document::json::push_string;
 use crate::document::path::Path;
 use crate::document::update::Update;
 use crate::error::Result;
@@ -35,6 +34,15 @@ pub enum Editor<'a> {
 }
 
 impl Change {
+    /// The change for the assignments of a `SET`.
+    pub(super) fn assigning(assignments: Vec<(Path, Scalar)>, model: ValueModel) -> Result<Change> {
+        if let Some(operators) = constant_set(&assignments) {
+            return Ok(Change::Operators(operators));
+        }
+        let lowered = assignments.into_iter().map(|(path, value)| (path, value.lower(model))).collect();
+        Ok(Change::Assignments(Assignments(Box::new(Update::computed(lowered, model)?))))
+    }
+
     /// The update and its array filters as JSON, unless the change computes values with expressions.
     pub fn as_operators(&self) -> Option<(&[u8], &[u8])> {
         match self {
@@ -68,9 +76,7 @@ impl Editor<'_> {
     pub fn apply(&self, document: &Bytes, filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
         match self {
             Editor::Update(update) => update.apply_matched(document, filter, now_ms),
-            Editor::Assignments(assignments) => {
-                Update::parse(&assignments.operators(document)?, filter.model())?.apply(document, now_ms)
-            }
+            Editor::Assignments(assignments) => assignments.update().apply(document, now_ms),
             Editor::Pipeline(pipeline) => {
                 Update::replacement(filter.model().value(&pipeline.transform(document.clone())?))
                     .apply(document, now_ms)
@@ -90,46 +96,27 @@ impl Editor<'_> {
     }
 }
 
-/// The fields that are set, and to what.
+/// The assignments of a `SET`, of which at least one reads the document.
 #[derive(Debug, Clone)]
-pub struct Assignments {
-    values: Vec<(Path, Expression)>,
-    is_constant: bool,
-}
+pub struct Assignments(Box<Update>);
 
 impl Assignments {
-    pub(super) fn new(assignments: Vec<(Path, Scalar)>, model: ValueModel) -> Assignments {
-        let is_constant = assignments.iter().all(|(_, value)| matches!(value, Scalar::Literal(_)));
-        Assignments {
-            values: assignments.into_iter().map(|(path, value)| (path, value.lower(model))).collect(),
-            is_constant,
-        }
+    /// The update that applies them.
+    pub fn update(&self) -> &Update {
+        &self.0
     }
+}
 
-    /// The same operators for all documents, where none is needed for the values.
-    pub(super) fn into_change(self) -> Change {
-        match self.operators(&Bytes::new()) {
-            Ok(operators) if self.is_constant => Change::Operators(operators),
-            _ => Change::Assignments(self),
-        }
+/// The `$set` for assignments whose values are all literals.
+fn constant_set(assignments: &[(Path, Scalar)]) -> Option<Vec<u8>> {
+    let mut out = Vec::new();
+    let mut operators = ObjectWriter::new(&mut out);
+    let mut values = ObjectWriter::new(operators.key("$set"));
+    for (path, value) in assignments {
+        let Scalar::Literal(value) = value else { return None };
+        values.key(path.text()).extend_from_slice(value.as_deref().unwrap_or(b"null"));
     }
-
-    /// The operators that set the fields of this document. All values are worked out of the document as it was.
-    ///
-    /// # Errors
-    /// `bad_request` for what cannot be worked out.
-    pub fn operators(&self, document: &Bytes) -> Result<Vec<u8>> {
-        let row = std::slice::from_ref(document);
-        let mut operators = b"{\"$set\":{".to_vec();
-        for (n, (path, value)) in self.values.iter().enumerate() {
-            if n > 0 {
-                operators.push(b',');
-            }
-            push_string(&mut operators, path.text());
-            operators.push(b':');
-            operators.extend_from_slice(value.evaluate_row(row)?.as_deref().unwrap_or(b"null"));
-        }
-        operators.extend_from_slice(b"}}");
-        Ok(operators)
-    }
+    values.end();
+    operators.end();
+    Some(out)
 }

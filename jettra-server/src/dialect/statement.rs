@@ -223,6 +223,13 @@ impl Condition {
         self.exact.is_none() && self.ambiguities.is_empty()
     }
 
+    /// The filter, if it selects exactly the documents that are meant and no names remain to be checked. Unlike
+    /// [`Condition::is_plain`], this includes SQL's `_id = constant`, `_id IN (constants)` and `TRUE`.
+    pub fn exact_filter(&self) -> Option<&Filter> {
+        let is_exact = self.exact.as_ref().is_none_or(|exact| exact.equals_its_superset(self.filter.model()));
+        (is_exact && self.ambiguities.is_empty()).then_some(&self.filter)
+    }
+
     /// Whether a document that passes the filter is meant.
     ///
     /// # Errors

@@ -21,6 +21,24 @@ pub(in crate::dialect) fn superset(condition: &Scalar, place: usize, model: Valu
     test(condition, place, model).map_or_else(|| Filter::all(model), |test| Filter::new(test, model))
 }
 
+impl Scalar {
+    /// Whether this condition on one collection is true for every document that passes its [`superset`]. That holds for
+    /// equalities on `_id`, the only field that is never an array.
+    pub fn equals_its_superset(&self, model: ValueModel) -> bool {
+        let is_id = |value: Value<'_>| {
+            matches!(value.kind(), Kind::String | Kind::Number | Kind::ObjectId | Kind::Date | Kind::Binary)
+        };
+        let is_equality = |field: &Scalar, value: &Scalar| field.is_id() && value.constant(model).is_some_and(is_id);
+        match (self, self.operands()) {
+            (Scalar::Test(Test::Compare(Relation::Equal), _), [a, b]) => is_equality(a, b) || is_equality(b, a),
+            (Scalar::Test(Test::In(constants), _), [field]) => {
+                field.is_id() && constants.values.iter().all(|value| is_id(model.value(value)))
+            }
+            _ => self.constant(model).is_some_and(|value| value == b"true"),
+        }
+    }
+}
+
 fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> {
     let here = |path: &Path, condition| Some(FilterTest::At(path.clone(), condition));
     let field = |scalar| path_at(scalar, at);

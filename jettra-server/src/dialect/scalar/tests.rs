@@ -7,6 +7,8 @@ use crate::dialect::statement::Condition;
 use crate::dialect::{Change, Statement, parse};
 use crate::document::ValueModel::{self, Bson, Json};
 use crate::document::filter::Filter;
+use crate::document::steps::Shape;
+use crate::document::update::Update;
 use crate::error::Result;
 
 const TYPED: &str = concat!(
@@ -139,4 +141,63 @@ fn mongosh_text_takes_any_spelling_of_a_double() {
     let statement = parse("db.c.insertOne({_id: 1, a: 12.50, b: 1e3})", &[], 0, Bson).unwrap();
     let Statement::Insert { documents, .. } = statement else { panic!("{statement:?}") };
     assert_eq!(text(&documents[0]), r#"{"_id":1,"a":12.5,"b":1000.0}"#);
+}
+
+fn computed(assignments: &str, model: ValueModel) -> Update {
+    let Change::Assignments(assignments) = change(assignments, model).unwrap() else { panic!("{assignments}") };
+    assignments.update().clone()
+}
+
+#[test]
+fn computed_assignments_have_a_stable_form_and_cost() {
+    let update = computed("n = n + 1.50", Json);
+    let form = update.encode_computed().unwrap();
+    assert_eq!(text(&form), r#"[["n",["ARITHMETIC",["+"],["field","n"],["value","1.50"]]]]"#);
+    assert_eq!(update.steps(Shape::of(br#"{"n":1}"#)), 4_557);
+    assert!(Update::parse(&form, Json).is_err());
+}
+
+#[test]
+fn decoded_assignments_compute_from_the_old_document() {
+    let old = br#"{"_id":"x","a":1,"b":2}"#;
+    for (assignments, expected) in [
+        ("a = b, b = a", r#""a":2,"b":1"#),
+        ("a = z + 1, b = COALESCE(z, NULL, 7) % 4 * -b", r#""a":null,"b":-6"#),
+        ("a = a IN (3, NULL), b = _id || b", r#""a":null,"b":"x2""#),
+        ("a = CASE WHEN a < b AND z IS NULL THEN 5 END, b = CASE b WHEN 1 THEN 0 ELSE 9 END", r#""a":5,"b":9"#),
+        ("s.t = a NOT BETWEEN 2 AND 3", r#""a":1,"b":2,"s":{"t":true}"#),
+    ] {
+        for model in [Json, Bson] {
+            let update = computed(assignments, model);
+            let decoded = Update::decode_computed(&update.encode_computed().unwrap(), model).unwrap();
+            assert_eq!(decoded.steps(Shape::of(old)), update.steps(Shape::of(old)));
+            for update in [update, decoded] {
+                assert!(update.is_replicable());
+                assert_eq!(text(&update.apply(old, 0).unwrap()), format!(r#"{{"_id":"x",{expected}}}"#));
+            }
+        }
+    }
+}
+
+#[test]
+fn other_functions_stay_out_of_the_log() {
+    for assignments in ["a = LOWER(a)", "a = a + 1, b = b LIKE 'x%'", "a = 1 + CAST(a AS INTEGER)"] {
+        let update = computed(assignments, Json);
+        assert!(!update.is_replicable() && update.encode_computed().is_none(), "{assignments}");
+    }
+    for form in [r#"["LOWER",[],["field","a"]]"#, r#"["NOT",[]]"#, r#"["value","{"]"#, "1"] {
+        assert!(Update::decode_computed(format!(r#"[["a",{form}]]"#).as_bytes(), Json).is_err(), "{form}");
+    }
+}
+
+#[test]
+fn equalities_on_the_id_are_exact_filters() {
+    for model in [Json, Bson] {
+        for sql in ["_id = 'a'", "5 = _id", "_id IN (1, 2)", "TRUE"] {
+            assert!(condition(sql, &[], model).exact_filter().is_some(), "{sql}");
+        }
+        for sql in ["a = 1", "_id = NULL", "_id <> 'a'", "_id = 'a' AND n > 0", "FALSE"] {
+            assert!(condition(sql, &[], model).exact_filter().is_none(), "{sql}");
+        }
+    }
 }

@@ -7,7 +7,7 @@ use sqlparser::ast::{
 
 use super::binder::{Binder, Clause, Named};
 use crate::dialect::ambiguity::Usage;
-use crate::dialect::change::{Assignments, Change};
+use crate::dialect::change::Change;
 use crate::dialect::scalar::{Scalar, superset};
 use crate::dialect::statement::{Condition, Returning, Statement};
 use crate::document::json::push_string;
@@ -230,7 +230,7 @@ impl Binder<'_> {
             };
             all.push((path, value));
         }
-        Ok(Assignments::new(all, self.model).into_change())
+        self.placed(Change::assigning(all, self.model))
     }
 
     pub fn delete(&mut self, delete: &Delete) -> Result<Statement> {

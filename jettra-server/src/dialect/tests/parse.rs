@@ -19,7 +19,7 @@ fn written(text: &str, parameters: &[&str]) -> String {
                 Change::Replacement(json) => format!("replace {}", shown(&json)),
                 Change::Filtered { .. } | Change::Pipeline(_) => panic!("SQL has no such change"),
                 Change::Assignments(assignments) => {
-                    shown(&assignments.operators(&br#"{"_id":"x","a":1,"b":{"c":2}}"#.as_slice().into()).unwrap())
+                    shown(&assignments.update().apply(br#"{"_id":"x","a":1,"b":{"c":2}}"#, 0).unwrap())
                 }
             };
             format!("update {collection} {} {change} {is_many} {is_upsert}", shown(&condition.filter().to_json()))
@@ -52,8 +52,8 @@ fn statements_that_write() {
         INSERT INTO c DOC {"a": 1.50, b: [1, 2,],} → insert c {"a":1.50,"b":[1,2]}
         UPDATE c SET a = 5, b.c = 'x' WHERE a > 1 → update c {"a":{"$gt":1}} {"$set":{"a":5,"b.c":"x"}} true false
         UPDATE c AS x SET x.a = x.a + 1, b = b.c, d = "text" WHERE TRUE
-            → update c {} {"$set":{"a":2,"b":2,"d":"text"}} true false
-        UPDATE c SET a = a + 1, b = a WHERE TRUE; → update c {} {"$set":{"a":2,"b":1}} true false
+            → update c {} {"_id":"x","a":2,"b":2,"d":"text"} true false
+        UPDATE c SET a = a + 1, b = a WHERE TRUE; → update c {} {"_id":"x","a":2,"b":1} true false
         DELETE FROM c WHERE a = 1 AND LOWER(b) = 'x' → delete c {"a":1} true
         DELETE FROM c WHERE TRUE → delete c {} true
         CREATE UNIQUE INDEX i ON c (a, b.c DESC) → index c {"a":1,"b.c":-1} Some("i") true false None None

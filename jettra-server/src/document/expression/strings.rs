@@ -138,8 +138,12 @@ fn trimmed<'a>(args: Arguments<'a, '_>, at_start: bool, at_end: bool) -> Result<
         return null();
     }
     let is_removed = |c: char| chars.as_ref().map_or(c.is_whitespace() || c == '\0', |chars| chars.contains(&c));
-    let rest = if at_start { whole.trim_start_matches(is_removed) } else { &whole };
-    text(if at_end { rest.trim_end_matches(is_removed) } else { rest })
+    text(trim_ends(&whole, at_start, at_end, is_removed))
+}
+
+pub(super) fn trim_ends(whole: &str, at_start: bool, at_end: bool, is_removed: impl Fn(char) -> bool) -> &str {
+    let rest = if at_start { whole.trim_start_matches(&is_removed) } else { whole };
+    if at_end { rest.trim_end_matches(is_removed) } else { rest }
 }
 
 fn replaced<'a>(args: Arguments<'a, '_>, limit: usize) -> Result<Evaluated<'a>> {

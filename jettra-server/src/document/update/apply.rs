@@ -28,6 +28,8 @@ const MAX_WORK: usize = 256 << 20;
 pub(super) struct Context<'a> {
     pub update: &'a Update,
     pub document: Value<'a>,
+    /// The values of the update's assignments.
+    pub computed: &'a [Cow<'a, [u8]>],
     /// The filter that selected the document.
     pub filter: &'a Filter,
     pub now_ms: u64,
@@ -244,6 +246,7 @@ impl Action {
         let set_if = |is_better: bool, value| if is_better { set(value) } else { Ok(Outcome::Kept) };
         match (self, old) {
             (Action::Set(value), _) => set(value),
+            (Action::Computed(n), _) => context.computed.get(*n).map_or(Ok(Outcome::Kept), |value| set(value)),
             (Action::SetOnInsert(value), _) => set_if(context.is_insert, value),
             (Action::Unset | Action::MovedAway, Some(_)) => Ok(Outcome::Removed),
             (Action::Increase { by, .. }, Some(old)) => worked_out(old, *by, Numeric::add),

@@ -5,12 +5,14 @@
 //!
 //! - `parse`: from JSON to what happens at which place
 //! - `apply`: from a document to the next one
+//! - `computed`: assignments whose values are expressions
 //! - `arrays`: the operators on arrays
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
 
 mod apply;
 mod arrays;
 mod changes;
+mod computed;
 mod parse;
 mod positional;
 #[cfg(test)]
@@ -29,6 +31,7 @@ use arrays::{Addition, Push, Removal};
 use positional::ArrayFilters;
 
 use super::body::with_id_first;
+use super::expression::Expression;
 use super::filter::{Condition, DateCondition, Filter, Operand, Test, quoted};
 use super::model::caused_by;
 use super::numeric::Numeric;
@@ -45,6 +48,8 @@ const MAX_OPERANDS: usize = 100_000;
 #[derive(Debug, Clone)]
 pub struct Update {
     form: Form,
+    /// The expressions of [`Action::Computed`], with their paths.
+    assignments: Vec<(Path, Expression)>,
     array_filters: ArrayFilters,
     /// The length of the update and its array filters, as a measure of the work for one array element.
     bytes: usize,
@@ -83,6 +88,8 @@ enum Change {
 #[derive(Debug, Clone)]
 enum Action {
     Set(Box<[u8]>),
+    /// Sets the value of the assignment at this position.
+    Computed(usize),
     SetOnInsert(Box<[u8]>),
     Unset,
     /// `$bit`: each operation in turn.
@@ -175,7 +182,11 @@ impl Update {
     /// An upper estimate of the steps that applying it to a document of this shape takes.
     pub fn steps(&self, document: Shape) -> u64 {
         let per_pass = document.scan() * (1 + document.depth) + 64 * document.values;
-        per_pass.saturating_mul(1 + self.bytes as u64 / 64).saturating_add(16 * self.bytes as u64)
+        let changes = per_pass.saturating_mul(1 + self.bytes as u64 / 64).saturating_add(16 * self.bytes as u64);
+        // A value is copied once for each name of its path.
+        let assignment =
+            |(path, value): &(Path, Expression)| value.steps(document).saturating_mul(path.names().len() as u64);
+        self.assignments.iter().map(assignment).fold(changes, u64::saturating_add)
     }
 
     /// The update that replaces a document by this checked, compact object and keeps its `_id`.
@@ -184,7 +195,14 @@ impl Update {
     }
 
     fn of(form: Form, model: ValueModel) -> Update {
-        Update { form, array_filters: ArrayFilters::default(), bytes: 0, has_replicated_operators: true, model }
+        Update {
+            form,
+            assignments: Vec::new(),
+            array_filters: ArrayFilters::default(),
+            bytes: 0,
+            has_replicated_operators: true,
+            model,
+        }
     }
 
     /// The document from which an upsert starts: the equalities of its filter.
@@ -227,7 +245,9 @@ impl Update {
             },
             Form::Changes(changes) => {
                 let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
-                let context = Context { update: self, document, filter, now_ms, is_insert, padding, work, growth };
+                let computed = &self.computed_values(document.bytes())?;
+                let context =
+                    Context { update: self, document, computed, filter, now_ms, is_insert, padding, work, growth };
                 changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec())
             }
         };

@@ -140,7 +140,7 @@ impl Update {
             }
         }
         array_filters.check_used(&used, &top.below("arrayFilters"))?;
-        Ok(Update { form: Form::Changes(changes), array_filters, bytes, has_replicated_operators, model })
+        Ok(Update { array_filters, bytes, has_replicated_operators, ..Update::of(Form::Changes(changes), model) })
     }
 }
 

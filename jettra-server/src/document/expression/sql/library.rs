@@ -11,6 +11,7 @@ use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::decimal::Rounding;
 use crate::document::expression::arguments::{MANY, Run, count, integer, number, owned, text};
+use crate::document::expression::strings::trim_ends;
 use crate::document::numeric::Numeric;
 use crate::document::table::{Entry, entry};
 use crate::document::value::Kind;
@@ -140,9 +141,7 @@ fn substring(args: &Operands<'_>) -> Returned {
 
 fn trim(args: &Operands<'_>, at_start: bool, at_end: bool) -> Returned {
     let characters: HashSet<char> = if args.has(1) { args.text(1)?.chars().collect() } else { [' '].into() };
-    let (whole, is_removed) = (args.text(0)?, |c: char| characters.contains(&c));
-    let rest = if at_start { whole.trim_start_matches(is_removed) } else { &whole };
-    text(if at_end { rest.trim_end_matches(is_removed) } else { rest })
+    text(trim_ends(&args.text(0)?, at_start, at_end, |c| characters.contains(&c)))
 }
 
 fn concat(args: &Operands<'_>) -> Returned {

@@ -5,6 +5,7 @@
 //! - `logic`: three-valued logic and `CASE`; `compare`: comparisons; `like`: patterns
 //! - `numbers`: literals and arithmetic; `cast`: conversions
 //! - `library`, `dates`: the named functions; `operands`: the arguments of a strict function
+//! - `replicated`: the subset that `apply` evaluates, with its form in the log and its cost
 
 mod cast;
 pub(crate) mod compare;
@@ -14,6 +15,7 @@ mod like;
 pub(crate) mod logic;
 pub(crate) mod numbers;
 mod operands;
+mod replicated;
 
 use std::borrow::Cow;
 use std::ops::RangeInclusive;

@@ -1,0 +1,162 @@
+//! The SQL expressions that `apply` evaluates from feature level 9 on. Their form, results, error messages and costs are
+//! replicated logic: changing one, or adding an operator, needs a new level.
+//!
+//! In the log, a node is `["value", json]`, `["field", path]` or `[operator, [parameter, …], operand, …]`. A constant is
+//! a string of JSON text, so that its bytes are kept.
+
+use serde_json::{Value as Json, json};
+
+use super::{Arithmetic, Constants, Definition, FUNCTIONS, Parameter, Relation, Term, compare, logic, numbers};
+use crate::document::expression::{Expression, Node};
+use crate::document::json::compact;
+use crate::document::path::Path;
+use crate::document::steps::Shape;
+use crate::document::{ValueModel, table};
+
+/// The deepest nesting of operators.
+const MAX_DEPTH: usize = 32;
+/// Steps to parse, convert and print one number or date.
+const OPERAND_STEPS: u64 = 2_000;
+/// Steps for the remainder of two decimals whose exponents are as far apart as possible.
+const REMAINDER_STEPS: u64 = 400_000;
+/// Steps to scan a computed number or boolean.
+const SHORT_SCAN: u64 = 64;
+
+static OPERATORS: [&Definition; 15] = [
+    &numbers::ARITHMETIC,
+    &numbers::NEGATE,
+    &compare::COMPARE,
+    &compare::BETWEEN,
+    &compare::IN,
+    &compare::AS_ID,
+    &logic::AND,
+    &logic::OR,
+    &logic::NOT,
+    &logic::IS_NULL,
+    &logic::IS_TRUE,
+    &logic::IS_FALSE,
+    &logic::IS_UNKNOWN,
+    &logic::CASE,
+    &logic::SWITCH,
+];
+const FUNCTION_NAMES: [&str; 4] = ["COALESCE", "IFNULL", "NULLIF", "CONCAT"];
+const ARITHMETIC: [Arithmetic; 5] =
+    [Arithmetic::Add, Arithmetic::Subtract, Arithmetic::Multiply, Arithmetic::Divide, Arithmetic::Remainder];
+const RELATIONS: [(&str, Relation); 6] = [
+    ("=", Relation::Equal),
+    ("<>", Relation::NotEqual),
+    ("<", Relation::Less),
+    ("<=", Relation::LessOrEqual),
+    (">", Relation::Greater),
+    (">=", Relation::GreaterOrEqual),
+];
+
+impl Expression {
+    /// Its form in the log; `None` if `apply` may not evaluate it.
+    pub(in crate::document) fn encode(&self) -> Option<Json> {
+        encode(&self.node, MAX_DEPTH)
+    }
+
+    /// The inverse of [`Expression::encode`]; `None` for malformed input.
+    pub(in crate::document) fn decode(form: &Json, model: ValueModel) -> Option<Expression> {
+        Some(decode(form, MAX_DEPTH, model)?.into_expression(model))
+    }
+
+    /// An upper estimate of the steps to evaluate an encodable expression and to copy its result.
+    pub(in crate::document) fn steps(&self, document: Shape) -> u64 {
+        let cost = Cost::of(&self.node, document);
+        cost.evaluation.saturating_add(cost.reading)
+    }
+}
+
+fn definition(name: &str) -> Option<&'static Definition> {
+    if FUNCTION_NAMES.contains(&name) {
+        return table::find(FUNCTIONS, name).map(|function| &function.value);
+    }
+    OPERATORS.iter().copied().find(|definition| definition.operator.name == name)
+}
+
+fn encode(node: &Node, depth: usize) -> Option<Json> {
+    let call = match node {
+        Node::Missing => return Some(json!(["value", "null"])),
+        Node::Literal(value) => return std::str::from_utf8(value).ok().map(|value| json!(["value", value])),
+        Node::Field(0, path) => return Some(json!(["field", path.text()])),
+        Node::Sql(call) if depth > 0 && definition(call.operator.name).is_some() => call,
+        _ => return None,
+    };
+    let parameters: Vec<&str> = match call.parameter() {
+        Parameter::None | Parameter::Strict(_) => Vec::new(),
+        Parameter::Arithmetic(operators) => operators.iter().map(|operator| operator.symbol()).collect(),
+        Parameter::Relation(relation) => vec![RELATIONS.iter().find(|(_, known)| known == relation)?.0],
+        Parameter::Constants(constants) => {
+            let values = constants.values.iter().map(|value| std::str::from_utf8(value).ok());
+            values.chain(constants.has_null.then_some(Some("null"))).collect::<Option<_>>()?
+        }
+        Parameter::Like(_) | Parameter::Cast { .. } => return None,
+    };
+    let operands = call.arguments.iter().flatten().map(|operand| encode(operand, depth - 1));
+    [Some(json!(call.operator.name)), Some(json!(parameters))].into_iter().chain(operands).collect()
+}
+
+fn decode(form: &Json, depth: usize, model: ValueModel) -> Option<Term> {
+    let [name, second, operands @ ..] = form.as_array()?.as_slice() else { return None };
+    let constant = |text: &Json| compact(text.as_str()?.as_bytes(), model).ok().map(Box::<[u8]>::from);
+    let definition = match (name.as_str()?, operands) {
+        ("value", []) => return Some(Term::literal(Some(&constant(second)?))),
+        ("field", []) => return Some(Term::field(0, Path::parse(second.as_str()?, model).ok()?)),
+        (name, _) => definition(name).filter(|found| depth > 0 && found.arity().contains(&operands.len()))?,
+    };
+    let parameter = match (definition.operator.name, second.as_array()?.as_slice()) {
+        ("ARITHMETIC", symbols) if symbols.len() + 1 == operands.len() => {
+            let operator = |symbol: &Json| ARITHMETIC.into_iter().find(|known| symbol == known.symbol());
+            Parameter::Arithmetic(symbols.iter().map(operator).collect::<Option<_>>()?)
+        }
+        ("COMPARE", [symbol]) => Parameter::Relation(RELATIONS.iter().find(|(known, _)| symbol == *known)?.1),
+        ("IN", values) => {
+            let values = values.iter().map(|text| constant(text).map(|value| (&*value != b"null").then_some(value)));
+            Parameter::Constants(Constants::new(values.collect::<Option<_>>()?, model))
+        }
+        ("ARITHMETIC" | "COMPARE", _) | (_, [_, ..]) => return None,
+        (_, []) => Parameter::None,
+    };
+    let operands = operands.iter().map(|operand| decode(operand, depth - 1, model)).collect::<Option<_>>()?;
+    Some(Term::call(definition, parameter, operands))
+}
+
+/// The steps of a node, without regard to short-circuiting.
+#[derive(Default)]
+struct Cost {
+    evaluation: u64,
+    /// Steps to compare or copy its result once.
+    reading: u64,
+}
+
+impl Cost {
+    fn of(node: &Node, document: Shape) -> Cost {
+        let reading = |shape: Shape| 4 * shape.scan() * (1 + shape.depth);
+        let call = match node {
+            Node::Literal(value) => return Cost { evaluation: 0, reading: reading(Shape::of(value)) },
+            Node::Field(_, path) => return Cost { evaluation: document.walk(path), reading: reading(document) },
+            Node::Sql(call) => call,
+            _ => return Cost::default(),
+        };
+        let operands: Vec<Cost> = call.arguments.iter().flatten().map(|node| Cost::of(node, document)).collect();
+        let sum = |part: fn(&Cost) -> u64| operands.iter().map(part).fold(0, u64::saturating_add);
+        let (count, all) = (operands.len() as u64, sum(|cost| cost.reading));
+        // `IN` and `SWITCH` read one operand again for each of the others.
+        let (passes, fixed) = match call.parameter() {
+            Parameter::Arithmetic(operators) => {
+                let remainders = operators.iter().filter(|operator| **operator == Arithmetic::Remainder).count();
+                (1, REMAINDER_STEPS * remainders as u64)
+            }
+            Parameter::Constants(Constants { values, .. }) => (
+                count + u64::from(usize::BITS - values.len().leading_zeros()),
+                values.iter().map(|value| reading(Shape::of(value))).sum(),
+            ),
+            _ if std::ptr::eq(call.operator, &logic::SWITCH.operator) => (count, 0),
+            _ => (2, 0),
+        };
+        let own = all.saturating_mul(passes).saturating_add(fixed + count * OPERAND_STEPS);
+        Cost { evaluation: sum(|cost| cost.evaluation).saturating_add(own), reading: all.saturating_add(SHORT_SCAN) }
+    }
+}
