@@ -15,7 +15,7 @@ use crate::document::{Document, Filter, Projection, Sort, ValueModel};
 use crate::formats::Format;
 use crate::formats::documents::documents;
 use crate::peers::{Handshake, ProveRequest};
-use crate::query::aggregate::Pipeline;
+use crate::query::logical::Pipeline;
 use crate::raft::fuzzed;
 use crate::state::Command;
 

@@ -52,7 +52,7 @@ pub const IMPORTS: usize = 8;
 pub const SCANS: usize = 64;
 /// What one user may have of those.
 pub const SCANS_OF_ONE: usize = SCANS / 4 * 3;
-/// How long a query waits for its turn.
+/// How long a download or a report waits for one of those slots. A query waits until its deadline.
 pub const SCAN_TURN: Duration = Duration::from_secs(2);
 /// How long a query takes at most that does not say otherwise, unless it is for a whole collection.
 pub const QUERY: Duration = Duration::from_secs(30);
@@ -88,11 +88,11 @@ pub const LOGINS: usize = 10_000;
 pub const JOIN: Duration = Duration::from_secs(30);
 
 /// Open cursors of one node, and likewise its open change streams.
-pub const CURSORS: usize = 1_000;
+pub const CURSORS: usize = 20_000;
 /// A cursor that is not read for this long is closed.
 pub const CURSOR_IDLE: Duration = Duration::from_secs(10 * 60);
-/// Memory for the rows that all cursors of a node have read ahead.
-pub const CURSOR_BYTES: usize = 32 << 20;
+/// The estimated memory of a parsed pipeline or expression for each byte of its JSON.
+pub const PARSED_BYTES_PER_BYTE: usize = 8;
 
 #[cfg(test)]
 mod tests {

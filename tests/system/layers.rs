@@ -35,7 +35,7 @@ const LAYERS: &[&str] = &[
 ];
 
 /// Files and folders that only tests compile.
-const TEST_ONLY: &[&str] = &["testing.rs", "tests.rs", "tests", "suite.rs", "aggregate/model.rs", "reference"];
+const TEST_ONLY: &[&str] = &["testing.rs", "tests.rs", "tests", "suite.rs", "exec/model.rs", "reference"];
 
 struct Source {
     /// Relative to `src`.

@@ -157,6 +157,12 @@ impl Cluster {
         self.clock.time_ms()
     }
 
+    /// A function that returns the current disk reserve in bytes.
+    pub fn disk_reserve(&self) -> impl Fn() -> u64 + Send + Sync + use<> {
+        let disk = self.disk.clone();
+        move || disk.reserve()
+    }
+
     /// Whether writes that add data are rejected for lack of disk space.
     pub fn is_disk_full(&self) -> bool {
         self.disk.is_full()

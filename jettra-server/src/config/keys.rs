@@ -110,6 +110,8 @@ keys! {
         "Memory for in-flight requests in bytes; beyond it, writes fail with `busy` [default: 67108864]";
     MAX_ANSWER_BYTES = "MaxAnswerBytes", "JETTRA_MAX_ANSWER_BYTES", Some("max-answer-bytes"), Kind::Number(1_024..=BYTES_MAX),
         "Memory for in-flight responses in bytes; beyond it, reads fail with `busy` [default: 134217728]";
+    QUERY_MEMORY_BYTES = "QueryMemoryBytes", "JETTRA_QUERY_MEMORY_BYTES", Some("query-memory-bytes"), Kind::Number(262_144..=BYTES_MAX),
+        "Memory for all queries and cursors in bytes; beyond it, they spill to disk or wait [default: a quarter of the container's or machine's memory, and at least 128 MiB]";
     STORAGE_ENGINE = "StorageEngine", "JETTRA_STORAGE_ENGINE", Some("storage-engine"), Kind::Text,
         "Storage engine of a new data directory, fjall or sled; an existing directory keeps its engine [default: fjall]";
     CACHE_BYTES = "CacheBytes", "JETTRA_CACHE_BYTES", Some("cache-bytes"), Kind::Number(1 << 20..=BYTES_MAX),

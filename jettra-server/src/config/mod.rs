@@ -114,6 +114,8 @@ pub struct Config {
     pub max_in_flight_bytes: usize,
     /// How many bytes of answers may be under way before reads get `busy`.
     pub max_answer_bytes: usize,
+    /// Memory for all queries and cursors, in bytes.
+    pub query_memory_bytes: usize,
     /// What documents are stored with in a new data directory.
     pub storage_engine: EngineKind,
     /// Memory for cached documents, in bytes.

@@ -9,7 +9,7 @@ use crate::document::filter::Filter;
 use crate::document::path::Path;
 use crate::document::update::Update;
 use crate::error::Result;
-use crate::query::aggregate::Pipeline;
+use crate::query::logical::Pipeline;
 
 /// What becomes of a document.
 #[derive(Debug, Clone)]

@@ -4,9 +4,9 @@
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
 //!   `parameters`: what stands for `?` in all of them
 //! - `statement`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
-//! - `select`: runs a `SELECT` over the collections, `scalar`: its expressions
+//! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions
 //!
-//! Pure: what a statement reads comes through [`Collections`](crate::query::Collections), and what it writes is done by
+//! Pure: what a statement reads comes through the query engine, and what it writes is done by
 //! who asked for it. Nothing is ignored: what is not supported is refused by name.
 
 mod ambiguity;

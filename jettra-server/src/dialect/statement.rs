@@ -5,17 +5,19 @@ use bytes::Bytes;
 use super::ambiguity::{Ambiguity, Exists};
 use super::change::Change;
 use super::scalar::{Scalar, superset};
-use super::select::{Output, Select, Subqueries};
+use super::select::{Select, Subqueries};
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
-use crate::document::projection::QueryProjection;
 use crate::document::sort::Sort;
 use crate::error::Result;
-use crate::query::{Budget, Collections};
+use crate::query::Budget;
+use crate::query::exec::Executor;
+pub use crate::query::logical::IndexChoice;
+use crate::query::logical::{FindProjection, Output, Scan};
 use crate::state::Image;
 
 /// A command, checked as far as it can be without the documents. JSON in it is compact and checked.
@@ -76,7 +78,7 @@ pub enum Statement {
         collection: CollectionName,
         modification: Box<Modification>,
         image: Image,
-        fields: QueryProjection,
+        fields: FindProjection,
     },
     /// Writes that are applied one after the other, each atomically.
     Bulk {
@@ -137,7 +139,7 @@ impl Statement {
 pub struct Find {
     pub collection: CollectionName,
     pub filter: Filter,
-    pub fields: QueryProjection,
+    pub fields: FindProjection,
     pub hint: Option<IndexChoice>,
     pub sort: Sort,
     pub skip: usize,
@@ -146,6 +148,22 @@ pub struct Find {
     pub is_one: bool,
     /// The answer is the plan.
     pub is_explained: bool,
+}
+
+impl Find {
+    pub fn into_parts(self) -> (Scan, FindProjection) {
+        let Find { collection, filter, fields, hint, sort, skip: offset, limit, is_one, .. } = self;
+        (
+            Scan {
+                sort,
+                offset,
+                limit: if is_one { Some(1) } else { limit },
+                hint,
+                ..Scan::new(collection.as_str(), filter)
+            },
+            fields,
+        )
+    }
 }
 
 /// An update, replacement, upsert or delete.
@@ -195,9 +213,9 @@ impl Condition {
     ///
     /// # Errors
     /// Those of the subqueries.
-    pub fn resolved<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<Condition> {
+    pub fn resolved(&self, executor: &Executor) -> Result<Condition> {
         let Some(mut exact) = self.exact.clone() else { return Ok(self.clone()) };
-        self.subqueries.resolve([&mut exact], collections, budget, self.filter.model())?;
+        self.subqueries.resolve([&mut exact], executor, self.filter.model())?;
         Ok(Condition {
             ambiguities: self.ambiguities.clone(),
             ..Condition::exact(superset(&exact, 0, self.filter.model()), exact)
@@ -252,7 +270,6 @@ impl From<Filter> for Condition {
 #[derive(Debug, Clone)]
 pub struct Returning {
     pub(super) output: Output,
-    pub(super) model: ValueModel,
 }
 
 impl Returning {
@@ -260,9 +277,9 @@ impl Returning {
     ///
     /// # Errors
     /// `bad_request` if a column cannot be evaluated; `too_large` if the rows exceed the budget, which keeps them.
-    pub fn row(&self, document: &Bytes, budget: &Budget<'_>) -> Result<Bytes> {
-        let row = self.output.write(std::slice::from_ref(document), self.model)?;
-        budget.take(row.len(), || "the result of RETURNING".to_owned())?;
+    pub fn row(&self, document: &Bytes, budget: &Budget) -> Result<Bytes> {
+        let row = self.output.write(std::slice::from_ref(document))?;
+        budget.take(row.len(), "the result of RETURNING")?;
         Ok(row)
     }
 }
@@ -286,13 +303,6 @@ impl Index {
     pub(super) fn of(keys: Sort) -> Index {
         Index { keys, name: None, is_unique: false, is_sparse: false, filter: None, expire_after_seconds: None }
     }
-}
-
-/// The index that a statement drops or hints at.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum IndexChoice {
-    Name(String),
-    Keys(Sort),
 }
 
 impl Index {

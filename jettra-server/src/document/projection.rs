@@ -185,6 +185,10 @@ impl QueryProjection {
 }
 
 impl ArrayProjections {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Whether one of them is `$`.
     pub fn has_positional(&self) -> bool {
         self.0.iter().any(ArrayProjection::is_positional)

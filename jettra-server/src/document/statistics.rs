@@ -53,6 +53,10 @@ impl Sum {
         Ok(())
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
     pub fn total(&self) -> Result<Numeric> {
         match (self.others, self.decimals) {
             (Numeric::Double(sum), Some(decimals)) => {

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -132,7 +132,12 @@ async fn converse(
             Ok(message) => message,
             Err(error) => return reject(&mut stream, &header, error).await,
         };
-        let reply = dispatch::execute(server, client, &message).await;
+        let reply = tokio::select! {
+            biased;
+            reply = dispatch::execute(server, client, &message) => reply,
+            // A query ends when its client disconnects. A write runs to its end.
+            true = async { dispatch::is_query(&message) && stream.fill_buf().await.map_or(true, <[u8]>::is_empty) } => break,
+        };
         if message.wants_reply {
             let frame = header.reply(&reply);
             drop((reply, body, memory));

@@ -56,6 +56,12 @@ struct Progress {
     transaction: Option<String>,
 }
 
+/// Whether a command only reads, so that it can be canceled at any point.
+pub fn is_query(message: &Message<'_>) -> bool {
+    let command = message.body.iter().next().and_then(|field| commands::find(field.ok()?.0.as_str()));
+    message.wants_reply && command.is_some_and(|command| command.kind == Kind::Read || command.name == "explain")
+}
+
 /// Runs a command and returns its reply as BSON.
 pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) -> Vec<u8> {
     let fields = match Fields::of(message.body) {

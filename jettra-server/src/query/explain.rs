@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use super::bounds::Range;
-use super::find::{Find, Results};
-use super::plan::{Access, IndexAccess};
+use super::exec::scan::{Find, Results};
+use super::exec::{Executor, is_indexed};
+use super::logical::Join;
+use super::optimize::access::{Access, IndexAccess};
+use super::optimize::bounds::Range;
 use crate::document::filter::Filter;
 use crate::document::json::push_string;
 use crate::error::Result;
@@ -18,7 +20,7 @@ const WASTE: u64 = 8;
 /// # Errors
 /// Those of the query.
 pub fn explain(
-    mut results: Results<'_>,
+    mut results: Results,
     find: &Find<'_>,
     revision: u64,
     took: impl FnOnce() -> Duration,
@@ -28,7 +30,7 @@ pub fn explain(
         found?;
         returned += 1;
     }
-    let (keys, documents) = (results.figures.keys.get(), results.figures.documents.get());
+    let (keys, documents) = results.figures.examined();
     let plan = &results.plan;
     let mut out = b"{\"plan\":".to_vec();
     stages(&plan.access, find.filter, &mut out);
@@ -57,6 +59,24 @@ pub fn explain(
     }
     out.push(b'}');
     Ok(out)
+}
+
+/// Adds to a report how each join finds its documents: by an `index`, or by one `scan` of the collection.
+///
+/// # Errors
+/// Those of planning a scan.
+pub fn with_joins(mut report: Vec<u8>, joins: &[Join], executor: &Executor) -> Result<Vec<u8>> {
+    let describe = |join: &Join| {
+        let access = if is_indexed(join, executor)? { "index" } else { "scan" };
+        Ok(serde_json::json!({ "collection": join.collection.as_str(), "field": join.field.text(), "access": access }))
+    };
+    if !joins.is_empty() {
+        report.pop();
+        report.extend(
+            format!(",\"joins\":{}}}", joins.iter().map(describe).collect::<Result<serde_json::Value>>()?).bytes(),
+        );
+    }
+    Ok(report)
 }
 
 fn stages(access: &Access, filter: &Filter, out: &mut Vec<u8>) {

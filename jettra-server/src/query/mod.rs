@@ -1,37 +1,34 @@
-//! What is asked of documents: filters, orders and pipelines over one view at one revision. Pure: no async, no network.
+//! The query engine, which every entry point shares. It is synchronous and reads one revision.
 //!
-//! - [`source`]: what is read: the documents and indexes of a collection at one revision
-//! - `bounds`: what of an index a condition needs
-//! - `plan`: which index serves a query, and why not the others
-//! - `find`: running it; `cursor`: where the next page begins; `explain`: what it did, for people
-//! - `locate`: the plan of an update that `apply` evaluates
-//! - [`budget`]: the memory and time of one request
-//! - `aggregate`: pipelines
-//! - `view`: the state as such a source
-//! - [`collections`]: what pipelines and statements read
+//! From the lowest layer to the highest:
+//! - [`source`]: the documents and indexes of a collection
+//! - [`memory`]: the node's memory pool, and spilling
+//! - `cursor`: the token with which HTTP requests the next page
+//! - [`logical`]: the plan that a find, a pipeline or a `SELECT` becomes
+//! - `optimize`: rewrite rules, and the choice of an index
+//! - [`exec`]: resumable operators
+//! - `explain`: a report on a scan
+//! - `view`: the replicated state as a source
 
-pub mod aggregate;
-mod bounds;
-pub mod budget;
-pub mod collections;
 mod cursor;
+pub mod exec;
 mod explain;
-mod find;
-mod locate;
+pub mod logical;
+pub mod memory;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod model;
-mod plan;
+mod optimize;
 pub mod source;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
 mod view;
 
-pub use budget::Budget;
-pub use collections::Collections;
 pub use cursor::Cursor;
-pub use explain::explain;
-pub use find::{Find, count, exists, find};
-pub use locate::locate;
-pub use view::{Database, Held, Pinned, Sources};
+pub use exec::scan::{Find, count, find};
+pub use explain::{explain, with_joins};
+pub use memory::Budget;
+pub use optimize::locate;
+pub use source::Held;
+pub use view::{Database, Pinned};

@@ -1,5 +1,6 @@
 //! What a query reads: the documents and indexes of one collection, at one revision.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -42,10 +43,10 @@ pub struct Entry {
 }
 
 /// What comes one after the other; it ends after an error.
-pub type Items<'a, T> = Box<dyn Iterator<Item = Result<T>> + 'a>;
+pub type Items<T> = Box<dyn Iterator<Item = Result<T>> + Send>;
 
 /// A collection at one revision.
-pub trait Source {
+pub trait Source: Send + Sync {
     /// The value model of the documents.
     fn model(&self) -> ValueModel;
 
@@ -75,9 +76,66 @@ pub trait Source {
     fn document(&self, id: &str) -> Result<Option<Bytes>>;
 
     /// The documents whose ids lie between the bounds.
-    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<'static, Found>;
+    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found>;
 
     /// The entries of an index from the key `from` on and before `to`, by key and then by id: those that there
     /// were at the revision.
-    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<'static, Entry>;
+    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry>;
+}
+
+/// A few documents that are in memory.
+pub struct Held {
+    documents: BTreeMap<String, Bytes>,
+    model: ValueModel,
+}
+
+impl Held {
+    /// These documents, by id.
+    pub fn new(documents: impl IntoIterator<Item = (String, Bytes)>, model: ValueModel) -> Self {
+        Held { documents: documents.into_iter().collect(), model }
+    }
+}
+
+impl Source for Held {
+    fn model(&self) -> ValueModel {
+        self.model
+    }
+
+    fn indexes(&self) -> &[Index] {
+        &[]
+    }
+
+    fn count(&self) -> u64 {
+        self.documents.len() as u64
+    }
+
+    fn document(&self, id: &str) -> Result<Option<Bytes>> {
+        Ok(self.documents.get(id).cloned())
+    }
+
+    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found> {
+        let is_inside = |id: &str| {
+            let is_behind = match from {
+                Bound::Included(from) => id >= from,
+                Bound::Excluded(from) => id > from,
+                Bound::Unbounded => true,
+            };
+            is_behind
+                && match to {
+                    Bound::Included(to) => id <= to,
+                    Bound::Excluded(to) => id < to,
+                    Bound::Unbounded => true,
+                }
+        };
+        let found = self.documents.iter().filter(|(id, _)| is_inside(id));
+        let mut found: Vec<_> = found.map(|(id, body)| Ok(Found { id: id.clone(), body: body.clone() })).collect();
+        if order == Order::Descending {
+            found.reverse();
+        }
+        Box::new(found.into_iter())
+    }
+
+    fn entries(&self, _: u64, _: &[u8], _: Option<&[u8]>, _: Order) -> Items<Entry> {
+        Box::new(std::iter::empty())
+    }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,7 +62,7 @@ fn with_id(n: usize, document: &str) -> Bytes {
     Bytes::from(format!("{{\"_id\":\"{n:03}\"{comma}{}", &document[1..]))
 }
 
-fn in_order<T: 'static>(items: Vec<T>, order: Order) -> Items<'static, T> {
+fn in_order<T: Send + 'static>(items: Vec<T>, order: Order) -> Items<T> {
     match order {
         Order::Ascending => Box::new(items.into_iter().map(Ok)),
         Order::Descending => Box::new(items.into_iter().rev().map(Ok)),
@@ -87,7 +86,7 @@ impl Source for Memory {
         Ok(self.documents.get(id).cloned())
     }
 
-    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<'static, Found> {
+    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found> {
         let is_inside = |id: &str| {
             let above = match from {
                 Bound::Included(from) => id >= from,
@@ -109,7 +108,7 @@ impl Source for Memory {
         in_order(found.collect(), order)
     }
 
-    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<'static, Entry> {
+    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         let is_inside = |key: &[u8]| key >= from && to.is_none_or(|to| key < to);
         let found = self.entries[&index]
             .iter()
@@ -216,14 +215,14 @@ proptest! {
         sort in sort(),
         (offset, limit) in (0usize..4, prop::option::of(1usize..8)),
     ) {
-        let memory = Rc::new(Memory::new(&documents, &INDEXES));
+        let memory = Arc::new(Memory::new(&documents, &INDEXES));
         let text = filter;
         let filter = Filter::parse(text.as_bytes(), ValueModel::Json);
         // A numeric range over `_id` is rejected, with or without an index.
         prop_assume!(!filter.as_ref().is_err_and(|error| error.message().starts_with("_id is a string")));
         let (filter, sort) = (filter.unwrap(), Sort::parse(sort, ValueModel::Json).unwrap());
         let want = by_looking_at_all(&memory, &filter, &sort);
-        let budget = Budget::new(|| Ok(()));
+        let budget = Budget::standalone(|| Ok(()));
         let hints = std::iter::once(None).chain(memory.indexes.iter().map(|index| Some(index.definition.name.as_str()))).chain([Some("_id")]);
         for hint in hints {
             let query = Find { filter: &filter, sort: &sort, offset: 0, limit: None, after: None, hint };
@@ -269,14 +268,14 @@ proptest! {
             document.as_object_mut().unwrap().retain(|name, _| name != "_id");
             document.to_string()
         };
-        let memory = Rc::new(Memory::new(&documents.into_iter().map(bare).collect::<Vec<_>>(), &[index]));
+        let memory = Arc::new(Memory::new(&documents.into_iter().map(bare).collect::<Vec<_>>(), &[index]));
         let stored = memory.documents.values().map(|body| serde_json::from_slice(body).unwrap());
         let mut want: Vec<Value> = stored.filter(|document| model::matches(&asked, document)).collect();
         model::sort(&mut want, &by);
         let want: Vec<&str> = want.iter().map(|document| document["_id"].as_str().unwrap()).collect();
 
         let (filter, sort) = (Filter::parse(asked.to_string().as_bytes(), ValueModel::Json).unwrap(), Sort::parse(&by.to_string(), ValueModel::Json).unwrap());
-        let budget = Budget::new(|| Ok(()));
+        let budget = Budget::standalone(|| Ok(()));
         for hint in ["_id", memory.indexes[0].definition.name.as_str()] {
             match find(memory.clone(), &Find { hint: Some(hint), ..Find::of(&filter, &sort) }, &budget) {
                 Ok(found) => prop_assert_eq!(&memory.ids(found), &want, "{} by {}, hint {}: {:?}", asked, by, hint, memory.documents),
@@ -291,10 +290,10 @@ proptest! {
 fn a_negative_number_is_found_where_an_index_descends() {
     let documents = ["-12", "-12.5", "-1200", "-1200.05", "12"].map(|t| format!(r#"{{"t":{t},"b":5}}"#));
     for index in [r#"{"keys":[["t",-1]]}"#, r#"{"keys":[["t",-1],["b",1]]}"#] {
-        let memory = Rc::new(Memory::new(&documents, &[index]));
+        let memory = Arc::new(Memory::new(&documents, &[index]));
         for (n, t) in ["-12", "-12.5", "-1200", "-1200.05"].into_iter().enumerate() {
             let filter = Filter::parse(format!(r#"{{"t":{t},"b":5}}"#).as_bytes(), ValueModel::Json).unwrap();
-            let (sort, budget) = (Sort::by_id(ValueModel::Json), Budget::new(|| Ok(())));
+            let (sort, budget) = (Sort::by_id(ValueModel::Json), Budget::standalone(|| Ok(())));
             let found = find(memory.clone(), &Find::of(&filter, &sort), &budget).unwrap();
             assert_eq!(memory.ids(found), [format!("{n:03}")], "{t} by {index}");
             assert_eq!(count(memory.clone(), &filter, None, &budget).unwrap(), 1);
@@ -308,8 +307,8 @@ fn an_index_does_not_hide_elem_match_results_in_nested_arrays() {
     let documents = [r#"{"a":[[1,7]]}"#, r#"{"a":[{"1":7}]}"#, r#"{"a":[[7,1]]}"#].map(str::to_owned);
     let filter = Filter::parse(br#"{"a":{"$elemMatch":{"1":7}}}"#, model).unwrap();
     for indexes in [&[][..], &[r#"{"field":"a.1","model":"bson"}"#]] {
-        let memory = Rc::new(Memory { model, ..Memory::new(&documents, indexes) });
-        let (sort, budget) = (Sort::by_id(model), Budget::new(|| Ok(())));
+        let memory = Arc::new(Memory { model, ..Memory::new(&documents, indexes) });
+        let (sort, budget) = (Sort::by_id(model), Budget::standalone(|| Ok(())));
         let found = find(memory.clone(), &Find::of(&filter, &sort), &budget).unwrap();
         assert_eq!(memory.ids(found), ["000", "001"], "{indexes:?}");
     }
@@ -317,16 +316,16 @@ fn an_index_does_not_hide_elem_match_results_in_nested_arrays() {
 
 #[test]
 fn what_fails_before_the_offset_is_told() {
-    let memory = Rc::new(Memory::new(&vec!["{}".to_owned(); 30], &[]));
+    let memory = Arc::new(Memory::new(&vec!["{}".to_owned(); 30], &[]));
     let (filter, sort) = (Filter::all(ValueModel::Json), Sort::by_id(ValueModel::Json));
-    let late = Budget::new(|| Err(crate::error::Error::timeout("too late")));
+    let late = Budget::standalone(|| Err(crate::error::Error::timeout("too late")));
     let query = Find { offset: 25, limit: Some(1), ..Find::of(&filter, &sort) };
     assert!(find(memory, &query, &late).unwrap().next().unwrap().is_err());
 }
 
-fn explained(memory: &Rc<Memory>, filter: &str, sort: &str, hint: Option<&str>) -> Result<Value> {
+fn explained(memory: &Arc<Memory>, filter: &str, sort: &str, hint: Option<&str>) -> Result<Value> {
     let (filter, sort) = (Filter::parse(filter.as_bytes(), ValueModel::Json)?, Sort::parse(sort, ValueModel::Json)?);
-    let budget = Budget::new(|| Ok(()));
+    let budget = Budget::standalone(|| Ok(()));
     let query = Find { filter: &filter, sort: &sort, offset: 0, limit: Some(100), after: None, hint };
     let told = explain(find(memory.clone(), &query, &budget)?, &query, 812, || Duration::from_micros(1_700))?;
     Ok(serde_json::from_slice(&told).unwrap())
@@ -337,7 +336,7 @@ fn a_plan_says_what_it_does_and_why() {
     let documents: Vec<String> =
         (0..120).map(|n| format!(r#"{{"total":{n},"lines":[{{"sku":"{}"}}]}}"#, n % 60)).collect();
     let memory =
-        Rc::new(Memory::new(&documents, &[r#"{"field":"total"}"#, r#"{"field":"other"}"#, r#"{"field":"x,total"}"#]));
+        Arc::new(Memory::new(&documents, &[r#"{"field":"total"}"#, r#"{"field":"other"}"#, r#"{"field":"x,total"}"#]));
     let told = explained(&memory, r#"{"total":{"$gte":10},"lines.sku":"7"}"#, "total:desc", None).unwrap();
     let want = serde_json::json!({
         "plan": {"stage": "fetch", "filter": {"lines.sku": "7"}, "input": {"stage": "index", "index": "total", "direction": "backward", "range": ["[10", "∞)"]}},
@@ -363,16 +362,15 @@ fn a_plan_says_what_it_does_and_why() {
 }
 
 #[test]
-fn an_order_that_takes_too_much_says_which_index_would_help() {
-    let documents: Vec<String> = (0..40).map(|n| format!(r#"{{"a":"{}{n}"}}"#, "x".repeat(2 << 20))).collect();
-    let memory = Rc::new(Memory::new(&documents, &[]));
-    let budget = Budget::new(|| Ok(()));
-    let (filter, sort) = (Filter::all(ValueModel::Json), Sort::parse("a", ValueModel::Json).unwrap());
-    let query = Find { filter: &filter, sort: &sort, offset: 0, limit: None, after: None, hint: None };
-    let error = find(memory.clone(), &query, &budget).map(|_| ()).unwrap_err();
-    assert!(error.message().contains("without an index on (a)"), "{error}");
-    let few = Find { limit: Some(5), ..query };
-    assert_eq!(find(memory.clone(), &few, &Budget::new(|| Ok(()))).unwrap().count(), 5);
+fn a_sort_that_spills_returns_the_same_documents() {
+    let documents: Vec<String> =
+        (0..300).map(|n| format!(r#"{{"a":{},"pad":"{}"}}"#, n * 7 % 40, "x".repeat(n * 20))).collect();
+    let (stored, pool) = (Arc::new(Memory::new(&documents, &[])), super::memory::tests::small_pool());
+    let (filter, sort) = (Filter::all(ValueModel::Json), Sort::parse("a:desc", ValueModel::Json).unwrap());
+    let [spilled, in_memory] = [Budget::new(&pool, || Ok(())), Budget::standalone(|| Ok(()))]
+        .map(|budget| find(stored.clone(), &Find::of(&filter, &sort), &budget).unwrap());
+    assert!(pool.spill().unwrap().used_bytes() > 0);
+    assert!(spilled.eq(in_memory));
 }
 
 #[test]
@@ -386,11 +384,11 @@ fn what_indexes_say_of_what_is_missing_is_what_documents_say() {
         (&elements, &[r#"{"field":"l.x"}"#], r#"{"l":{"$elemMatch":{"x":{"$exists":false}}}}"#, ""),
         (&nulls, &[r#"{"field":"a,b","unique":true}"#], r#"{"a":null}"#, "a,b"),
     ] {
-        let memory = Rc::new(Memory::new(documents, indexes));
+        let memory = Arc::new(Memory::new(documents, indexes));
         let (filter, sort) =
             (Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap(), Sort::parse(sort, ValueModel::Json).unwrap());
         let want = by_looking_at_all(&memory, &filter, &sort);
-        let budget = Budget::new(|| Ok(()));
+        let budget = Budget::standalone(|| Ok(()));
         let (mut all, mut after) = (Vec::new(), None);
         loop {
             let query = Find { limit: Some(1_000), after: after.as_ref(), ..Find::of(&filter, &sort) };

@@ -1,16 +1,16 @@
 //! The state as queries read it: collections at a pinned revision, and the few that are laid over it.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
-use super::collections::{Access, Collections, Documents};
+use super::exec::{Executor, Sources};
+use super::memory::Budget;
 use super::source::{Entry, Found, Index, Items, Source};
-use super::{Budget, Find, find};
-use crate::document::{DatabaseName, Filter, Sort, ValueModel};
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{CollectionView, Halt, Pin, State};
 use crate::storage::Order;
@@ -18,7 +18,7 @@ use crate::storage::keys::CollectionId;
 
 /// A collection at a pinned revision.
 pub struct Pinned {
-    view: Rc<CollectionView>,
+    view: Arc<CollectionView>,
     indexes: Vec<Index>,
     model: ValueModel,
 }
@@ -27,11 +27,11 @@ impl Pinned {
     /// What `view` shows.
     pub fn new(view: CollectionView, model: ValueModel) -> Self {
         let indexes = view.indexes().iter().map(|index| Index::from(&**index));
-        Pinned { indexes: indexes.collect(), view: Rc::new(view), model }
+        Pinned { indexes: indexes.collect(), view: Arc::new(view), model }
     }
 
     /// What it shows.
-    pub fn view(&self) -> &Rc<CollectionView> {
+    pub fn view(&self) -> &Arc<CollectionView> {
         &self.view
     }
 }
@@ -68,187 +68,57 @@ impl Source for Pinned {
         self.view.document(id).map_err(failed)
     }
 
-    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<'static, Found> {
+    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found> {
         let found = self.view.documents(from, to, order);
         Box::new(found.map(|doc| doc.map(|doc| Found { id: doc.id.into(), body: doc.body }).map_err(failed)))
     }
 
-    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<'static, Entry> {
+    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         let entries = self.view.entries(CollectionId(index), from, to, order);
         Box::new(entries.map(|entry| entry.map(|(key, id)| Entry { key, id }).map_err(failed)))
     }
 }
 
-/// A few documents that are in memory.
-pub struct Held {
-    documents: BTreeMap<String, Bytes>,
-    model: ValueModel,
-}
+type OpenCollection = Box<dyn Fn(&str) -> Arc<dyn Source> + Send + Sync>;
 
-impl Held {
-    /// These documents, by id.
-    pub fn new(documents: impl IntoIterator<Item = (String, Bytes)>, model: ValueModel) -> Self {
-        Held { documents: documents.into_iter().collect(), model }
-    }
-}
-
-impl Source for Held {
-    fn model(&self) -> ValueModel {
-        self.model
-    }
-
-    fn indexes(&self) -> &[Index] {
-        &[]
-    }
-
-    fn count(&self) -> u64 {
-        self.documents.len() as u64
-    }
-
-    fn document(&self, id: &str) -> Result<Option<Bytes>> {
-        Ok(self.documents.get(id).cloned())
-    }
-
-    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<'static, Found> {
-        let is_inside = |id: &str| {
-            let is_behind = match from {
-                Bound::Included(from) => id >= from,
-                Bound::Excluded(from) => id > from,
-                Bound::Unbounded => true,
-            };
-            is_behind
-                && match to {
-                    Bound::Included(to) => id <= to,
-                    Bound::Excluded(to) => id < to,
-                    Bound::Unbounded => true,
-                }
-        };
-        let found = self.documents.iter().filter(|(id, _)| is_inside(id));
-        let mut found: Vec<_> = found.map(|(id, body)| Ok(Found { id: id.clone(), body: body.clone() })).collect();
-        if order == Order::Descending {
-            found.reverse();
-        }
-        Box::new(found.into_iter())
-    }
-
-    fn entries(&self, _: u64, _: &[u8], _: Option<&[u8]>, _: Order) -> Items<'static, Entry> {
-        Box::new(std::iter::empty())
-    }
-}
-
-/// Gives a collection as somebody sees it.
-pub type Seen = Box<dyn Fn(&str) -> Rc<dyn Source>>;
-
-/// The collections of a database at a pinned revision, for pipelines and statements.
+/// The collections of a database at one revision. Each is opened once.
 pub struct Database {
-    state: State,
-    db: DatabaseName,
-    pin: Pin,
-    /// Collections whose documents are not those of the state.
-    member_overlay: BTreeMap<String, Rc<dyn Source>>,
-    /// How all others are seen, where that is not as they are stored.
-    seen: Option<Seen>,
-    sources: RefCell<BTreeMap<String, Rc<dyn Source>>>,
+    open: OpenCollection,
+    sources: Mutex<BTreeMap<String, Arc<dyn Source>>>,
     model: ValueModel,
 }
 
 impl Database {
-    /// What `db` held when `pin` was taken.
-    pub fn new(state: State, db: DatabaseName, pin: Pin, model: ValueModel) -> Self {
-        Database { state, db, pin, member_overlay: BTreeMap::new(), seen: None, sources: RefCell::default(), model }
+    /// The collections that `open` returns, such as those of a transaction.
+    pub fn new(model: ValueModel, open: impl Fn(&str) -> Arc<dyn Source> + Send + Sync + 'static) -> Self {
+        Database { open: Box::new(open), sources: Mutex::default(), model }
     }
 
-    /// The value model of the database.
+    /// The stored collections of `db` at the revision of `pin`.
+    pub fn at(state: State, db: DatabaseName, pin: Pin, model: ValueModel) -> Self {
+        Database::new(model, move |name| Arc::new(Pinned::new(state.collection_at(&db, name, &pin), model)))
+    }
+
+    /// Replaces one collection.
+    #[must_use]
+    pub fn with(mut self, collection: &str, source: Arc<dyn Source>) -> Self {
+        self.sources.get_mut().insert(collection.to_owned(), source);
+        self
+    }
+
     pub fn model(&self) -> ValueModel {
         self.model
     }
 
-    /// The same with other documents in one collection.
-    #[must_use]
-    pub fn with(mut self, collection: &str, source: Rc<dyn Source>) -> Self {
-        self.member_overlay.insert(collection.to_owned(), source);
-        self
+    /// A collection, which is empty if it does not exist.
+    pub fn source(&self, collection: &str) -> Arc<dyn Source> {
+        self.sources.lock().entry(collection.to_owned()).or_insert_with(|| (self.open)(collection)).clone()
     }
 
-    /// The same as somebody sees it who has changed it for himself.
-    #[must_use]
-    pub fn seen(self, seen: Seen) -> Self {
-        Database { seen: Some(seen), ..self }
-    }
-
-    /// One of its collections; an empty one where it is not there.
-    pub fn source(&self, collection: &str) -> Rc<dyn Source> {
-        if let Some(source) = self.member_overlay.get(collection) {
-            return Rc::clone(source);
-        }
-        let view = || match &self.seen {
-            Some(seen) => seen(collection),
-            None => Rc::new(Pinned::new(self.state.collection_at(&self.db, collection, &self.pin), self.model)),
-        };
-        Rc::clone(self.sources.borrow_mut().entry(collection.to_owned()).or_insert_with(view))
-    }
-}
-
-impl Database {
-    fn some<'a>(
-        &self,
-        collection: &str,
-        filter: &Filter,
-        sort: &Sort,
-        limit: Option<usize>,
-        budget: &'a Budget<'a>,
-    ) -> Result<Documents<'a>> {
-        documents(self.source(collection), &Find { limit, ..Find::of(filter, sort) }, budget)
-    }
-}
-
-fn documents<'a>(source: Rc<dyn Source>, query: &Find<'_>, budget: &'a Budget<'a>) -> Result<Documents<'a>> {
-    Ok(Box::new(find(source, query, budget)?.map(|found| found.map(|found| found.body))))
-}
-
-/// Collections that a function opens by name, such as those of a transaction.
-pub struct Sources<F>(pub F);
-
-impl<F: Fn(&str) -> Result<Rc<dyn Source>>> Collections for Sources<F> {
-    fn find<'a>(
-        &'a self,
-        collection: &str,
-        filter: &Filter,
-        sort: &Sort,
-        budget: &'a Budget<'a>,
-    ) -> Result<Documents<'a>> {
-        documents((self.0)(collection)?, &Find::of(filter, sort), budget)
-    }
-
-    fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
-        super::plan::access(&*(self.0)(collection)?, filter, sort)
-    }
-}
-
-impl Collections for Database {
-    fn find<'a>(
-        &'a self,
-        collection: &str,
-        filter: &Filter,
-        sort: &Sort,
-        budget: &'a Budget<'a>,
-    ) -> Result<Documents<'a>> {
-        self.some(collection, filter, sort, None, budget)
-    }
-
-    fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
-        super::plan::access(&*self.source(collection), filter, sort)
-    }
-
-    fn find_first<'a>(
-        &'a self,
-        collection: &str,
-        filter: &Filter,
-        sort: &Sort,
-        first: usize,
-        budget: &'a Budget<'a>,
-    ) -> Result<Documents<'a>> {
-        self.some(collection, filter, sort, Some(first), budget)
+    /// Runs plans on these collections.
+    pub fn executor(self: &Arc<Self>, budget: Budget) -> Executor {
+        let database = self.clone();
+        Executor { collections: Arc::new(Sources(move |name: &str| Ok(database.source(name)))), budget }
     }
 }
 

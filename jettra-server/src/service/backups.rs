@@ -117,7 +117,7 @@ impl LocalBackup {
                 }
             }
         };
-        Ok(service.stream(copy).await?.1)
+        Ok(service.stream(crate::limits::SCAN_TURN, copy).await?.1)
     }
 
     /// Reads the whole file and checks its checksums and digests.

@@ -1,18 +1,18 @@
 //! Exports a collection as a JSON, NDJSON or CSV file.
 
 use super::context::{Context, Namespace};
-use super::query::rows::{QueryResult, project};
-use super::query::spec::{FindSpec, ParsedFind};
+use super::query::rows::QueryResult;
+use super::query::spec::FindSpec;
 use super::query::view::{self, Head, QueryError, Scope, View};
 use super::shared::Service;
 use super::stream::{Output, Sink};
-use crate::document::{Projection, Value, ValueModel};
+use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::formats::compressed::Packer;
 use crate::formats::table::{ExportOptions, TableWriter};
 use crate::formats::{Format, json};
-use crate::query::find;
-use crate::query::source::Found;
+use crate::query::exec;
+use crate::query::logical::{FindProjection, Plan};
 
 /// Text is compressed and sent in blocks of this size.
 const BLOCK_BYTES: usize = 16 << 10;
@@ -41,25 +41,24 @@ pub async fn export(
 ) -> Result<Export> {
     let fields = spec.fields.clone();
     let model = service.model(context, &db).await.unwrap_or_default();
-    let mut query = ParsedFind::parse(FindSpec { limit: Some(0), ..spec }, model)?;
-    let mut table = table_writer(format, csv, fields.as_deref(), model)?;
+    let (scan, mut projection) = FindSpec { limit: Some(0), ..spec }.parse(&col, model)?;
+    let mut table = table_writer(format, csv, fields.as_deref().filter(|_| projection.is_plain()), model)?;
     // Named columns are looked up in the stored document, because a projection drops positions in arrays.
     if table.as_ref().is_some_and(TableWriter::has_given_columns) {
-        query.fields = Projection::whole(model);
+        projection = FindProjection::whole(model);
     }
+    let plan = Plan::find(scan, projection);
     let (send_warning, warning) = std::sync::mpsc::channel();
-    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, col.clone())) };
+    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, col)) };
     let file = view::stream(service, context, scope, move |sink, view| {
         let mut text = Vec::new();
         if let Some(table) = &mut table {
             // The header needs a first pass over the documents.
-            let budget = view.budget(sink);
-            find(view.database.source(col.as_str()), &query.as_find(), &budget)?
-                .try_for_each(|found| table.observe(&project(&query.fields, found?.body)))?;
+            exec::run(plan.clone(), &view.executor)?.try_for_each(|document| table.observe(&document?))?;
             table.write_header(&mut text);
             send_warning.send(table.warning()).ok();
         }
-        FileWriter { format, table, compressor, text }.write(sink, view, col.as_str(), &query)
+        FileWriter { format, table, compressor, text }.write(sink, view, plan)
     })
     .await?;
     Ok(Export { file, warning: warning.try_recv().ok().flatten() })
@@ -74,11 +73,9 @@ struct FileWriter {
 }
 
 impl FileWriter {
-    fn write(self, sink: &mut Sink<Head>, view: &View, collection: &str, query: &ParsedFind) -> Result<(), QueryError> {
+    fn write(self, sink: &mut Sink<Head>, view: &View, plan: Plan) -> Result<(), QueryError> {
         let FileWriter { format, mut table, mut compressor, mut text } = self;
-        let budget = view.budget(sink);
-        let found = find(view.database.source(collection), &query.as_find(), &budget)?;
-        let mut documents = found.map(|found: Result<Found>| Ok::<_, Error>(project(&query.fields, found?.body)));
+        let mut documents = exec::run(plan, &view.executor)?;
         // An error before the first document is an error response rather than a truncated file.
         let first = documents.next().transpose()?;
         sink.start(view.head());

@@ -95,6 +95,13 @@ pub async fn events(service: &Service, context: &Context, query: EventQuery, wai
 
 /// Updates the gauges that are measured only when metrics are scraped.
 pub async fn update_gauges(service: &Service) {
+    let (running, suspended) = service.query_memory.used_bytes();
+    metrics::gauge!("jettra_query_memory_bytes", "holder" => "queries").set(running as f64);
+    metrics::gauge!("jettra_query_memory_bytes", "holder" => "cursors").set(suspended as f64);
+    metrics::gauge!("jettra_query_spill_bytes")
+        .set(service.query_memory.spill().map_or(0, |file| file.used_bytes()) as f64);
+    metrics::gauge!("jettra_queries").set(service.running_scans() as f64);
+    metrics::gauge!("jettra_cursors").set(service.cursors.count() as f64);
     if let Some(bytes) = crate::sys::host_metrics::resident_bytes() {
         metrics::gauge!("process_resident_memory_bytes").set(bytes as f64);
     }

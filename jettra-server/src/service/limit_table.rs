@@ -14,7 +14,7 @@ pub const TABLE: &[(&str, u64)] = &[
     ("queries", limits::SCANS as u64),
     ("queriesOfOneUser", limits::SCANS_OF_ONE as u64),
     ("querySeconds", limits::QUERY.as_secs()),
-    ("queryMemoryBytes", crate::query::budget::MEMORY as u64),
+    ("queryMemoryBytes", crate::query::memory::MAX_REQUIRED_BYTES as u64),
     ("imports", limits::IMPORTS as u64),
     ("backups", 1),
     ("indexBuilds", limits::INDEX_BUILDS as u64),

@@ -1,6 +1,7 @@
 //! The state that all operations of a node share, and their common steps.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -19,6 +20,7 @@ use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::limits;
+use crate::query::memory::{Pool, SpillFile};
 use crate::raft::Committed;
 use crate::state::{Command, Halt, Op, State};
 use crate::transaction::Transactions;
@@ -41,7 +43,9 @@ pub struct Service {
     pub(super) relay_budget: ResponseBudget,
     pub(super) snapshots: Snapshots,
     pub(super) transactions: Transactions,
-    pub(super) cursors: cursors::Cursors,
+    pub(super) cursors: cursors::Registry<cursors::Cursor>,
+    /// The memory of queries and cursors.
+    pub(super) query_memory: Arc<Pool>,
     /// One permit per running import.
     pub(super) imports: Arc<Semaphore>,
     /// One permit per running scan.
@@ -54,6 +58,8 @@ impl Service {
     pub const MAX_RELAYED_BYTES: usize = 32 << 20;
 
     pub fn new(cluster: Arc<Cluster>, auth: Arc<Auth>, config: Config) -> Arc<Self> {
+        let spill = SpillFile::new(config.data_dir.clone(), cluster.disk_reserve());
+        let query_memory = Pool::new(config.query_memory_bytes, Some(spill));
         Arc::new(Service {
             cluster,
             auth,
@@ -63,7 +69,8 @@ impl Service {
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             snapshots: Snapshots::default(),
             transactions: Transactions::default(),
-            cursors: cursors::Cursors::default(),
+            cursors: cursors::Registry::default(),
+            query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
             scans: Arc::new(Semaphore::new(limits::SCANS)),
             query_pool: QueryPool::default(),
@@ -137,20 +144,25 @@ impl Service {
         outcome.map_or(Ok(false), |outcome| outcome.result.map(|_| true))
     }
 
+    pub(super) fn running_scans(&self) -> usize {
+        limits::SCANS - self.scans.available_permits()
+    }
+
     /// Waits for permission to scan a collection.
-    pub(super) async fn scan_permit(&self) -> Result<OwnedSemaphorePermit> {
-        stream::scan_permit(&self.scans, limits::SCAN_TURN).await
+    pub(super) async fn scan_permit(&self, timeout: Duration) -> Result<OwnedSemaphorePermit> {
+        stream::scan_permit(&self.scans, timeout).await
     }
 
     /// Runs `produce` in the query pool, and returns the head and the output that it writes.
     ///
     /// # Errors
-    /// `busy` if no scan permit or memory becomes available in time.
+    /// `busy` if no scan permit or memory becomes available within `admission`.
     pub async fn stream<Head: Send + 'static>(
         &self,
+        admission: Duration,
         produce: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
     ) -> Result<(Head, Output)> {
-        let limits = Limits { admission: limits::SCAN_TURN, idle: self.config.send_timeout };
+        let limits = Limits { admission, idle: self.config.send_timeout };
         stream::run((&self.scans, &self.query_pool, &self.response_budget), limits, produce).await
     }
 }

@@ -60,6 +60,7 @@ impl Snapshots {
         rev: u64,
         user: &str,
     ) -> Result<Pin> {
+        self.0.lock().retain(|view| state.owns(&view.pin));
         if let Some(pin) = self.known(db, col, rev).filter(|pin| state.has_same_database(db, pin)) {
             return Ok(pin);
         }

@@ -238,8 +238,9 @@ pub(super) async fn run<Head: Send + 'static>(
     limits: Limits,
     write: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
 ) -> Result<(Head, Output)> {
+    let deadline = Instant::now() + limits.admission;
     let turn = scan_permit(permits, limits.admission).await?;
-    let held = budget.acquire(MAX_BUFFERED_BYTES, limits.admission).await?;
+    let held = budget.acquire(MAX_BUFFERED_BYTES, deadline.saturating_duration_since(Instant::now())).await?;
     let (writer, body) = Writer::new(limits.idle, MAX_QUEUED_CHUNKS, held);
     let (head, begun) = oneshot::channel();
     let mut out = Sink { writer, head: Some(head), is_whole: false, buffer: BytesMut::new(), _turn: turn };

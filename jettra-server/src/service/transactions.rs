@@ -49,7 +49,7 @@ pub async fn expire_periodically(service: Arc<Service>) {
         tick.tick().await;
         let cluster = &service.cluster;
         service.transactions.tidy(cluster.is_disk_full(), |by| cluster.check_permission(Some(by)).is_ok());
-        service.cursors.expire(cluster.is_disk_full());
+        super::cursors::expire(&service);
         metrics::gauge!("jettra_transactions").set(service.transactions.count() as f64);
     }
 }

@@ -47,7 +47,7 @@ impl ExpiryReport {
         time_left: Duration,
     ) -> Result<ExpiryReport> {
         let until = Instant::now() + MAX_SCAN.min(time_left / 2);
-        let permit = service.scan_permit().await?;
+        let permit = service.scan_permit(crate::limits::SCAN_TURN).await?;
         let (state, now_ms) = (service.cluster.state()?, service.cluster.time_ms());
         let scan = tokio::task::spawn_blocking(move || -> Result<ExpiryReport> {
             let _permit = permit;

@@ -5,7 +5,6 @@
 //! Most updates of a single document need none of this, because `apply` evaluates them (`update_one`).
 
 use std::collections::HashSet;
-use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -18,19 +17,17 @@ use super::documents::{fresh_id, unexpected_result};
 use super::shared::{Service, blocking};
 use super::{access, rules, transactions};
 use crate::dialect::{Change, Returning};
+use crate::query::{Budget, Database};
 
-use super::query::rows::project_match;
 use super::update_one;
 use crate::dialect::Modification;
 use crate::document::ValueModel;
-use crate::document::projection::QueryProjection;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::query::Cursor;
-use crate::query::source::Source;
-use crate::query::{Budget, Find, Pinned, Sources, exists, find};
+use crate::query::logical::{FindProjection, Scan};
 use crate::state::Image;
 use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, RequestKey, Search, State, Write};
 
@@ -139,10 +136,10 @@ pub async fn find_and_modify(
     context: &Context,
     namespace: Namespace,
     spec: UpdateSpec,
-    (image, fields): (Image, &QueryProjection),
+    (image, fields): (Image, &FindProjection),
 ) -> Result<UpdateResult> {
     let filter = spec.modification.condition.filter().clone();
-    if fields.arrays.has_positional() {
+    if fields.has_positional() {
         return Err(Error::bad_request(
             "the positional projection $ is not supported when a document is modified: use $elemMatch",
         ));
@@ -152,7 +149,7 @@ pub async fn find_and_modify(
         let message = "an earlier attempt of this request was applied in the transaction, and its result was not stored: read the document";
         return Err(Error::conflict(message).with("applied", true));
     }
-    result.document = result.document.take().map(|document| project_match(fields, &filter, document)).transpose()?;
+    result.document = result.document.take().map(|document| fields.apply(document, &filter)).transpose()?;
     Ok(result)
 }
 
@@ -196,15 +193,16 @@ async fn read_and_propose(
 ) -> Result<UpdateResult> {
     let (spec, mut attempts) = (Arc::new(spec), 0);
     if let Some(entered) = transactions::enter(service, context).await? {
-        let (now_ms, until, limit) = (service.cluster.time_ms(), context.call.deadline, service.config.max_body_bytes);
+        let (now_ms, budget, limit) =
+            (service.cluster.time_ms(), search_budget(service, context), service.config.max_body_bytes);
         let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
         let done = blocking(move || {
             let (session, place) = (entered.session(), (db, col));
             let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
-            let source = |name: &str| Ok(session.source(&(place.0.clone(), CollectionName::parse(name)?), task.model));
             let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
-                let gathered = task.gather(&Sources(source), &rev_of, &place, now_ms, until, limit)?;
+                let gathered =
+                    task.gather(session.database(place.0.clone(), task.model), &rev_of, &place, now_ms, budget, limit)?;
                 (rows, document) = (Some(gathered.rows), gathered.document);
                 Ok((gathered.matched, session.write(&gathered.writes)?))
             })?;
@@ -246,8 +244,9 @@ async fn attempt(
     spec: &Arc<UpdateSpec>,
 ) -> Result<UpdateResult> {
     service.wait_until_readable(context).await?;
-    let turn = service.scan_permit().await?;
-    let (state, now_ms, until) = (service.cluster.state()?, service.cluster.time_ms(), context.call.deadline);
+    let turn = service.scan_permit(context.call.left()).await?;
+    let (state, now_ms, budget) =
+        (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context));
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.config.max_body_bytes);
     let gathered = blocking(move || {
         let _turn = turn;
@@ -255,18 +254,17 @@ async fn attempt(
         if let Some(actual) = state.value_model_at(&place.0, &pin).filter(|actual| *actual != task.model) {
             return Err(actual.mismatch(place.0.as_str()));
         }
-        let source = Rc::new(Pinned::new(state.collection_at(&place.0, place.1.as_str(), &pin), task.model));
-        let seen = Rc::clone(source.view());
+        let seen = state.collection_at(&place.0, place.1.as_str(), &pin);
         let rev_of = |id: &str| {
             let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
             Ok(found.map_or(0, |(rev, _)| rev))
         };
         let mut gathered = task.gather(
-            &Sources(|_: &str| Ok(Rc::clone(&source) as Rc<dyn Source>)),
+            Database::at(state.clone(), place.0.clone(), pin.clone(), task.model),
             &rev_of,
             &place,
             now_ms,
-            until,
+            budget,
             limit,
         )?;
         if state.feature_level() >= feature::TRANSACTIONS {
@@ -293,6 +291,16 @@ async fn attempt(
     let is_retry = done.outcome.replayed;
     let result = UpdateResult::of_outcome(done.outcome, done.index)?;
     Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, next, ..result } })
+}
+
+fn search_budget(service: &Service, context: &Context) -> Budget {
+    let deadline = context.call.deadline;
+    Budget::new(&service.query_memory, move || match Instant::now() > deadline {
+        true => Err(Error::timeout(
+            "the search for matching documents timed out; nothing was written: create an index for the condition, or allow more time with timeout=",
+        )),
+        false => Ok(()),
+    })
 }
 
 #[derive(Default)]
@@ -331,35 +339,35 @@ impl UpdateSpec {
     /// Finds the documents, and makes the writes of them. Blocks.
     fn gather(
         &self,
-        sources: &Sources<impl Fn(&str) -> Result<Rc<dyn Source>>>,
+        database: Database,
         rev_of: &dyn Fn(&str) -> Result<u64>,
         (db, col): &(DatabaseName, CollectionName),
         now_ms: u64,
-        until: Instant,
+        budget: Budget,
         max_bytes: usize,
     ) -> Result<Gathered> {
-        let late = || {
-            Error::timeout(
-                "the search for matching documents timed out; nothing was written: create an index for the condition, or allow more time with timeout=",
-            )
-        };
-        let budget = Budget::new(|| if Instant::now() > until { Err(late()) } else { Ok(()) });
+        let source = database.source(col.as_str());
+        let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         let editor = self.modification.change.as_ref().map(|change| change.editor(self.model)).transpose()?;
         let resolved = self
             .modification
             .condition
             .has_subqueries()
-            .then(|| self.modification.condition.resolved(sources, &budget))
+            .then(|| self.modification.condition.resolved(&executor))
             .transpose()?;
-        let (condition, source) =
-            (resolved.as_ref().unwrap_or(&self.modification.condition), (sources.0)(col.as_str())?);
-        condition.check_names(col, &|filter, sample| exists(Rc::clone(&source), filter, sample, &budget))?;
+        let condition = resolved.as_ref().unwrap_or(&self.modification.condition);
+        condition.check_names(col, &|filter, sample| executor.exists(col.as_str(), filter, sample))?;
         let sort = &self.modification.sort;
         // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
         let limit = (!sort.parts.is_empty() && !self.modification.is_many && condition.is_plain()).then_some(1);
-        let query = Find { limit, after: self.after.as_ref(), ..Find::of(condition.filter(), sort) };
-        for found in find(Rc::clone(&source), &query, &budget)? {
+        let scan = Scan {
+            sort: sort.clone(),
+            limit,
+            after: self.after.clone(),
+            ..Scan::new(col.as_str(), condition.filter().clone())
+        };
+        for found in executor.scan(&scan)? {
             let found = found?;
             if !condition.holds(&found.body)? {
                 continue;

@@ -1,7 +1,7 @@
 //! Finds the stored documents that violate validation rules.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -44,7 +44,8 @@ pub async fn check(
 ) -> Result<QueryResult<Violations>> {
     let given = rules.map(parse).transpose()?;
     let scope = Scope { is_full_scan: true, ..Scope::new((db, CollectionName::parse(RULES)?)) };
-    view::compute(service, context, scope, move |view, budget| {
+    view::compute(service, context, scope, move |view, executor| {
+        let budget = &executor.budget;
         let mut found = Vec::new();
         let rules = match given {
             Some(_) if view.database.model().is_bson() => return Err(super::rules::unsupported()),
@@ -65,7 +66,7 @@ fn parse(json: &[u8]) -> Result<Rules> {
 }
 
 /// The stored rules. A document of `_rules` that is not a rule is reported in `broken`.
-fn rules_of(view: &View, budget: &Budget<'_>, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
+fn rules_of(view: &View, budget: &Budget, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
     let (all, sort) = (Filter::all(view.database.model()), Sort::by_id(view.database.model()));
     let mut rules = Vec::new();
     for found in find(view.database.source(RULES), &Find::of(&all, &sort), budget)? {
@@ -84,7 +85,7 @@ fn rules_of(view: &View, budget: &Budget<'_>, broken: &mut Vec<Violation>) -> Re
 }
 
 /// Notes the documents that break rules; says whether that was all of them.
-fn violations(view: &View, budget: &Budget<'_>, rules: &[Rules], broken: &mut Vec<Violation>) -> Result<bool> {
+fn violations(view: &View, budget: &Budget, rules: &[Rules], broken: &mut Vec<Violation>) -> Result<bool> {
     let mut names: Vec<&str> = rules.iter().flat_map(|rules| rules.all().map(|(name, _)| name)).collect();
     names.sort_unstable();
     names.dedup();
@@ -115,7 +116,7 @@ fn violations(view: &View, budget: &Budget<'_>, rules: &[Rules], broken: &mut Ve
 
 /// The document before this one that has the same value at a path where each has its own.
 fn repeated(
-    budget: &Budget<'_>,
+    budget: &Budget,
     path: &Path,
     (id, document): (&str, &[u8]),
     taken: &mut BTreeMap<Vec<u8>, String>,
@@ -134,14 +135,14 @@ fn repeated(
                 path.text()
             )));
         }
-        budget.take(key.len() + id.len() + 64, || "checking a unique rule".to_owned())?;
+        budget.take(key.len() + id.len() + 64, "checking a unique rule")?;
         taken.insert(key, id.to_owned());
     }
     Ok(None)
 }
 
 /// What a document refers to that is not there.
-fn missing(view: &View, budget: &Budget<'_>, rule: &Rule, document: &[u8]) -> Result<Option<String>> {
+fn missing(view: &View, budget: &Budget, rule: &Rule, document: &[u8]) -> Result<Option<String>> {
     let Some((target, path, values)) = rule.refers(document) else { return Ok(None) };
     for value in values {
         let text = format!(r#"{{"{}":{{"$eq":{}}}}}"#, path.text(), String::from_utf8_lossy(value.bytes()));
@@ -151,7 +152,7 @@ fn missing(view: &View, budget: &Budget<'_>, rule: &Rule, document: &[u8]) -> Re
         );
         let query = Find { limit: Some(1), ..Find::of(&filter, &sort) };
         let source = view.database.source(target);
-        if find(Rc::clone(&source), &query, budget)?.next().transpose()?.is_none() {
+        if find(Arc::clone(&source), &query, budget)?.next().transpose()?.is_none() {
             let shown = match value.kind() {
                 Kind::String => value.text(),
                 _ => String::from_utf8_lossy(value.bytes()),

@@ -215,6 +215,11 @@ impl State {
         Pin::new(Arc::clone(&self.0.pins), self.view())
     }
 
+    /// Whether `pin` was taken from this state, rather than from one that a snapshot has replaced.
+    pub(crate) fn owns(&self, pin: &Pin) -> bool {
+        pin.is_among(&self.0.pins)
+    }
+
     /// The store below.
     pub fn store(&self) -> &Arc<Store> {
         &self.0.store

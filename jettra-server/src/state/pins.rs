@@ -53,6 +53,10 @@ impl Pin {
         &self.0.view
     }
 
+    pub(super) fn is_among(&self, pins: &Arc<Pins>) -> bool {
+        Arc::ptr_eq(&self.0.pins, pins)
+    }
+
     /// The revision it shows.
     pub fn rev(&self) -> u64 {
         self.0.view.rev()

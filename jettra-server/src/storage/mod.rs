@@ -49,7 +49,7 @@ pub use ahead::ReadAhead;
 pub use batch::Batch;
 pub use format::{detect_engine, record_engine};
 pub use open::{EngineKind, Options};
-pub use scan::{Scan, as_slice};
+pub use scan::{Scan, as_slice, read_ahead_bytes};
 pub use store::Store;
 
 /// A result whose error stops the node.

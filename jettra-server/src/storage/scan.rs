@@ -64,6 +64,16 @@ impl<S: Deref<Target = Store>> Iterator for Scan<S> {
     }
 }
 
+/// An estimate of the memory of a [`Scan`] that has returned `pairs` pairs with `bytes` bytes in total.
+pub fn read_ahead_bytes(pairs: usize, bytes: usize) -> usize {
+    let (mut chunk, mut fetched) = (FIRST_CHUNK, FIRST_CHUNK);
+    while fetched < pairs && chunk < LAST_CHUNK {
+        chunk *= 8;
+        fetched += chunk;
+    }
+    (chunk * (bytes / pairs.max(1) + size_of::<Pair>())).min(CHUNK_BYTES)
+}
+
 /// A bound on owned bytes as one on borrowed bytes.
 pub fn as_slice(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {
     match bound {

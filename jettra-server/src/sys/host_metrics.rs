@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use jettra_client::wire::MachineMetrics;
+use nix::sys::resource::{Resource, getrlimit};
 use parking_lot::Mutex;
-use sysinfo::System;
+use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
 /// How long a sample counts as fresh. CPU use is an average over the time between two samples.
 const FRESH: Duration = Duration::from_secs(1);
@@ -86,6 +87,20 @@ pub fn disk_space(dir: &Path) -> Option<(u64, u64)> {
     let disk = nix::sys::statvfs::statvfs(dir).ok()?;
     let unit = disk.fragment_size();
     Some((disk.blocks().saturating_mul(unit), disk.blocks_available().saturating_mul(unit)))
+}
+
+/// The memory that this process may use: the least of the machine's, its control group's and its `RLIMIT_DATA`.
+pub fn memory_limit() -> Option<usize> {
+    let (mut system, pid) = (System::new().ok()?, Pid::from_u32(std::process::id()));
+    system.refresh_memory();
+    system.refresh_processes_specifics(
+        ProcessesToUpdate::Some(&[pid]),
+        false,
+        ProcessRefreshKind::nothing().without_tasks(),
+    );
+    let group = system.process(pid).and_then(|process| process.cgroup_limits()).map(|limits| limits.total_memory);
+    let data = getrlimit(Resource::RLIMIT_DATA).ok().map(|(soft, _)| soft);
+    group.into_iter().chain(data).fold(system.total_memory(), u64::min).try_into().ok()
 }
 
 /// Bytes of this process in memory; `None` where the system does not tell.

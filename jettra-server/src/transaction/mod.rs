@@ -29,6 +29,7 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 pub use self::id::{begun_ms, is_on};
+pub use self::session::Session;
 use self::work::Work;
 pub use self::work::{READS, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
@@ -111,7 +112,9 @@ pub struct Transaction {
     /// What it holds, about.
     bytes: Arc<AtomicUsize>,
     /// Taken by one request after the other.
-    work: Arc<tokio::sync::Mutex<Work>>,
+    turn: Arc<tokio::sync::Mutex<()>>,
+    /// Shared with its open cursors, which record their reads.
+    work: Arc<Mutex<Work>>,
 }
 
 /// What becomes of a transaction that is committed.
@@ -155,7 +158,8 @@ impl Transactions {
             pin: state.pin(),
             state,
             bytes: work.size(),
-            work: Arc::new(tokio::sync::Mutex::new(work)),
+            turn: Arc::default(),
+            work: Arc::new(Mutex::new(work)),
         });
         held.open.insert(transaction.id.clone(), transaction.clone());
         Ok(transaction)
@@ -259,13 +263,18 @@ impl Transactions {
                 continue;
             };
             // What becomes of a commit that is under way is not known yet.
-            if transaction.work.try_lock().is_ok_and(|mut work| work.roll_back()) {
+            if transaction.turn.try_lock().is_ok_and(|_turn| transaction.work.lock().roll_back()) {
                 self.end_undone(&transaction.id, why);
             } else if blocks_space || transaction.begun.elapsed() > 2 * LONGEST {
                 self.end(&transaction.id, why);
             }
         }
         self.0.lock().forget(MOST_REMEMBERED);
+    }
+
+    /// Whether a transaction is open on this node.
+    pub fn is_open(&self, id: &str) -> bool {
+        self.0.lock().open.contains_key(id)
     }
 
     /// How many there are.
@@ -287,12 +296,18 @@ impl Transaction {
 
     /// Waits until no other request is within it.
     pub async fn enter(self: &Arc<Self>) -> Entered {
-        Entered { work: self.work.clone().lock_owned().await, state: self.state.clone(), pin: self.pin.clone() }
+        Entered {
+            turn: self.turn.clone().lock_owned().await,
+            work: self.work.clone(),
+            state: self.state.clone(),
+            pin: self.pin.clone(),
+        }
     }
 
     /// Lets go of what was written in it; `false` where somebody has asked to commit it: then it may be carried out.
     pub async fn roll_back(&self) -> bool {
-        self.work.lock().await.roll_back()
+        let _turn = self.turn.lock().await;
+        self.work.lock().roll_back()
     }
 
     /// What committing it takes. After that nothing more is written in it.
@@ -300,7 +315,10 @@ impl Transaction {
     /// # Errors
     /// `too_large` where it has read too much; `not_found` once it was rolled back.
     pub async fn commit(&self) -> Result<Commit> {
-        let mut work = self.work.lock().await;
+        let _turn = self.turn.lock().await;
+        let open_scans = self.work.lock().take_open_scans();
+        open_scans.iter().filter_map(std::sync::Weak::upgrade).for_each(|record| record());
+        let mut work = self.work.lock();
         let is_retry = work.is_being_committed();
         Ok(match work.commit(&self.id, self.by.as_ref(), self.rev())? {
             Some(command) if is_retry => Commit::Retry(Box::new(command)),
@@ -312,7 +330,8 @@ impl Transaction {
 
 /// A request that has a transaction for itself.
 pub struct Entered {
-    work: OwnedMutexGuard<Work>,
+    turn: OwnedMutexGuard<()>,
+    work: Arc<Mutex<Work>>,
     state: State,
     /// What it reads.
     pub pin: Pin,

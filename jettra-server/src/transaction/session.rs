@@ -1,9 +1,9 @@
 //! One request within a transaction.
 
-use std::cell::RefCell;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 use super::Entered;
@@ -18,8 +18,9 @@ use crate::state::{Action, Halt, Pin, RequestKey, State, Write, WriteResult};
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
     pub(super) state: State,
-    pub(super) pin: Pin,
-    pub(super) work: RefCell<OwnedMutexGuard<Work>>,
+    pub pin: Pin,
+    pub(super) work: Arc<Mutex<Work>>,
+    _turn: OwnedMutexGuard<()>,
 }
 
 /// A document as a transaction sees it, and its revision: 0 where it has written it itself.
@@ -27,8 +28,8 @@ pub type Seen = Option<(u64, Bytes)>;
 
 impl Entered {
     /// Begins to read and write, on this thread.
-    pub fn session(self) -> Rc<Session> {
-        Rc::new(Session { state: self.state, pin: self.pin, work: RefCell::new(self.work) })
+    pub fn session(self) -> Session {
+        Session { state: self.state, pin: self.pin, work: self.work, _turn: self.turn }
     }
 }
 
@@ -38,14 +39,14 @@ impl Session {
     /// # Errors
     /// `too_large` where the transaction has read too much.
     pub fn document(&self, place: &Place, id: &str) -> Result<Seen> {
-        if let Some(own) = self.work.borrow().writes.document(place, id) {
+        if let Some(own) = self.work.lock().writes.document(place, id) {
             return Ok(own.map(|body| (0, body)));
         }
         let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
         let found = view.document_with_rev(id).map_err(failed)?;
         if !place.0.is_system() {
             let rev = found.as_ref().map_or(0, |(rev, _)| *rev);
-            self.work.borrow_mut().read(place, || view.mark(), Read::Document(id.to_owned(), rev))?;
+            self.work.lock().read(place, || view.mark(), Read::Document(id.to_owned(), rev))?;
         }
         Ok(found)
     }
@@ -65,7 +66,7 @@ impl Session {
             Some(RequestKey::Session { session, sequence, .. }) => (format!("{sequence} {session}"), ""),
             Some(RequestKey::Key { key, hash, .. }) => (format!("- {key}"), &hash[..]),
         };
-        match self.work.borrow().answer(&key) {
+        match self.work.lock().answer(&key) {
             Some((before, answer)) if before == hash => return Ok(answer),
             Some(_) => {
                 return Err(Error::conflict(
@@ -75,7 +76,7 @@ impl Session {
             None => {}
         }
         let answer = work()?;
-        self.work.borrow_mut().keep_answer(key, (hash.to_owned(), answer.clone()));
+        self.work.lock().keep_answer(key, (hash.to_owned(), answer.clone()));
         Ok(answer)
     }
 
@@ -84,14 +85,14 @@ impl Session {
     /// # Errors
     /// As they would have outside; what only `apply` knows, such as unique indexes, shows when it is committed.
     pub fn write(&self, writes: &[Write]) -> Result<Vec<WriteResult>> {
-        let before = self.work.borrow().writes.count();
+        let before = self.work.lock().writes.count();
         let written = writes.iter().enumerate().map(|(n, write)| {
             let done = self.write_one(write);
             done.map_err(|error| if writes.len() > 1 { error.with("operation", n as u64) } else { error })
         });
         let written = written.collect::<Result<Vec<_>>>();
         if written.is_err() {
-            self.work.borrow_mut().take_back(before);
+            self.work.lock().take_back(before);
         }
         written
     }
@@ -127,7 +128,7 @@ impl Session {
             }
         };
         let is_update = model.is_bson() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
-        self.work.borrow_mut().write(&place, id.as_str(), body, is_update)?;
+        self.work.lock().write(&place, id.as_str(), body, is_update)?;
         Ok(WriteResult { id: shown_id, rev: 0, existed })
     }
 }

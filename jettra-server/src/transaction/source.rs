@@ -1,55 +1,80 @@
 //! A collection as a transaction sees it: as it was at its revision, with its own documents over that. What is read is noted,
 //! and of a range no more than was looked at.
 
+use std::collections::HashMap;
 use std::iter::Peekable;
 use std::ops::Bound;
-use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::session::{Session, failed};
-use super::work::Read;
-use super::writes::{Documents, Place};
-use crate::document::ValueModel;
+use super::work::{Read, RecordRange, Work};
+use super::writes::{Documents, Entries, Place, keys};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::feature;
-use crate::query::Pinned;
 use crate::query::source::{Entry, Found, Index, Items, Source};
-use crate::state::CollectionView;
+use crate::query::{Database, Held, Pinned};
 use crate::storage::Order;
 use crate::sys::random::to_hex;
 
 impl Session {
-    /// A collection as it is for the transaction; what is read of it is noted.
-    pub fn source(self: &Rc<Self>, place: &Place, model: ValueModel) -> Rc<dyn Source> {
-        let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
-        // What the system keeps of itself changes all the time, and cannot be written here.
-        if place.0.is_system() {
-            return Rc::new(Pinned::new(view, model));
+    /// A database as the transaction sees it now. It records what is read, and does not show later writes, so a cursor
+    /// can keep it.
+    pub fn database(&self, db: DatabaseName, model: ValueModel) -> Database {
+        // System collections change all the time, and cannot be written in a transaction.
+        if db.is_system() {
+            return Database::at(self.state.clone(), db, self.pin.clone(), model);
         }
-        Rc::new(Within::new(Rc::clone(self), place.clone(), view, model))
+        let (state, pin, work) = (self.state.clone(), self.pin.clone(), self.work.clone());
+        let written = work.lock().writes.documents();
+        let write_count = work.lock().writes.count();
+        Database::new(model, move |name| {
+            let Ok(col) = CollectionName::parse(name) else { return Arc::new(Held::new([], model)) };
+            let (view, place) = (state.collection_at(&db, col.as_str(), &pin), (db.clone(), col));
+            let (mark, stored) = (view.mark(), Pinned::new(view, model));
+            let index = |index: &Index| Index {
+                is_multikey: index.is_multikey || work.lock().writes.is_multikey(&place, index),
+                ..index.clone()
+            };
+            Arc::new(Within {
+                indexes: stored.indexes().iter().map(index).collect(),
+                own: written.get(&place).cloned().unwrap_or_default(),
+                noting: Arc::new(Noting { work: work.clone(), place, mark }),
+                stored,
+                write_count,
+                earlier_entries: Mutex::default(),
+                feature_level: state.feature_level(),
+            })
+        })
     }
 }
 
 /// A collection within a transaction.
 struct Within {
-    noting: Rc<Noting>,
+    noting: Arc<Noting>,
     stored: Pinned,
     own: Arc<Documents>,
+    /// The number of the transaction's writes that `own` reflects.
+    write_count: usize,
+    /// The entries of `own` by index, once the transaction has written more.
+    earlier_entries: Mutex<HashMap<u64, Arc<Entries>>>,
     indexes: Vec<Index>,
+    feature_level: u64,
 }
 
-/// Where what is read is noted.
+/// Records the reads of one collection.
 struct Noting {
-    session: Rc<Session>,
+    work: Arc<Mutex<Work>>,
     place: Place,
     mark: String,
 }
 
 impl Noting {
     fn note(&self, read: Read) -> Result<()> {
-        self.session.work.borrow_mut().read(&self.place, || self.mark.clone(), read)
+        self.work.lock().read(&self.place, || self.mark.clone(), read)
     }
 
     fn document(&self, id: &str, rev: u64) -> Result<()> {
@@ -58,18 +83,16 @@ impl Noting {
 }
 
 impl Within {
-    pub fn new(session: Rc<Session>, place: Place, view: CollectionView, model: ValueModel) -> Self {
-        let noting = Rc::new(Noting { session, place, mark: view.mark() });
-        let stored = Pinned::new(view, model);
-        let mut work = noting.session.work.borrow_mut();
-        let index = |index: &Index| Index {
-            is_multikey: index.is_multikey || work.writes.is_multikey(&noting.place, index),
-            ..index.clone()
-        };
-        let indexes = stored.indexes().iter().map(index).collect();
-        let own = work.writes.documents(&noting.place);
-        drop(work);
-        Within { noting, stored, own, indexes }
+    fn own_entries(&self, index: &Index) -> Arc<Entries> {
+        let mut work = self.noting.work.lock();
+        if work.writes.count() == self.write_count {
+            return work.own_entries(&self.noting.place, index);
+        }
+        let entries = self
+            .own
+            .iter()
+            .flat_map(|(id, body)| keys(index, body.as_ref()).into_iter().map(|key| (key.into(), id.clone())));
+        self.earlier_entries.lock().entry(index.id).or_insert_with(|| Arc::new(entries.collect())).clone()
     }
 }
 
@@ -88,7 +111,7 @@ impl Source for Within {
 
     /// Where there is no room left to record it, committing fails.
     fn assume_single_key(&self, index: u64, otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {
-        if self.noting.session.state.feature_level() >= feature::MULTIKEY_CONFLICTS {
+        if self.feature_level >= feature::MULTIKEY_CONFLICTS {
             self.noting.note(Read::SingleKey(index)).ok();
             return;
         }
@@ -102,7 +125,7 @@ impl Source for Within {
         // Where there is no room left for it, committing fails.
         self.noting.note(Read::Ids((String::new(), None))).ok();
         let is_stored = |id: &str| self.stored.document(id).is_ok_and(|document| document.is_some());
-        let change = self.noting.session.work.borrow_mut().writes.count_change(&self.noting.place, is_stored);
+        let change = self.noting.work.lock().writes.count_change(&self.noting.place, is_stored);
         self.stored.count().saturating_add_signed(change)
     }
 
@@ -120,7 +143,7 @@ impl Source for Within {
         Ok(found.map(|(_, body)| body))
     }
 
-    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<'static, Found> {
+    fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found> {
         let range = (lower(from), upper(to));
         let documents = Arc::clone(&self.own);
         let own = walk(range.clone(), order, move |bounds| {
@@ -129,7 +152,7 @@ impl Source for Within {
             first(saved, order)
         });
         let own = own.map(|(id, body)| Found { id, body });
-        let noting = Rc::clone(&self.noting);
+        let noting = Arc::clone(&self.noting);
         let note = move |last: Option<&Found>| {
             let last = last.map(|found| found.id.clone());
             let range = match (last, order) {
@@ -139,15 +162,15 @@ impl Source for Within {
             };
             noting.note(Read::Ids(range))
         };
-        let stored = Looked::new(self.stored.documents(from, to, order), note);
+        let stored = RecordedScan::new(self.stored.documents(from, to, order), &self.noting, note);
         let hidden = Arc::clone(&self.own);
         let stored = stored.filter(move |found| !found.as_ref().is_ok_and(|found| hidden.contains_key(&found.id)));
         merged(stored, own, order, |found| (Bytes::new(), found.id.clone()))
     }
 
-    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<'static, Entry> {
+    fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         let known = self.indexes.iter().find(|known| known.id == index);
-        let entries = known.map(|index| self.noting.session.work.borrow_mut().own_entries(&self.noting.place, index));
+        let entries = known.map(|index| self.own_entries(index));
         let entries = entries.unwrap_or_default();
         let at = |key: &[u8]| (Bytes::copy_from_slice(key), String::new());
         let own = walk((at(from), to.map(at)), order, move |bounds| {
@@ -155,7 +178,7 @@ impl Source for Within {
         });
         let own = own.map(|((key, id), ())| Entry { key, id });
         let (from_key, to_key) = (from.to_vec(), to.map(<[u8]>::to_vec));
-        let noting = Rc::clone(&self.noting);
+        let noting = Arc::clone(&self.noting);
         let note = move |last: Option<&Entry>| {
             let (mut from, mut to) = (&from_key[..], to_key.as_deref());
             let behind = last.map(|entry| [&entry.key[..], &[0]].concat());
@@ -165,10 +188,10 @@ impl Source for Within {
             }
             noting.note(Read::Keys(index, (to_hex(from), to.map(to_hex))))
         };
-        let stored = Looked::new(self.stored.entries(index, from, to, order), note);
+        let stored = RecordedScan::new(self.stored.entries(index, from, to, order), &self.noting, note);
         let hidden = Arc::clone(&self.own);
         // Who leaves the range has changed: that is seen by its revision.
-        let (noting, view) = (Rc::clone(&self.noting), Rc::clone(self.stored.view()));
+        let (noting, view) = (Arc::clone(&self.noting), Arc::clone(self.stored.view()));
         let stored = stored.filter_map(move |entry| {
             let look = |entry: Entry| {
                 if hidden.contains_key(&entry.id) {
@@ -226,57 +249,60 @@ fn upper(bound: Bound<&str>) -> Option<String> {
     }
 }
 
-/// Items of a range, which notes in the end how far it was looked at.
-struct Looked<T: Clone, N: Fn(Option<&T>) -> Result<()>> {
-    items: Items<'static, T>,
-    last: Option<T>,
-    has_begun: bool,
-    note: N,
-    is_noted: bool,
+/// A scan of a range that records how far it was read: when it is dropped, or when the transaction commits.
+struct RecordedScan<T> {
+    items: Items<T>,
+    progress: Arc<Mutex<Progress<T>>>,
+    record: Arc<RecordRange>,
 }
 
-impl<T: Clone, N: Fn(Option<&T>) -> Result<()>> Looked<T, N> {
-    fn new(items: Items<'static, T>, note: N) -> Self {
-        Looked { items, last: None, has_begun: false, note, is_noted: false }
+enum Progress<T> {
+    /// Nothing has been read since the last record.
+    Recorded,
+    At(T),
+    End,
+}
+
+impl<T: Send + 'static> RecordedScan<T> {
+    /// `note` records the range up to an item, or all of it.
+    fn new(items: Items<T>, noting: &Noting, note: impl Fn(Option<&T>) -> Result<()> + Send + Sync + 'static) -> Self {
+        let progress = Arc::new(Mutex::new(Progress::Recorded));
+        let shared = progress.clone();
+        // If the read set has no room for the range, the commit fails.
+        let record: Arc<RecordRange> =
+            Arc::new(move || match std::mem::replace(&mut *shared.lock(), Progress::Recorded) {
+                Progress::Recorded => {}
+                Progress::At(last) => note(Some(&last)).unwrap_or_default(),
+                Progress::End => note(None).unwrap_or_default(),
+            });
+        noting.work.lock().add_open_scan(Arc::downgrade(&record));
+        RecordedScan { items, progress, record }
     }
 }
 
-impl<T: Clone, N: Fn(Option<&T>) -> Result<()>> Iterator for Looked<T, N> {
+impl<T: Clone> Iterator for RecordedScan<T> {
     type Item = Result<T>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.has_begun = true;
-        match self.items.next() {
-            Some(Ok(item)) => {
-                self.last = Some(item.clone());
-                Some(Ok(item))
-            }
-            Some(Err(error)) => Some(Err(error)),
-            None if self.is_noted => None,
-            None => {
-                self.is_noted = true;
-                (self.note)(None).err().map(Err)
-            }
-        }
+        let next = self.items.next();
+        *self.progress.lock() = if let Some(Ok(item)) = &next { Progress::At(item.clone()) } else { Progress::End };
+        next
     }
 }
 
-impl<T: Clone, N: Fn(Option<&T>) -> Result<()>> Drop for Looked<T, N> {
+impl<T> Drop for RecordedScan<T> {
     fn drop(&mut self) {
-        if self.has_begun && !self.is_noted {
-            // Nobody can be told here. Where there is no room left for it, committing fails.
-            (self.note)(self.last.as_ref()).ok();
-        }
+        (self.record)();
     }
 }
 
 /// Stored items and own ones in one order.
-fn merged<T: 'static>(
-    stored: impl Iterator<Item = Result<T>> + 'static,
-    own: impl Iterator<Item = T> + 'static,
+fn merged<T: Send + 'static>(
+    stored: impl Iterator<Item = Result<T>> + Send + 'static,
+    own: impl Iterator<Item = T> + Send + 'static,
     order: Order,
     place: fn(&T) -> (Bytes, String),
-) -> Items<'static, T> {
+) -> Items<T> {
     Box::new(Merged { stored: stored.peekable(), own: own.peekable(), order, place })
 }
 

@@ -1,7 +1,7 @@
 //! Transactions beside each other: whatever they do, it is as if they had been carried out one after the other, in the order of
 //! their revisions.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -90,14 +90,15 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// Carries a step out, and tells what it has read.
-fn run(session: &Rc<session::Session>, step: &Step) -> String {
+fn run(session: &Session, step: &Step) -> String {
     let place = place();
-    let budget = Budget::new(|| Ok(()));
+    let budget = Budget::standalone(|| Ok(()));
     let found = |filter: &str, limit| {
         let filter = Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap();
         let sort = Sort::by_id(ValueModel::Json);
         let query = Find { limit, ..Find::of(&filter, &sort) };
-        let found = find(session.source(&place, ValueModel::Json), &query, &budget).unwrap();
+        let found = find(session.database(place.0.clone(), ValueModel::Json).source(place.1.as_str()), &query, &budget)
+            .unwrap();
         let found: Vec<_> = found.map(|found| String::from_utf8(found.unwrap().body.to_vec()).unwrap()).collect();
         found.join(",")
     };
@@ -110,9 +111,14 @@ fn run(session: &Rc<session::Session>, step: &Step) -> String {
         Step::Above(group) => found(&format!(r#"{{"g":{{"$gt":{group}}}}}"#), None),
         Step::Between(from, to) => found(&format!(r#"{{"_id":{{"$gt":"{}","$lt":"{}"}}}}"#, id(*from), id(*to)), None),
         Step::First(limit) => found("{}", Some(*limit)),
-        Step::Count => count(session.source(&place, ValueModel::Json), &Filter::all(ValueModel::Json), None, &budget)
-            .unwrap()
-            .to_string(),
+        Step::Count => count(
+            session.database(place.0.clone(), ValueModel::Json).source(place.1.as_str()),
+            &Filter::all(ValueModel::Json),
+            None,
+            &budget,
+        )
+        .unwrap()
+        .to_string(),
         Step::Save(n, group, value) => {
             session.write(&[save(&id(*n), *group, *value)]).unwrap();
             String::new()

@@ -1,8 +1,8 @@
 //! What a transaction has read and written.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 
@@ -44,7 +44,11 @@ pub(super) struct Work {
     answers: HashMap<String, (String, Answered)>,
     /// Bytes that these take, about.
     answered: usize,
+    /// Functions that record how far the scans of open cursors have read.
+    open_scans: Vec<Weak<RecordRange>>,
 }
+
+pub(super) type RecordRange = dyn Fn() + Send + Sync;
 
 /// Something that was read of a collection.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -168,6 +172,15 @@ impl Work {
         self.writes.push(place, id, body, is_update);
         self.measure();
         Ok(())
+    }
+
+    pub fn add_open_scan(&mut self, record: Weak<RecordRange>) {
+        self.open_scans.retain(|scan| scan.strong_count() > 0);
+        self.open_scans.push(record);
+    }
+
+    pub fn take_open_scans(&mut self) -> Vec<Weak<RecordRange>> {
+        std::mem::take(&mut self.open_scans)
     }
 
     fn check_reads(&self) -> Result<()> {

@@ -68,7 +68,7 @@ fn since<'a>(log: &'a [Logged], place: &'a Place, position: &mut usize) -> impl 
 }
 
 /// A document that the index rejects has no keys; the commit fails for it.
-fn keys(index: &Index, body: Option<&Bytes>) -> Vec<Vec<u8>> {
+pub(super) fn keys(index: &Index, body: Option<&Bytes>) -> Vec<Vec<u8>> {
     body.and_then(|body| index.definition.keys_of(body).ok()).unwrap_or_default()
 }
 
@@ -114,9 +114,9 @@ impl Writes {
         self.documents.get(place)?.get(id).cloned()
     }
 
-    /// The documents written to a collection.
-    pub fn documents(&self, place: &Place) -> Arc<Documents> {
-        self.documents.get(place).cloned().unwrap_or_default()
+    /// The documents written so far. Later writes do not change the result.
+    pub fn documents(&self) -> BTreeMap<Place, Arc<Documents>> {
+        self.documents.clone()
     }
 
     /// Whether any written document has had several keys in `index`.

@@ -4,7 +4,7 @@
 //! - `login`: SCRAM, throttling and password changes
 //! - `access`: each command without a login, with each role, and on another user's database
 //! - `sessions`: retryable writes and transactions
-//! - `cursors`: snapshots and ownership
+//! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
 
 #[path = "../../common/mongo/mod.rs"]
 pub mod wire;
@@ -14,6 +14,7 @@ mod cursors;
 mod framing;
 mod login;
 mod sessions;
+mod suspended;
 
 use bson::{Document, doc};
 use serde_json::json;

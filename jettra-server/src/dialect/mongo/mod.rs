@@ -11,11 +11,11 @@ use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
-use crate::document::projection::QueryProjection;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::Kind;
 use crate::error::Result;
+use crate::query::logical::FindProjection;
 
 /// Parses the arguments of a collection method.
 type Method = fn(&mut Call, CollectionName) -> Result<Statement>;
@@ -191,7 +191,7 @@ fn find(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     Ok(Statement::Find(Box::new(Find {
         collection,
         filter: call.filter()?,
-        fields: call.parsed(QueryProjection::of_json)?.unwrap_or_else(|| QueryProjection::whole(call.model)),
+        fields: call.parsed(FindProjection::of_json)?.unwrap_or_else(|| FindProjection::whole(call.model)),
         hint: None,
         sort: Sort::by_id(call.model),
         skip: 0,

@@ -4,10 +4,10 @@ use super::call::{Call, Options};
 use crate::dialect::{BulkOperation, Change, Modification, Statement};
 use crate::document::compose::ObjectWriter;
 use crate::document::names::shown;
-use crate::document::projection::QueryProjection;
 use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, Sort};
 use crate::error::Result;
+use crate::query::logical::FindProjection;
 use crate::state::Image;
 
 /// The operations of `bulkWrite`, each with the names of its positional arguments. Other members are its options.
@@ -81,13 +81,12 @@ pub(super) fn find_and_modify(call: &mut Call, collection: CollectionName) -> Re
         _ => None,
     })?;
     let image = image.unwrap_or(if options.truth("returnNewDocument")? { Image::After } else { Image::Before });
-    let fields = options.read("projection", "an object", |json| {
-        (json.kind() == Kind::Object).then(|| QueryProjection::of_json(json))
-    })?;
+    let fields = options
+        .read("projection", "an object", |json| (json.kind() == Kind::Object).then(|| FindProjection::of_json(json)))?;
     let fields = fields
         .transpose()
         .map_err(|error| options.place.named_in(error))?
-        .unwrap_or_else(|| QueryProjection::whole(call.model));
+        .unwrap_or_else(|| FindProjection::whole(call.model));
     Ok(Statement::FindAndModify { collection, modification: Box::new(modification), image, fields })
 }
 

@@ -6,10 +6,10 @@ use crate::dialect::text::Place;
 use crate::document::filter::{self, Condition, Filter};
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
-use crate::document::sort::Sort;
 use crate::document::{ValueModel, numeric_id};
 use crate::error::{Error, Result};
-use crate::query::{Budget, Collections};
+use crate::query::Budget;
+use crate::query::exec::{self, Executor};
 
 /// Memory for one value in addition to its text.
 const VALUE_BYTES: usize = 32;
@@ -39,24 +39,23 @@ impl Subqueries {
     }
 
     /// Runs the subqueries and puts their results into `scalars`.
-    pub fn resolve<'a, 's>(
+    pub fn resolve<'s>(
         &self,
         scalars: impl IntoIterator<Item = &'s mut Scalar>,
-        collections: &'a dyn Collections,
-        budget: &'a Budget<'a>,
+        executor: &Executor,
         model: ValueModel,
     ) -> Result<()> {
-        let results = self.0.iter().map(|subquery| subquery.run(collections, budget)).collect::<Result<Vec<_>>>()?;
-        scalars.into_iter().try_for_each(|scalar| substitute(scalar, &results, budget, model))
+        let results = self.0.iter().map(|subquery| subquery.run(executor)).collect::<Result<Vec<_>>>()?;
+        scalars.into_iter().try_for_each(|scalar| substitute(scalar, &results, &executor.budget, model))
     }
 }
 
 impl Subquery {
     /// The values of its column. For `EXISTS`, a NULL if there is a row.
-    fn run<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<Constants> {
-        self.check_uncorrelated(collections, budget)?;
-        let select = self.select.resolved(collections, budget)?;
-        let mut rows = select.rows(collections, budget)?;
+    fn run(&self, executor: &Executor) -> Result<Constants> {
+        self.check_uncorrelated(executor)?;
+        let (budget, plan) = (&executor.budget, self.select.plan(executor)?);
+        let mut rows = exec::run(plan, executor)?;
         if self.is_exists {
             return Ok(Constants { values: Vec::new(), has_null: rows.next().transpose()?.is_some() });
         }
@@ -81,13 +80,9 @@ impl Subquery {
     }
 
     /// In SQL, a column that the inner table lacks belongs to the outer one. Without a schema, only the documents show that.
-    fn check_uncorrelated<'a>(&self, collections: &'a dyn Collections, budget: &'a Budget<'a>) -> Result<()> {
+    fn check_uncorrelated(&self, executor: &Executor) -> Result<()> {
         let Some(inner) = self.select.sources.first().map(|source| &source.collection) else { return Ok(()) };
-        let exists = |collection: &CollectionName, filter: &Filter| -> Result<bool> {
-            let mut found =
-                collections.find_first(collection.as_str(), filter, &Sort::by_id(self.select.model), 1, budget)?;
-            Ok(found.next().transpose()?.is_some())
-        };
+        let exists = |collection: &CollectionName, filter: &Filter| executor.exists(collection.as_str(), filter, None);
         for (path, place) in &self.unqualified {
             let has_field = Filter::new(filter::Test::At(path.clone(), Condition::Exists(true)), self.select.model);
             if exists(inner, &has_field)? || !exists(inner, &Filter::all(self.select.model))? {
@@ -106,12 +101,12 @@ impl Subquery {
     }
 }
 
-fn charge(budget: &Budget<'_>, bytes: usize) -> Result<()> {
-    budget.take(bytes, || "the result of a subquery".to_owned())
+fn charge(budget: &Budget, bytes: usize) -> Result<()> {
+    budget.take(bytes, "the result of a subquery")
 }
 
 /// Recursion is limited by the depth of expressions, which the binder checks.
-fn substitute(scalar: &mut Scalar, results: &[Constants], budget: &Budget<'_>, model: ValueModel) -> Result<()> {
+fn substitute(scalar: &mut Scalar, results: &[Constants], budget: &Budget, model: ValueModel) -> Result<()> {
     scalar.operands_mut().iter_mut().try_for_each(|operand| substitute(operand, results, budget, model))?;
     let Scalar::Test(Test::Subquery(number), operands) = scalar else { return Ok(()) };
     let result = results.get(*number).ok_or_else(|| Error::internal("a subquery has no result"))?;

@@ -105,7 +105,7 @@ impl Binder<'_> {
     fn returning(&mut self, statement: Statement, items: Option<&[SelectItem]>) -> Result<Statement> {
         let Some(items) = items else { return Ok(statement) };
         let output = self.within(Clause::Returning, |binder| binder.list(items))?;
-        Ok(Statement::Returning(Box::new(statement), Returning { output, model: self.model }))
+        Ok(Statement::Returning(Box::new(statement), Returning { output: output.map(|value| value.lower(self.model)) }))
     }
 
     fn values<'q>(&mut self, source: Option<&'q Query>) -> Result<&'q [Parens<Vec<Expr>>]> {

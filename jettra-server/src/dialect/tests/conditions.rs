@@ -5,7 +5,7 @@ fn users(condition: &str) -> String {
     let memory = shop();
     let text = format!("SELECT _id FROM users WHERE {condition}");
     let rows = run(&memory, &text, &[]).unwrap_or_else(|error| panic!("{condition}: {error}"));
-    memory.is_indexed.set(true);
+    *memory.is_indexed.lock() = true;
     assert_eq!(run(&memory, &text, &[]).unwrap(), rows, "{condition} with an index");
     rows.replace(r#"{"_id":"u"#, "").replace("\"}", "")
 }
@@ -249,7 +249,7 @@ fn filters_are_left_to_indexes() {
     // The queries before the last one find out whether `b` could be meant as text.
     run(&memory, "SELECT _id FROM users WHERE a = b", &[]).unwrap();
     assert_eq!(memory.asked().last().unwrap(), "users {} {}");
-    memory.is_indexed.set(true);
+    *memory.is_indexed.lock() = true;
     let joined = "SELECT o._id FROM orders o LEFT JOIN users u ON u._id = o.user_id AND u.age = 5 \
         WHERE o.total < 2 AND u.x IS NULL";
     run(&memory, joined, &[]).unwrap();

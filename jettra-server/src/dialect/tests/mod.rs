@@ -7,28 +7,30 @@ mod random;
 mod reference;
 mod rows;
 
-use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde_json::value::RawValue;
 
 use super::*;
 use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::sort::Sort;
-use crate::query::collections::Access;
-use crate::query::collections::Documents;
-use crate::query::{Budget, Collections};
+use crate::query::exec::{self, Access, Collections, Executor};
+use crate::query::logical::Scan;
+use crate::query::memory::{Budget, Pool};
+use crate::query::source::{Found, Items};
 
 /// Collections in memory that note how they are asked.
-#[derive(Default)]
+#[derive(Default, Clone)]
 pub(super) struct Memory {
     collections: BTreeMap<String, BTreeMap<String, Bytes>>,
     /// Whether there is an index for everything.
-    is_indexed: Cell<bool>,
+    is_indexed: Arc<Mutex<bool>>,
     /// Each `find`: collection, filter, order.
-    asked: RefCell<Vec<String>>,
+    asked: Arc<Mutex<Vec<String>>>,
 }
 
 impl Memory {
@@ -48,32 +50,29 @@ impl Memory {
     }
 
     pub fn asked(&self) -> Vec<String> {
-        self.asked.take()
+        std::mem::take(&mut self.asked.lock())
     }
 }
 
 impl Collections for Memory {
-    fn find<'a>(
-        &'a self,
-        collection: &str,
-        filter: &Filter,
-        sort: &Sort,
-        _budget: &'a Budget<'a>,
-    ) -> Result<Documents<'a>> {
+    fn scan(&self, Scan { collection, filter, sort, limit, .. }: &Scan, _: &Budget) -> Result<Items<Found>> {
         let text = |json: Vec<u8>| String::from_utf8(json).unwrap();
-        self.asked.borrow_mut().push(format!("{collection} {} {}", text(filter.to_json()), text(sort.to_json())));
+        self.asked.lock().push(format!("{collection} {} {}", text(filter.to_json()), text(sort.to_json())));
         let mut found = Vec::new();
-        for (id, document) in self.collections.get(collection).into_iter().flatten() {
+        for (id, document) in self.collections.get(&**collection).into_iter().flatten() {
             if filter.matches(document)? {
                 found.push((sort.key(id, document), document.clone()));
             }
         }
         found.sort();
-        Ok(Box::new(found.into_iter().map(|(_, document)| Ok(document))))
+        Ok(Box::new(
+            found.into_iter().take(limit.unwrap_or(usize::MAX)).map(|(_, body)| Ok(Found { id: String::new(), body })),
+        ))
     }
 
     fn access(&self, _collection: &str, _filter: &Filter, _sort: &Sort) -> Result<Access> {
-        Ok(Access { is_narrowed: self.is_indexed.get(), is_ordered: self.is_indexed.get() })
+        let is_indexed = *self.is_indexed.lock();
+        Ok(Access { is_narrowed: is_indexed, is_ordered: is_indexed })
     }
 }
 
@@ -85,16 +84,14 @@ pub(super) fn parsed(text: &str, parameters: &[&str]) -> Result<Statement> {
 
 /// The rows of a `SELECT` or a `FIND`, one after the other.
 pub(super) fn run(memory: &Memory, text: &str, parameters: &[&str]) -> Result<String> {
-    run_within(crate::query::budget::MEMORY, memory, text, parameters)
+    run_within(&Pool::new(1 << 30, None), memory, text, parameters)
 }
 
-/// The same with so many bytes of memory.
-pub(super) fn run_within(bytes: usize, memory: &Memory, text: &str, parameters: &[&str]) -> Result<String> {
+/// The same in a given memory pool.
+pub(super) fn run_within(pool: &Arc<Pool>, memory: &Memory, text: &str, parameters: &[&str]) -> Result<String> {
     let Statement::Select(select) = parsed(text, parameters)? else { panic!("{text} has no rows") };
-    let budget = Budget::new(|| Ok(()));
-    budget.take(crate::query::budget::MEMORY - bytes, String::new)?;
-    let select = select.resolved(memory, &budget)?;
-    let rows = select.rows(memory, &budget)?.collect::<Result<Vec<Bytes>>>()?;
+    let executor = Executor { collections: Arc::new(memory.clone()), budget: Budget::new(pool, || Ok(())) };
+    let rows = exec::run(select.plan(&executor)?, &executor)?.collect::<Result<Vec<Bytes>>>()?;
     let rows: Vec<String> = rows.iter().map(|row| String::from_utf8(row.to_vec()).unwrap()).collect();
     for row in &rows {
         assert_eq!(json::compact(row.as_bytes(), ValueModel::Json).unwrap(), row.as_bytes(), "{text}");

@@ -82,7 +82,7 @@ fn statements_that_read() {
     let Statement::Explain(select) = parsed("EXPLAIN SELECT * FROM c WHERE a = 1 ORDER BY b", &[]).unwrap() else {
         panic!()
     };
-    let (collection, filter, sort) = select.first().unwrap();
+    let Scan { collection, filter, sort, .. } = select.scan().unwrap();
     assert_eq!(format!("{collection} {} {}", shown(&filter.to_json()), shown(&sort.to_json())), r#"c {"a":1} {"b":1}"#);
     let Statement::Aggregate { collection, pipeline } =
         parsed("AGGREGATE IN orders PIPELINE [ {$match: {a: 1}} ]", &[]).unwrap()

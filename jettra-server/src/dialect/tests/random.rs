@@ -1,7 +1,6 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::document::ValueModel;
 
 /// Pieces of all three languages, in any order.
 fn command() -> impl Strategy<Value = String> {
@@ -152,13 +151,9 @@ proptest! {
     fn no_text_makes_it_panic(text in ".{0,60}", command in command()) {
         parsed(&text, &[]).ok();
         let memory = Memory::of(&[("c", &[r#"{"_id":"1","a":1,"b":"x"}"#, r#"{"_id":"2","a":[1,{"b":2}]}"#])]);
-        if let Ok(Statement::Select(select)) = parsed(&command, &[]) {
-            let budget = Budget::new(|| Ok(()));
-            if let Ok(rows) = select.rows(&memory, &budget) {
-                for row in rows.map_while(Result::ok) {
-                    prop_assert!(json::compact(&row, ValueModel::Json).is_ok_and(|json| *json == *row), "{}", command);
-                }
-            }
+        if let Ok(Statement::Select(_)) = parsed(&command, &[]) {
+            // It asserts that every row is compact JSON.
+            run(&memory, &command, &[]).ok();
         }
     }
 

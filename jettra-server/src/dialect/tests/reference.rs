@@ -3,7 +3,7 @@
 use crate::dialect::{mongo, scalar, sql};
 use crate::document::table::Entry;
 use crate::document::{array_projection, expression, filter, update};
-use crate::query::aggregate;
+use crate::query::logical;
 
 fn markdown<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
     let rows: String = rows.into_iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
@@ -38,8 +38,8 @@ fn the_query_language_page_lists_the_tables() {
             ("filters", markdown(["operator", "matches if"], filter::reference())),
             ("projections", markdown(["operator", "effect"], array_projection::reference())),
             ("updates", markdown(["operator", "effect on each path"], update::reference())),
-            ("stages", markdown(["stage", "operand and effect"], aggregate::stages())),
-            ("accumulators", markdown(["accumulator", "result"], aggregate::accumulators())),
+            ("stages", markdown(["stage", "operand and effect"], logical::stages())),
+            ("accumulators", markdown(["accumulator", "result"], logical::accumulators())),
             ("expressions", expression::reference().into_iter().map(family).collect::<Vec<_>>().join("\n")),
         ],
     );

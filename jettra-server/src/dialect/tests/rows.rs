@@ -101,7 +101,7 @@ fn collections_are_joined() {
         "#,
     ) {
         for is_indexed in [false, true] {
-            memory.is_indexed.set(is_indexed);
+            *memory.is_indexed.lock() = is_indexed;
             match run(&memory, text, &[]) {
                 Ok(rows) => assert_eq!(rows, want, "{text}"),
                 Err(error) => assert!(error.message().contains(want), "{text}: {error}"),
@@ -147,11 +147,11 @@ fn rows_come_in_order() {
     ) {
         let parameters: &[&str] = if order.contains('?') { &["1"] } else { &[] };
         let text = format!("SELECT _id FROM c {order}");
-        memory.is_indexed.set(true);
+        *memory.is_indexed.lock() = true;
         let rows =
             |memory: &Memory| run(memory, &text, parameters).unwrap().replace(r#"{"_id":""#, "").replace("\"}", "");
         let by_index = rows(&memory);
-        memory.is_indexed.set(false);
+        *memory.is_indexed.lock() = false;
         let in_memory = rows(&memory);
         assert_eq!(by_index, want, "{order} by an index");
         // Of equals, either way takes its own; there are some only where one field decides.
@@ -160,7 +160,7 @@ fn rows_come_in_order() {
         }
     }
     memory.asked();
-    memory.is_indexed.set(true);
+    *memory.is_indexed.lock() = true;
     run(&memory, "SELECT b FROM c WHERE a > 1 AND b IN (1, 2) AND a + b > 0 ORDER BY a DESC, b", &[]).unwrap();
     assert_eq!(memory.asked(), [r#"c {"a":{"$gt":1},"b":{"$in":[1,2]}} {"a":-1,"b":1}"#]);
 }
@@ -215,29 +215,37 @@ fn many_rows_read_the_other_collection_once() {
     let documents: Vec<String> = (0..1_500).map(|n| format!(r#"{{"_id":"{n:04}","other":"{}"}}"#, n % 5)).collect();
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
     let memory = Memory::of(&[("many", &documents), ("few", &[r#"{"_id":"1"}"#, r#"{"_id":"3"}"#])]);
-    memory.is_indexed.set(true);
+    *memory.is_indexed.lock() = true;
     let rows = run(&memory, "SELECT COUNT(*) AS n FROM many JOIN few ON many.other = few._id", &[]).unwrap();
     assert_eq!((rows, memory.asked().len()), (r#"{"n":600}"#.to_owned(), 1 + 1_000 + 1));
 }
 
 #[test]
-fn what_takes_too_much_memory_names_its_clause() {
-    let documents: Vec<String> = (0..99).map(|n| format!(r#"{{"_id":"{n}","a":"{n}{}"}}"#, "x".repeat(900))).collect();
-    let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-    let memory = Memory::of(&[("c", &documents)]);
-    for (text, clause) in [
-        ("SELECT a FROM c ORDER BY a", "ORDER BY"),
-        ("SELECT COUNT(*) FROM c GROUP BY a", "GROUP BY"),
-        ("SELECT x.a FROM c x JOIN c y ON x.a = y.a", "JOIN c ON a"),
-        ("SELECT DISTINCT a FROM c", "SELECT DISTINCT"),
+fn spilling_changes_no_row_and_no_order() {
+    use crate::query::memory::tests::{assert_unused, small_pool};
+
+    let document = |n: usize| {
+        format!(r#"{{"_id":"{n}","a":"{}{}","b":{},"g":{}}}"#, n * 37 % 401, "x".repeat(400), n % 211, n % 3)
+    };
+    let documents: Vec<String> = (0..600).map(document).collect();
+    let memory = Memory::of(&[("c", &documents.iter().map(String::as_str).collect::<Vec<_>>())]);
+    let (pool, without_disk) = (small_pool(), Pool::new(256 << 10, None));
+    for text in [
+        "SELECT _id, a FROM c ORDER BY g DESC",
+        "SELECT _id, a FROM c ORDER BY a LIMIT 150 OFFSET 20",
+        "SELECT a, g, COUNT(*), COUNT(z), SUM(b), SUM(z), AVG(b > 9), MAX(_id) FROM c GROUP BY a, g",
+        "SELECT COUNT(DISTINCT a), SUM(DISTINCT b), COUNT(DISTINCT z), MIN(a), COUNT(*) FROM c",
+        "SELECT g, COUNT(DISTINCT a), SUM(b) FROM c GROUP BY g",
+        "SELECT x._id AS one, y._id AS other FROM c x LEFT JOIN c y ON x.a = y.a AND y.g = 1",
+        "SELECT DISTINCT a FROM c",
+        "SELECT DISTINCT a FROM c ORDER BY a DESC",
     ] {
-        let error = run_within(6_000, &memory, text, &[]).unwrap_err();
-        assert!(error.message().starts_with(clause) && error.message().contains("MiB"), "{text}: {error}");
+        assert!(run_within(&pool, &memory, text, &[]).unwrap() == run(&memory, text, &[]).unwrap(), "{text}");
+        assert!(run_within(&without_disk, &memory, text, &[]).is_err(), "{text} does not spill");
+        assert_unused(&pool);
     }
-    for text in
-        ["SELECT _id FROM c ORDER BY a LIMIT 2", "SELECT a FROM c", "SELECT MAX(a) FROM c", "SELECT COUNT(*) FROM c"]
-    {
-        run_within(6_000, &memory, text, &[]).unwrap_or_else(|error| panic!("{text}: {error}"));
+    for text in ["SELECT _id FROM c ORDER BY a LIMIT 2", "SELECT a FROM c", "SELECT MAX(a), COUNT(*) FROM c"] {
+        run_within(&without_disk, &memory, text, &[]).unwrap_or_else(|error| panic!("{text}: {error}"));
     }
 }
 

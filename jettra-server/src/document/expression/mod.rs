@@ -190,6 +190,11 @@ impl Expression {
         Ok(self.evaluate(document)?.is_some_and(|value| is_true(self.model.value(&value))))
     }
 
+    /// The approximate size in bytes, including the patterns that were compiled with it.
+    pub(crate) fn memory(&self) -> usize {
+        crate::limits::PARSED_BYTES_PER_BYTE * self.json.len() + self.together.regexes.load(Ordering::Relaxed)
+    }
+
     /// As it was written; empty for an SQL expression.
     pub fn json(&self) -> &[u8] {
         &self.json

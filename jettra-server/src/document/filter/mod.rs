@@ -6,6 +6,7 @@
 mod cost;
 mod dates;
 mod implies;
+mod memory;
 mod parse;
 mod position;
 mod show;
@@ -128,6 +129,16 @@ pub(crate) enum TypeName {
 }
 
 impl Filter {
+    /// Matches the documents that both filters match.
+    #[must_use]
+    pub fn and(self, other: Filter) -> Filter {
+        match (self.is_all(), other.is_all()) {
+            (true, _) => other,
+            (_, true) => self,
+            _ => Filter::new(Test::All(vec![self.test, other.test]), self.model),
+        }
+    }
+
     /// A filter of `test`, whose operands and expressions must be of `model`.
     pub(crate) fn new(test: Test, model: ValueModel) -> Filter {
         Filter { test, model }

@@ -8,45 +8,22 @@ use crate::mongo::decode::Target;
 use crate::mongo::failure::unsupported;
 use crate::mongo::fields::Fields;
 use crate::mongo::request::Request;
-use crate::query::aggregate::with_variables;
+use crate::query::logical::Variables;
 use crate::service::{Namespace, indexes};
 
 /// Parses arguments in the value model of a database, with the variables of a command's `let`.
 pub struct Parser {
     pub model: ValueModel,
-    variables: Option<Vec<u8>>,
+    pub variables: Variables,
 }
 
 impl Parser {
     pub fn new(model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
-        command.document("let")?;
-        Ok(Parser { model, variables: command.json("let", Target::query(model))? })
-    }
-
-    /// A pipeline as JSON, with the values of the variables in it.
-    pub fn bound(&self, pipeline: Vec<u8>) -> Result<Vec<u8>> {
-        match &self.variables {
-            Some(variables) => with_variables(self.model.value(&pipeline), self.model.value(variables)),
-            None => Ok(pipeline),
-        }
+        Ok(Parser { model, variables: Variables::parse(model.value(&command.object("let", Target::query(model))?))? })
     }
 
     pub fn filter(&self, fields: &Fields<'_>, name: &str) -> Result<Filter> {
-        let json = fields.object(name, Target::query(self.model))?;
-        if self.variables.is_none() {
-            return Filter::parse(&json, self.model);
-        }
-        let pipeline = self.bound([br#"[{"$match":"#, &json[..], b"}]"].concat())?;
-        Filter::parse(
-            self.model
-                .value(&pipeline)
-                .elements()
-                .next()
-                .and_then(|stage| stage.member("$match"))
-                .as_deref()
-                .unwrap_or_default(),
-            self.model,
-        )
+        Filter::parse(&self.variables.bind_filter(fields.object(name, Target::query(self.model))?)?, self.model)
     }
 
     /// The field `sort` as JSON. The natural order is that of `_id`.

@@ -21,7 +21,8 @@ use crate::mongo::failure::{Cause, fail, recast, unsupported};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
 use crate::query::Budget;
-use crate::query::aggregate::Pipeline;
+use crate::query::exec::run_on_documents;
+use crate::query::logical::Pipeline;
 use crate::service::{changes, documents};
 use crate::state::{Change, Changed};
 
@@ -248,9 +249,11 @@ impl ChangeStream {
         timestamp(request.service.cluster.state()?.index_of(self.token.position.rev)).write(object.key("clusterTime"));
         fields.into_iter().for_each(|(name, json)| object.key(name).extend(json));
         object.end();
-        let rows = self
-            .pipeline
-            .run_on_rows(&[out.into()], &Budget::until(Instant::now() + request.service.config.request_timeout))?;
+        let rows = run_on_documents(
+            &self.pipeline,
+            &[out.into()],
+            Budget::until(Instant::now() + request.service.config.request_timeout),
+        )?;
         if rows.iter().any(|row| ValueModel::Bson.value(row).member("_id").as_deref() != Some(token.as_bytes())) {
             return Err(fail(
                 Cause::STREAM_FATAL,

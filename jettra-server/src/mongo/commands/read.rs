@@ -9,8 +9,7 @@ use super::{change_stream, statistics};
 use crate::dialect::{Find, Statement};
 use crate::document::extended::Typed;
 use crate::document::path::Path;
-use crate::document::projection::QueryProjection;
-use crate::document::value::{Kind, Value};
+use crate::document::value::Value;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -18,9 +17,11 @@ use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
 use crate::mongo::request::{self, Reply, Request};
-use crate::query::aggregate::Pipeline;
+use crate::mongo::sessions::session_id;
+use crate::query::logical::FindProjection;
+use crate::query::logical::{Pipeline, Plan};
 use crate::service::Namespace;
-use crate::service::cursors::{self, Query, Rows};
+use crate::service::cursors::{self, Query};
 use crate::service::query::JsonArray;
 use crate::service::statements::{self, StatementResult};
 use crate::service::stream::{Chunk, Output};
@@ -32,14 +33,12 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let (namespace, fields) = (request.namespace()?, request.fields);
     let parser = Parser::new(request.model(&namespace.0).await, fields)?;
     check_hint(request, &namespace, fields).await?;
-    let projection = fields.object("projection", Target::query(parser.model))?;
-    let rows = match computes_values(parser.model.value(&projection)) {
-        true => Rows::Aggregate(find_as_pipeline(&parser, fields, &projection)?),
-        false => Rows::Find(parse_find(&parser, namespace.1.clone(), fields, ("filter", &projection))?),
-    };
+    let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
+    let (scan, projection) = parse_find(&parser, namespace.1.clone(), fields, ("filter", &projection))?.into_parts();
+    let plan = Plan::find(scan, projection);
     let (is_single_batch, limit) = (fields.is_set("singleBatch")?, fields.count("limit")?.filter(|limit| *limit > 0));
     let size = fields.count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
-    open(request, Query { namespace, model: parser.model, rows }, size, is_single_batch).await
+    open(request, namespace, plan, size, is_single_batch).await
 }
 
 fn parse_find(
@@ -51,7 +50,7 @@ fn parse_find(
     Ok(Box::new(Find {
         collection,
         filter: parser.filter(fields, filter)?,
-        fields: QueryProjection::of_json(parser.model.value(projection))?,
+        fields: FindProjection::of_json(parser.model.value(projection))?,
         hint: None,
         sort: parser.sort(fields)?,
         skip: fields.count("skip")?.unwrap_or(0),
@@ -61,37 +60,23 @@ fn parse_find(
     }))
 }
 
-/// Whether a projection has expressions or nested objects, which only a pipeline evaluates.
-fn computes_values(projection: Value<'_>) -> bool {
-    projection.members().any(|(_, choice)| match choice.kind() {
-        Kind::Number | Kind::False | Kind::True => false,
-        _ => choice.member("$slice").or(choice.member("$elemMatch")).is_none(),
-    })
-}
-
-fn find_as_pipeline(parser: &Parser, fields: &Fields<'_>, projection: &[u8]) -> Result<Pipeline> {
-    let count = |name| {
-        Ok::<_, Error>(fields.count(name)?.filter(|count| *count > 0).map(|count| count.to_string().into_bytes()))
-    };
-    let stages = [
-        ("$match", Some(fields.object("filter", Target::query(parser.model))?)),
-        ("$sort", Some(parser.sort_json(fields)?).filter(|sort| sort != b"{}")),
-        ("$skip", count("skip")?),
-        ("$limit", count("limit")?),
-        ("$project", Some(projection.to_vec())),
-    ];
-    let stages: Vec<_> = stages
-        .into_iter()
-        .filter_map(|(name, json)| Some([format!("{{\"{name}\":").as_bytes(), &json?, b"}"].concat()))
-        .collect();
-    let json = parser.bound([b"[", &stages.join(&b',')[..], b"]"].concat())?;
-    Pipeline::parse(&json, parser.model)
-}
-
-async fn open(request: &Request<'_>, query: Query, size: usize, is_single_batch: bool) -> Result<Reply> {
+async fn open(
+    request: &Request<'_>,
+    namespace: Namespace,
+    plan: Plan,
+    size: usize,
+    is_single_batch: bool,
+) -> Result<Reply> {
+    let query = Query { namespace, plan, session: request.fields.document("lsid")?.map(session_id) };
     let name = format!("{}.{}", query.namespace.0, query.namespace.1);
-    let batch = cursors::open(request.service, &request.context, query, size, is_single_batch).await?;
-    Reply::cursor(&name, batch.cursor, ("firstBatch", &batch.rows), batch.model, b"{}")
+    let (mut rows, mut model) = (Vec::new(), ValueModel::Bson);
+    let sink = &mut |row: &[u8], of| {
+        model = of;
+        rows.push(Bytes::copy_from_slice(row));
+        Ok(true)
+    };
+    let cursor = cursors::open(request.service, &request.context, query, size, is_single_batch, sink).await?;
+    Reply::cursor(&name, cursor, ("firstBatch", &rows), model, b"{}")
 }
 
 pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
@@ -99,7 +84,8 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let size = fields.nested("cursor")?.count("batchSize")?.unwrap_or(FIRST_BATCH);
     let stages = fields.array("pipeline", 1_000)?.ok_or_else(|| missing("pipeline"))?;
     let parser = Parser::new(request.model(&db).await, fields)?;
-    let json = parser.bound(fields.json("pipeline", Target::query(parser.model))?.unwrap_or_default())?;
+    let json =
+        parser.variables.bind_pipeline(fields.json("pipeline", Target::query(parser.model))?.unwrap_or_default())?;
     let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
     let later_stages = || {
         let stages: Vec<_> = parser.model.value(&json).elements().skip(1).map(Value::bytes).collect();
@@ -117,8 +103,8 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     }
     let namespace = request.namespace()?;
     check_hint(request, &namespace, fields).await?;
-    let rows = Rows::Aggregate(Pipeline::parse(&json, parser.model)?);
-    open(request, Query { namespace, model: parser.model, rows }, size, false).await
+    let plan = Plan::aggregate(namespace.1.as_str(), Pipeline::parse(&json, parser.model)?);
+    open(request, namespace, plan, size, false).await
 }
 
 pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
@@ -133,8 +119,14 @@ pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
     }
     let name =
         format!("{}.{}", request.database()?, request.fields.text("collection")?.ok_or_else(|| missing("collection"))?);
-    let batch = cursors::more(request.service, &request.context, id, size).await?;
-    Reply::cursor(&name, batch.cursor, ("nextBatch", &batch.rows), batch.model, b"{}")
+    let (mut rows, mut model) = (Vec::new(), ValueModel::Bson);
+    let sink = &mut |row: &[u8], of| {
+        model = of;
+        rows.push(Bytes::copy_from_slice(row));
+        Ok(true)
+    };
+    let cursor = cursors::more(request.service, &request.context, id, size, sink).await?;
+    Reply::cursor(&name, cursor, ("nextBatch", &rows), model, b"{}")
 }
 
 pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {

@@ -7,7 +7,8 @@ use crate::document::ValueModel;
 use crate::error::Result;
 use crate::mongo::request::{Reply, Request};
 use crate::query::Budget;
-use crate::query::aggregate::Pipeline;
+use crate::query::exec::run_on_documents;
+use crate::query::logical::Pipeline;
 use crate::service::catalog::{self, CollectionSize};
 
 fn scale(request: &Request<'_>) -> Result<u64> {
@@ -66,7 +67,7 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 pub async fn stage(request: &Request<'_>, later_stages: &[u8]) -> Result<Reply> {
     let stats = describe(request).await?;
     let row = json!({ "ns": stats["ns"], "count": stats["count"], "storageStats": stats });
-    let rows = Pipeline::parse(later_stages, ValueModel::Bson)?
-        .run_on_rows(&[row.to_string().into()], &Budget::until(request.context.call.deadline))?;
+    let pipeline = Pipeline::parse(later_stages, ValueModel::Bson)?;
+    let rows = run_on_documents(&pipeline, &[row.to_string().into()], Budget::until(request.context.call.deadline))?;
     Reply::rows(row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
 }

@@ -1,5 +1,7 @@
 //! The end of transactions and sessions.
 
+use std::collections::HashSet;
+
 use bson::RawBsonRef;
 use jettra_client::wire::ErrorCode;
 
@@ -7,6 +9,7 @@ use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::sessions::session_id;
+use crate::service::cursors;
 use crate::service::{Context, transactions};
 
 /// Drivers end at most this many sessions with one command.
@@ -47,10 +50,11 @@ pub async fn end_sessions(request: &Request<'_>) -> Result<Reply> {
         let mut context = Context { principal, ..request.context.clone() };
         context.call.by = context.principal.by();
         let name = request.fields.first().map_or("", |(name, _)| name);
-        for lsid in
-            request.fields.array(name, MAX_ENDED_SESSIONS)?.into_iter().flatten().filter_map(RawBsonRef::as_document)
-        {
-            request.server.transactions.end(request.service, &context, session_id(lsid)).await;
+        let lsids = request.fields.array(name, MAX_ENDED_SESSIONS)?.into_iter().flatten();
+        let sessions: HashSet<_> = lsids.filter_map(RawBsonRef::as_document).map(session_id).collect();
+        cursors::close_sessions(request.service, &context, |session| sessions.contains(session));
+        for session in sessions {
+            request.server.transactions.end(request.service, &context, session).await;
         }
     }
     Ok(Reply::empty())

@@ -6,13 +6,13 @@ use super::arguments::{Parser, check_hint};
 use crate::dialect::{BulkOperation, Change, Modification};
 use crate::document::ValueModel;
 use crate::document::extended::id;
-use crate::document::projection::QueryProjection;
 use crate::error::{Error, Result};
 use crate::mongo::decode::{self, Target};
 use crate::mongo::encode::Writer;
 use crate::mongo::failure::{Cause, fail, write_error};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
+use crate::query::logical::FindProjection;
 use crate::service::bulk_write::{Bulk, BulkResult};
 use crate::service::update_many::{self, UpdateSpec};
 use crate::service::{Namespace, access};
@@ -115,7 +115,7 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     };
     let projection = fields.object("fields", Target::query(model))?;
     let returns =
-        (if is_new { Image::After } else { Image::Before }, &QueryProjection::of_json(model.value(&projection))?);
+        (if is_new { Image::After } else { Image::Before }, &FindProjection::of_json(model.value(&projection))?);
     let result = update_many::find_and_modify(
         request.service,
         &request.context,
@@ -165,9 +165,9 @@ fn change(parser: &Parser, fields: &Fields<'_>, name: &str) -> Result<Option<Cha
     let array_filters = fields.json("arrayFilters", Target::query(parser.model))?.filter(|filters| filters != b"[]");
     let change = match (fields.get(name), array_filters) {
         (None, _) => return Ok(None),
-        (Some(RawBsonRef::Array(_)), None) => {
-            Change::Pipeline(parser.bound(fields.json(name, Target::query(parser.model))?.unwrap_or_default())?)
-        }
+        (Some(RawBsonRef::Array(_)), None) => Change::Pipeline(
+            parser.variables.bind_pipeline(fields.json(name, Target::query(parser.model))?.unwrap_or_default())?,
+        ),
         (_, array_filters) => {
             let json = fields.object(name, Target::data(parser.model))?;
             let (has_operators, dollar_field) = {

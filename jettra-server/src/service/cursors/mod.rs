@@ -1,238 +1,238 @@
 //! Cursors: the result of a query in batches, all from one revision.
 //!
-//! A cursor holds a pin and a position, but no thread. A find continues after its last document. A pipeline cannot be
-//! resumed, so its rows are read ahead within a memory budget; when they run out, it runs again and skips those it returned.
+//! A cursor is a suspended query. It ends with its last row, an error, its transaction or its session, and when a
+//! snapshot replaces the store that it reads.
 
 mod registry;
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use bytes::Bytes;
 
 pub use self::registry::Registry;
-use super::query::rows::project_match;
-use super::query::view::{self, Scope, View};
-use super::response_budget::{BudgetPermit, ResponseBudget};
-use super::{Context, Namespace, Service, access, documents};
-use crate::dialect::Find;
+use super::context::{Context, Namespace};
+use super::query::view::{self, Scope};
+use super::shared::Service;
+use super::{access, documents};
 use crate::document::ValueModel;
 use crate::error::{Error, Result};
-use crate::limits;
-use crate::query::aggregate::Pipeline;
-use crate::query::{self as engine, Budget};
+use crate::query::exec::Resumable;
+use crate::query::logical::{Input, Operator, Plan};
 use crate::state::Pin;
 
 /// A batch ends with the row that reaches this size.
 const BATCH_BYTES: usize = 1 << 20;
-/// The rows that one run of a pipeline reads ahead.
-const READ_AHEAD_BYTES: usize = 8 << 20;
+/// After its first batch a cursor reads at least this much at a time, so that tiny batches need no thread.
+const READ_AHEAD_BYTES: usize = 32 << 10;
 /// The memory that a row takes in addition to its bytes.
 const ROW_OVERHEAD: usize = 48;
 
 /// The detail of the error for a cursor that is not open.
 pub const CURSOR_ID: &str = "cursorId";
 
-/// A node's cursors.
-pub(super) struct Cursors {
-    open: Registry<Cursor>,
-    read_ahead: ResponseBudget,
-}
-
-impl Default for Cursors {
-    fn default() -> Self {
-        Cursors { open: Registry::default(), read_ahead: ResponseBudget::new(limits::CURSOR_BYTES) }
-    }
-}
-
-impl Cursors {
-    pub fn expire(&self, is_disk_full: bool) {
-        self.open.expire(is_disk_full);
-    }
-}
-
-/// The rows of a cursor.
-pub enum Rows {
-    Find(Box<Find>),
-    Aggregate(Pipeline),
-}
-
-/// A query, parsed in the value model of its database.
+/// A query for a cursor.
 pub struct Query {
     pub namespace: Namespace,
-    pub model: ValueModel,
-    pub rows: Rows,
+    pub plan: Plan,
+    /// The client session, with which the cursor ends.
+    pub session: Option<String>,
 }
 
-/// Some rows of a query, as JSON.
-pub struct Batch {
-    pub rows: Vec<Bytes>,
-    pub model: ValueModel,
-    /// The cursor that has the remaining rows, if there are any.
-    pub cursor: Option<i64>,
-}
+/// Receives the rows of a batch as JSON. It returns false to leave a row for the next batch, but never for the first.
+pub type RowSink<'a> = &'a mut (dyn FnMut(&[u8], ValueModel) -> Result<bool> + Send);
 
-struct Cursor {
-    query: Arc<Query>,
+pub(super) struct Cursor {
+    namespace: Namespace,
+    model: ValueModel,
     transaction: Option<String>,
-    /// `None` before the first batch, and in a transaction, which has its own.
-    pin: Option<Pin>,
-    position: Position,
+    session: Option<String>,
+    pin: Pin,
+    /// Rows that were read but not returned yet.
     buffer: VecDeque<Bytes>,
-    _memory: Option<BudgetPermit>,
+    rest: Rest,
 }
 
-/// How far a query has been read, including the buffered rows.
-#[derive(Clone, Default)]
-struct Position {
+/// The rows after those in the buffer.
+enum Rest {
+    Suspended(Box<Resumable>),
+    /// The query failed, or the request that was running it was canceled.
+    Lost,
+    None,
+}
+
+impl Drop for Cursor {
+    fn drop(&mut self) {
+        if let Rest::Suspended(query) = std::mem::replace(&mut self.rest, Rest::None)
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            // Releasing spilled data waits for the file system.
+            runtime.spawn_blocking(move || drop(query));
+        }
+    }
+}
+
+/// How much of a query to read at once.
+#[derive(Clone, Copy)]
+struct BatchLimit {
     rows: usize,
-    last: Option<engine::Cursor>,
-    is_at_end: bool,
+    bytes: usize,
+    read_ahead_bytes: usize,
+    /// Whether the remaining rows are discarded.
+    is_last: bool,
 }
 
-/// Runs a query and returns up to `size` rows. A cursor stays open for the others, unless `is_single_batch`.
+/// Runs a query and passes up to `size` rows to `sink`. Returns the cursor that has the others, unless `is_single_batch`.
 ///
 /// # Errors
 /// Those of the query, and `busy` if too many cursors are open.
 pub async fn open(
     service: &Service,
     context: &Context,
-    query: Query,
+    Query { namespace, plan, session }: Query,
     size: usize,
     is_single_batch: bool,
-) -> Result<Batch> {
-    let model = query.model;
-    if let Rows::Find(find) = &query.rows
-        && (size > 0 && find.skip == 0 && context.transaction.is_none())
-        && let Some(id) = find.filter.only_id()
+    sink: RowSink<'_>,
+) -> Result<Option<i64>> {
+    let model = plan.pipeline.model;
+    if let Input::Scan(scan) = &plan.input
+        && (size > 0 && scan.offset == 0 && context.transaction.is_none())
+        && plan
+            .pipeline
+            .stages
+            .iter()
+            .all(|stage| matches!(&stage.operator, Operator::Project(fields, _) if !fields.is_computed()))
+        && let Some(id) = scan.filter.only_id()
     {
-        let found = documents::get(service, context, query.namespace.clone(), id).await?.document;
-        let row = found.map(|found| project_match(&find.fields, &find.filter, found.body)).transpose()?;
-        return Ok(Batch { rows: row.into_iter().collect(), model, cursor: None });
+        if let Some(found) = documents::get(service, context, namespace, id).await?.document {
+            sink(&plan.pipeline.transform(found.body)?, model)?;
+        }
+        return Ok(None);
     }
-    let mut cursor = Cursor {
-        query: Arc::new(query),
-        transaction: context.transaction.clone(),
-        pin: None,
-        position: Position::default(),
-        buffer: VecDeque::new(),
-        _memory: None,
-    };
-    let rows = cursor.next_rows(service, context, size).await?;
+    // The only batch may fill a whole reply.
+    let bytes = if is_single_batch { 2 * service.config.max_body_bytes } else { BATCH_BYTES };
+    let limit = BatchLimit { rows: size, bytes, read_ahead_bytes: 0, is_last: is_single_batch };
+    let started = view::compute(service, context, Scope::parsed_in(model, namespace.clone()), move |view, executor| {
+        Ok((read(Box::new(Resumable::start(plan, executor)?), limit)?, view.pin.clone()))
+    });
+    let ((buffer, rest), pin) = started.await?.value;
+    let mut cursor = Cursor { namespace, model, transaction: context.transaction.clone(), session, pin, buffer, rest };
+    cursor.deliver(size, sink)?;
     let stays_open = !is_single_batch && !cursor.is_exhausted();
-    let cursor = stays_open.then(|| service.cursors.open.insert(&context.principal, cursor)).transpose()?;
-    Ok(Batch { rows, model, cursor })
+    stays_open.then(|| service.cursors.insert(&context.principal, cursor)).transpose()
 }
 
-/// Returns up to `size` more rows. The cursor is closed at its end, and after an error of its query.
+/// Passes up to `size` more rows to `sink`. The cursor is closed at its end, and after an error of its query.
 ///
 /// # Errors
 /// `not_found`, with the detail [`CURSOR_ID`], if this user has no such cursor.
-pub async fn more(service: &Service, context: &Context, id: i64, size: usize) -> Result<Batch> {
+pub async fn more(
+    service: &Service,
+    context: &Context,
+    id: i64,
+    size: usize,
+    sink: RowSink<'_>,
+) -> Result<Option<i64>> {
     let unknown = || {
         Error::not_found(format!("cursor {id} is not open on this node: it has ended or expired; run the query again"))
             .with(CURSOR_ID, id)
     };
-    let cursor = service.cursors.open.get(&context.principal, id).ok_or_else(unknown)?;
+    let cursor = service.cursors.get(&context.principal, id).ok_or_else(unknown)?;
     let mut cursor = cursor.try_lock().map_err(|_| Error::busy(format!("cursor {id} is in use by another request")))?;
-    access::check_read(&context.principal, &cursor.query.namespace.0)?;
+    access::check_read(&context.principal, &cursor.namespace.0)?;
     if cursor.transaction != context.transaction {
         return Err(Error::bad_request(format!(
             "cursor {id} must be read in the transaction that opened it, and in no other"
         )));
     }
-    let rows = cursor.next_rows(service, context, size).await;
-    let stays_open = rows.is_ok() && !cursor.is_exhausted();
+    let filled =
+        if matches!(cursor.rest, Rest::Lost) { Err(unknown()) } else { cursor.fill(service, context, size).await };
+    let delivered = filled.and_then(|()| cursor.deliver(size, sink));
+    let stays_open = delivered.is_ok() && !cursor.is_exhausted();
     if !stays_open {
         close(service, context, id);
     }
-    Ok(Batch { rows: rows?, model: cursor.query.model, cursor: stays_open.then_some(id) })
+    delivered.map(|()| stays_open.then_some(id))
 }
 
 /// Closes a cursor of this user, and returns whether it was open.
 pub fn close(service: &Service, context: &Context, id: i64) -> bool {
-    service.cursors.open.remove(&context.principal, id)
+    service.cursors.remove(&context.principal, id)
+}
+
+/// Closes this user's cursors in the sessions for which `has_ended` is true.
+pub fn close_sessions(service: &Service, context: &Context, has_ended: impl Fn(&str) -> bool) {
+    service.cursors.remove_idle(|user, cursor| {
+        user == context.principal.name && cursor.session.as_deref().is_some_and(&has_ended)
+    });
+}
+
+/// Closes the cursors that have been idle for too long or cannot continue.
+pub(super) fn expire(service: &Service) {
+    service.cursors.expire(service.cluster.is_disk_full());
+    let state = service.cluster.state();
+    service.cursors.remove_idle(|_, cursor| {
+        matches!(cursor.rest, Rest::Lost)
+            || match &cursor.transaction {
+                Some(id) => !service.transactions.is_open(id),
+                None => !state.as_ref().is_ok_and(|state| state.owns(&cursor.pin)),
+            }
+    });
 }
 
 impl Cursor {
-    fn is_exhausted(&self) -> bool {
-        self.position.is_at_end && self.buffer.is_empty()
+    fn is_exhausted(&mut self) -> bool {
+        // A suspended query has already computed its next row.
+        self.buffer.is_empty()
+            && match &mut self.rest {
+                Rest::Suspended(query) => !query.has_next(),
+                Rest::Lost => false,
+                Rest::None => true,
+            }
     }
 
-    async fn next_rows(&mut self, service: &Service, context: &Context, size: usize) -> Result<Vec<Bytes>> {
-        if self.buffer.is_empty() && !self.position.is_at_end {
-            let (query, mut position) = (self.query.clone(), self.position.clone());
-            let scope = Scope { pin: self.pin.clone(), ..Scope::parsed_in(query.model, query.namespace.clone()) };
-            let read = view::compute(service, context, scope, move |view, budget| {
-                Ok((query.read(view, budget, &mut position, size)?, position, view.pin.clone()))
-            });
-            let (rows, position, pin) = read.await?.value;
-            (self.buffer, self.position, self.pin) = (rows, position, self.transaction.is_none().then_some(pin));
+    /// Continues the query, unless the buffer has a whole batch.
+    async fn fill(&mut self, service: &Service, context: &Context, size: usize) -> Result<()> {
+        let buffered: usize = self.buffer.iter().take(size).map(Bytes::len).sum();
+        if self.buffer.len() >= size || buffered >= BATCH_BYTES || matches!(self.rest, Rest::None) {
+            return Ok(());
         }
-        let (mut rows, mut bytes) = (Vec::new(), 0);
-        while let Some(row) = self.buffer.pop_front_if(|_| rows.len() < size && bytes < BATCH_BYTES) {
-            bytes += row.len();
-            rows.push(row);
-        }
-        self._memory = None;
-        if !self.buffer.is_empty() {
-            self._memory =
-                service.cursors.read_ahead.try_acquire(self.buffer.iter().map(|row| row.len() + ROW_OVERHEAD).sum());
-            if self._memory.is_none() {
-                // Only a pipeline reads ahead, and it finds its place by counting rows.
-                self.position = Position { rows: self.position.rows - self.buffer.len(), ..Position::default() };
-                self.buffer = VecDeque::new();
+        let Rest::Suspended(query) = std::mem::replace(&mut self.rest, Rest::Lost) else { return Ok(()) };
+        // In a transaction, rows that the client may never ask for would widen the read set.
+        let read_ahead_bytes = if self.transaction.is_some() || query.is_spilled() { 0 } else { READ_AHEAD_BYTES };
+        let limit = BatchLimit { rows: size - self.buffer.len(), bytes: BATCH_BYTES, read_ahead_bytes, is_last: false };
+        let scope =
+            Scope { resumed: Some((self.pin.clone(), query.budget().clone())), ..Scope::new(self.namespace.clone()) };
+        let (rows, rest) = view::compute(service, context, scope, move |_, _| read(query, limit)).await?.value;
+        self.buffer.extend(rows);
+        self.rest = rest;
+        Ok(())
+    }
+
+    fn deliver(&mut self, size: usize, sink: RowSink<'_>) -> Result<()> {
+        for _ in 0..size {
+            match self.buffer.front() {
+                Some(row) if sink(row, self.model)? => drop(self.buffer.pop_front()),
+                _ => break,
             }
         }
-        Ok(rows)
+        self.buffer.shrink_to(READ_AHEAD_BYTES / ROW_OVERHEAD);
+        Ok(())
     }
 }
 
-impl Query {
-    /// Reads the rows after `position`, and advances it.
-    fn read(&self, view: &View, budget: &Budget<'_>, position: &mut Position, size: usize) -> Result<VecDeque<Bytes>> {
-        let (mut rows, mut bytes, collection) = (VecDeque::new(), 0, self.namespace.1.as_str());
-        position.is_at_end = true;
-        match &self.rows {
-            Rows::Find(find) => {
-                // One document beyond the batch shows whether there are more.
-                let left = find.limit.map_or(usize::MAX, |limit| limit - position.rows);
-                let after = position.last.take();
-                let query = engine::Find {
-                    offset: if after.is_none() { find.skip } else { 0 },
-                    limit: Some(left.min(size.saturating_add(1))),
-                    after: after.as_ref(),
-                    ..engine::Find::of(&find.filter, &find.sort)
-                };
-                let mut last = None;
-                for found in engine::find(view.database.source(collection), &query, budget)? {
-                    let found = found?;
-                    if rows.len() == size || bytes >= BATCH_BYTES {
-                        position.is_at_end = false;
-                        break;
-                    }
-                    let row = project_match(&find.fields, &find.filter, found.body.clone())?;
-                    bytes += row.len() + ROW_OVERHEAD;
-                    rows.push_back(row);
-                    last = Some(found);
-                }
-                position.last = last.map(|last| engine::Cursor::of(&last, &find.sort)).or(after);
-            }
-            Rows::Aggregate(pipeline) => {
-                for (n, row) in pipeline.run(collection, &view.database, budget)?.enumerate() {
-                    let row = row?;
-                    if bytes >= READ_AHEAD_BYTES {
-                        position.is_at_end = false;
-                        break;
-                    }
-                    if n >= position.rows {
-                        bytes += row.len() + ROW_OVERHEAD;
-                        rows.push_back(row);
-                    }
-                }
-            }
-        }
-        position.rows += rows.len();
-        Ok(rows)
+/// Reads a batch and suspends the query. Blocks.
+fn read(mut query: Box<Resumable>, limit: BatchLimit) -> Result<(VecDeque<Bytes>, Rest)> {
+    let (mut rows, mut ahead, mut bytes) = (VecDeque::new(), Vec::new(), 0);
+    while (rows.len() < limit.rows && bytes < limit.bytes) || bytes < limit.read_ahead_bytes {
+        let Some(row) = query.next().transpose()? else { break };
+        let is_in_batch = rows.len() < limit.rows && (rows.is_empty() || limit.is_last || row.len() < limit.bytes);
+        bytes += row.len() + ROW_OVERHEAD;
+        if is_in_batch { rows.push_back(row) } else { ahead.push(row) }
     }
+    if limit.is_last || (ahead.is_empty() && !query.has_next()) {
+        return Ok((rows, Rest::None));
+    }
+    query.suspend(&mut ahead)?;
+    rows.extend(ahead);
+    Ok((rows, Rest::Suspended(query)))
 }

@@ -65,6 +65,18 @@ impl<T> Registry<T> {
         slots.get(&id).is_some_and(|slot| slot.user == principal.name) && slots.remove(&id).is_some()
     }
 
+    /// Closes the cursors that no request is using and that `has_ended` selects by user and state.
+    pub fn remove_idle(&self, has_ended: impl Fn(&str, &T) -> bool) {
+        self.0.lock().retain(|_, slot| {
+            !Arc::get_mut(&mut slot.cursor).is_some_and(|cursor| has_ended(&slot.user, cursor.get_mut()))
+        });
+    }
+
+    /// The number of open cursors.
+    pub fn count(&self) -> usize {
+        self.0.lock().len()
+    }
+
     /// Closes the cursors that have been idle for too long.
     pub fn expire(&self, is_disk_full: bool) {
         self.0.lock().retain(|_, slot| {

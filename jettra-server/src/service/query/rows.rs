@@ -1,12 +1,9 @@
 //! The results of queries, and the encoding of their rows.
 
-use bytes::{BufMut as _, Bytes, BytesMut};
+use bytes::{BufMut as _, BytesMut};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::document::Filter;
-use crate::document::Projection;
-use crate::document::projection::QueryProjection;
 use crate::error::Result;
 use crate::service::shared::internal;
 use crate::service::stream::Output;
@@ -81,26 +78,4 @@ pub fn convert_rows(rows: &RawValue, mut format: impl RowFormat) -> Result<Outpu
     }
     format.finish(&mut out);
     Ok(Output::Complete(out.freeze()))
-}
-
-/// Applies a projection, without a copy if it keeps the whole document.
-pub fn project(fields: &Projection, document: Bytes) -> Bytes {
-    if fields.is_whole() {
-        return document;
-    }
-    let mut out = BytesMut::new();
-    fields.write(&document, &mut out);
-    out.freeze()
-}
-
-/// Applies a query's projection to a document that `filter` selected.
-///
-/// # Errors
-/// `bad_request` if the filter selects no element for `$`.
-pub fn project_match(
-    QueryProjection { fields, arrays }: &QueryProjection,
-    filter: &Filter,
-    document: Bytes,
-) -> Result<Bytes> {
-    Ok(project(fields, arrays.narrow(document, filter)?))
 }

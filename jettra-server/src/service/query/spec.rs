@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::projection::{ArrayProjections, QueryProjection};
-use crate::document::{Filter, Projection, Sort, ValueModel};
+use crate::document::{CollectionName, Filter, Sort, ValueModel};
 use crate::error::Result;
-use crate::query::{Cursor, Find};
+use crate::query::Cursor;
+use crate::query::logical::{FindProjection, IndexChoice, Scan};
 
 /// The number of documents that a query returns by default.
 const DEFAULT_LIMIT: i64 = 100;
@@ -38,49 +38,15 @@ pub struct CountSpec {
     pub at: Option<u64>,
 }
 
-/// A parsed [`FindSpec`].
-pub struct ParsedFind {
-    pub filter: Filter,
-    pub sort: Sort,
-    pub fields: Projection,
-    /// Applied before `fields`. Empty unless the query was parsed by [`ParsedFind::parse_with_arrays`].
-    pub arrays: ArrayProjections,
-    pub offset: usize,
-    /// `None` returns all documents.
-    pub limit: Option<usize>,
-    after: Option<Cursor>,
-    hint: Option<String>,
-}
-
-impl ParsedFind {
-    pub fn parse(spec: FindSpec, model: ValueModel) -> Result<Self> {
-        let filter = parse_filter(spec.filter.as_deref(), model)?;
-        let sort = Sort::parse(spec.sort.as_deref().unwrap_or_default(), model)?;
-        let fields = Projection::parse(spec.fields.as_deref(), model)?;
-        let limit = usize::try_from(spec.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
-        let after = spec.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
-        Ok(ParsedFind {
-            filter,
-            sort,
-            fields,
-            arrays: ArrayProjections::default(),
-            offset: spec.offset.unwrap_or(0),
-            limit,
-            after,
-            hint: spec.hint,
-        })
-    }
-
-    /// The input of the query engine.
-    /// Parses a query whose projection may use `$slice`, `$elemMatch` and `$`.
-    pub fn parse_with_arrays(spec: FindSpec, model: ValueModel) -> Result<Self> {
-        let QueryProjection { arrays, fields } = QueryProjection::parse(spec.fields.as_deref(), model)?;
-        Ok(ParsedFind { arrays, fields, ..ParsedFind::parse(FindSpec { fields: None, ..spec }, model)? })
-    }
-
-    pub fn as_find(&self) -> Find<'_> {
-        let (after, hint) = (self.after.as_ref(), self.hint.as_deref());
-        Find { filter: &self.filter, sort: &self.sort, offset: self.offset, limit: self.limit, after, hint }
+impl FindSpec {
+    pub fn parse(self, collection: &CollectionName, model: ValueModel) -> Result<(Scan, FindProjection)> {
+        let fields = FindProjection::parse(self.fields.as_deref(), model)?;
+        let filter = parse_filter(self.filter.as_deref(), model)?;
+        let sort = Sort::parse(self.sort.as_deref().unwrap_or_default(), model)?;
+        let limit = usize::try_from(self.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
+        let after = self.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
+        let (offset, hint) = (self.offset.unwrap_or(0), self.hint.map(IndexChoice::Name));
+        Ok((Scan { sort, offset, limit, after, hint, ..Scan::new(collection.as_str(), filter) }, fields))
     }
 }
 

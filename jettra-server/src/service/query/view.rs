@@ -1,7 +1,7 @@
 //! The read path: access check, consistency, snapshot, quota and deadline around a function that reads one revision.
 
 use std::collections::HashMap;
-use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
@@ -12,8 +12,10 @@ use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::query::source::Source;
-use crate::query::{Budget, Database, Held};
+use crate::query::exec::Executor;
+use crate::query::logical::{Plan, Scan};
+use crate::query::source::{Items, Source};
+use crate::query::{self, Budget, Database, Find, Held};
 use crate::service::access::{self, Grant};
 use crate::service::context::{Context, Namespace};
 use crate::service::shared::{Service, internal};
@@ -21,7 +23,7 @@ use crate::service::snapshots::{NEWEST, Snapshots};
 use crate::service::stream::{Output, Sink, StreamError};
 use crate::service::transactions;
 use crate::state::{Pin, State};
-use crate::transaction::Entered;
+use crate::transaction::{Entered, Session};
 
 /// Results are buffered up to this size before the response starts, so that most failures become error responses.
 pub const BUFFERED_BYTES: usize = 1 << 20;
@@ -39,13 +41,13 @@ pub struct Scope {
     pub is_full_scan: bool,
     /// The value model in which the query was parsed, if that matters.
     pub model: Option<ValueModel>,
-    /// A revision that the caller holds, to read instead of the newest.
-    pub pin: Option<Pin>,
+    /// The revision and the budget of a suspended query that continues.
+    pub resumed: Option<(Pin, Budget)>,
 }
 
 impl Scope {
     pub fn new(namespace: Namespace) -> Self {
-        Scope { namespace, at: None, is_full_scan: false, model: None, pin: None }
+        Scope { namespace, at: None, is_full_scan: false, model: None, resumed: None }
     }
 
     /// The scope of a query that was parsed in `model`.
@@ -56,32 +58,45 @@ impl Scope {
 
 /// One revision of a database, open for a query.
 pub struct View {
-    pub database: Database,
+    pub database: Arc<Database>,
+    /// Stops the query at its deadline, or when its client is gone or no longer authorized.
+    pub executor: Executor,
     pub pin: Pin,
-    deadline: Instant,
-    state: State,
-    grant: Grant,
 }
 
 impl View {
-    /// A work budget that stops the query at its deadline, or when its client is gone or no longer authorized.
-    pub fn budget(&self, sink: &Sink<Head>) -> Budget<'static> {
-        let is_wanted = sink.cancellation_check(self.deadline);
-        let is_authorized = self.grant.clone().periodic_check(self.state.clone());
-        Budget::new(move || is_wanted().and_then(|()| is_authorized()))
-    }
-
     /// The head of a result that has no next page.
     pub fn head(&self) -> Head {
         Ok((self.pin.index(), None))
     }
 
-    /// Writes rows that are JSON texts.
+    /// Counts the documents of a scan.
+    pub fn count(&self, scan: &Scan) -> Result<u64> {
+        let source = self.database.source(&scan.collection);
+        query::count(source.clone(), &scan.filter, Find::of_scan(scan, &*source)?.hint, &self.executor.budget)
+    }
+
+    /// Runs a scan, and returns its access path and statistics as JSON.
+    pub fn explain(&self, scan: &Scan) -> Result<Vec<u8>> {
+        let (source, started) = (self.database.source(&scan.collection), Instant::now());
+        let find = Find::of_scan(scan, &*source)?;
+        query::explain(query::find(source.clone(), &find, &self.executor.budget)?, &find, self.pin.rev(), || {
+            started.elapsed()
+        })
+    }
+
+    /// Runs a plan and writes its rows.
+    pub fn write_plan(&self, sink: &mut Sink<Head>, format: impl RowFormat, plan: Plan) -> Result<(), QueryError> {
+        self.write_rows(sink, format, query::exec::run(plan, &self.executor)?, None)
+    }
+
+    /// Writes rows that are JSON texts. `next` is the token of the next page.
     pub fn write_rows(
         &self,
         sink: &mut Sink<Head>,
         mut format: impl RowFormat,
-        rows: impl Iterator<Item = Result<impl AsRef<[u8]>>>,
+        rows: Items<Bytes>,
+        mut next: Option<String>,
     ) -> Result<(), QueryError> {
         let mut buffer = BytesMut::new();
         format.start(&mut buffer);
@@ -89,12 +104,12 @@ impl View {
             let row = row?;
             format.row(&mut buffer, |out| out.put_slice(row.as_ref()));
             if sink.has_started() || buffer.len() > BUFFERED_BYTES {
-                sink.start(self.head());
+                sink.start(Ok((self.pin.index(), next.take())));
                 sink.write(|out| out.put(buffer.split()))?;
             }
         }
         format.finish(&mut buffer);
-        Ok(sink.complete(self.head(), buffer)?)
+        Ok(sink.complete(Ok((self.pin.index(), next)), buffer)?)
     }
 }
 
@@ -121,12 +136,12 @@ impl From<StreamError> for QueryError {
 pub async fn stream(
     service: &Service,
     context: &Context,
-    Scope { namespace, at, is_full_scan, model, pin }: Scope,
+    Scope { namespace, at, is_full_scan, model, resumed }: Scope,
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {
     access::check_read(&context.principal, &namespace.0)?;
     let entered = transactions::enter(service, context).await?;
-    if entered.is_none() && pin.is_none() {
+    if entered.is_none() && resumed.is_none() {
         service.wait_until_readable(context).await?;
     }
     // In a transaction, its own revision and the newest one both mean the transaction's view.
@@ -140,18 +155,28 @@ pub async fn stream(
         (false, false) => limits::QUERY,
     };
     let grant = Grant::of(&context.principal);
-    let quota = service.quotas.queries.acquire(&context.principal, 1, limits::SCAN_TURN).await?;
+    let (deadline, pool) = (Instant::now() + timeout, service.query_memory.clone());
+    let quota = service.quotas.queries.acquire(&context.principal, 1, timeout).await?;
     let job = move |sink: &mut Sink<Head>| {
-        let _quota = quota;
-        let db = namespace.0.clone();
-        let view = open(&state, namespace, &overlay, (at, pin), entered, model).and_then(|(database, pin)| {
-            let actual = database.model();
+        let (_quota, session, db) = (quota, entered.map(Entered::session), namespace.0.clone());
+        let (is_wanted, is_authorized) =
+            (sink.cancellation_check(deadline), grant.clone().periodic_check(state.clone()));
+        let check = move || is_wanted().and_then(|()| is_authorized());
+        let (pin, budget) = match resumed {
+            Some((pin, budget)) => {
+                budget.resume(check);
+                (Some(pin), budget)
+            }
+            None => (None, Budget::new(&pool, check)),
+        };
+        let view = open(&state, namespace, &overlay, (at, pin), session.as_ref(), model).and_then(|(database, pin)| {
+            let (actual, database) = (database.model(), Arc::new(database));
             if model.is_some_and(|expected| expected != actual) {
                 return Err(actual.mismatch(db.as_str()));
             }
             // Another database may have been renamed to this name since the access check.
             grant.check(&state)?;
-            Ok(View { database, pin, deadline: Instant::now() + timeout, state, grant })
+            Ok(View { executor: database.executor(budget), database, pin })
         });
         match view.map_err(QueryError::Failed).and_then(|view| produce(sink, &view)) {
             Err(QueryError::Failed(error)) if !sink.has_started() => {
@@ -163,7 +188,7 @@ pub async fn stream(
             Ok(()) => Ok(()),
         }
     };
-    let (head, output) = service.stream(job).await?;
+    let (head, output) = service.stream(deadline.saturating_duration_since(Instant::now()), job).await?;
     let (index, next) = head?;
     let Some(index) = index else { return Ok(QueryResult { value: output, position: None, next }) };
     let rev = service.cluster.state()?.rev_of(index);
@@ -178,11 +203,11 @@ pub async fn compute<T: Send + 'static>(
     service: &Service,
     context: &Context,
     scope: Scope,
-    compute: impl FnOnce(&View, &Budget<'_>) -> Result<T> + Send + 'static,
+    compute: impl FnOnce(&View, &Executor) -> Result<T> + Send + 'static,
 ) -> Result<QueryResult<T>> {
     let (sender, mut receiver) = oneshot::channel();
     let result = stream(service, context, scope, move |sink, view| {
-        sender.send(compute(view, &view.budget(sink))?).ok();
+        sender.send(compute(view, &view.executor)?).ok();
         Ok(sink.complete(view.head(), BytesMut::new())?)
     });
     result.await?.try_map(|_| receiver.try_recv().map_err(internal))
@@ -195,26 +220,21 @@ fn open(
     (db, col): Namespace,
     overlay: &HashMap<String, Bytes>,
     (at, held): (Option<(u64, Snapshots, String)>, Option<Pin>),
-    entered: Option<Entered>,
+    session: Option<&Session>,
     expected: Option<ValueModel>,
 ) -> Result<(Database, Pin)> {
-    let pin = match (&entered, &at) {
+    let pin = match (session, &at) {
         (_, Some((rev, snapshots, user))) => snapshots.at(state, (&db, &col), *rev, user)?,
-        (Some(entered), None) => entered.pin.clone(),
+        (Some(session), None) => session.pin.clone(),
         (None, None) => held.unwrap_or_else(|| state.pin()),
     };
     let model = state.value_model_at(&db, &pin).or(expected).or_else(|| state.value_model(&db)).unwrap_or_default();
-    let database = Database::new(state.clone(), db.clone(), pin.clone(), model);
+    let database = Database::at(state.clone(), db.clone(), pin.clone(), model);
     if !overlay.is_empty() {
         return Ok((database.with(col.as_str(), overlaid(state, (&db, &col), overlay, &pin, model)?), pin));
     }
     // Another revision contains none of the transaction's writes and never changes, so it is not part of the read set.
-    let Some(session) = entered.filter(|_| at.is_none()).map(Entered::session) else { return Ok((database, pin)) };
-    let source = move |col: &str| match CollectionName::parse(col) {
-        Ok(col) => session.source(&(db.clone(), col), model),
-        Err(_) => Rc::new(Held::new([], model)),
-    };
-    Ok((database.seen(Box::new(source)), pin))
+    Ok((session.filter(|_| at.is_none()).map_or(database, |session| session.database(db, model)), pin))
 }
 
 fn overlaid(
@@ -223,12 +243,12 @@ fn overlaid(
     overlay: &HashMap<String, Bytes>,
     pin: &Pin,
     model: ValueModel,
-) -> Result<Rc<dyn Source>> {
+) -> Result<Arc<dyn Source>> {
     let documents = state.scan(db, col, None, pin).map(|doc| {
         let doc = doc.map_err(internal)?;
         let id = doc.id.to_string();
         let body = overlay.get(&id).cloned().unwrap_or(doc.body);
         Ok((id, body))
     });
-    Ok(Rc::new(Held::new(documents.collect::<Result<Vec<_>>>()?, model)))
+    Ok(Arc::new(Held::new(documents.collect::<Result<Vec<_>>>()?, model)))
 }

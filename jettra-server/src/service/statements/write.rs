@@ -171,7 +171,7 @@ async fn save(
     let parse = |json| Document::parse(json, service.config.max_body_bytes, model);
     let saved = texts.iter().map(|json| parse(json)?.with_own_id(documents::fresh_id)).collect::<Result<Vec<_>>>()?;
     let rows_of = |documents: &[IdentifiedDocument]| {
-        let budget = Budget::new(|| Ok(()));
+        let budget = Budget::standalone(|| Ok(()));
         let rows = |list: &Returning| {
             documents.iter().map(|document| list.row(&document.json, &budget)).collect::<Result<Vec<_>>>()
         };

@@ -1,10 +1,10 @@
 //! A collection as it was at a pinned revision: its documents by id, and the entries of its indexes.
 
-use std::cell::RefCell;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
+use parking_lot::Mutex;
 
 use super::documents::{Doc, DocScan, state_at};
 use super::near::Near;
@@ -21,7 +21,7 @@ pub struct CollectionView {
     collection: Option<CollectionId>,
     indexes: Arc<[Arc<Index>]>,
     pin: Pin,
-    near: RefCell<Near>,
+    near: Mutex<Near>,
 }
 
 impl State {
@@ -30,13 +30,7 @@ impl State {
         let catalog = &at.view().core.catalog;
         let collection = catalog.collection(db.as_str(), col);
         let indexes = collection.map_or_else(|| Arc::from([]), |collection| catalog.indexes(collection));
-        CollectionView {
-            store: Arc::clone(self.store()),
-            collection,
-            indexes,
-            pin: at.clone(),
-            near: RefCell::default(),
-        }
+        CollectionView { store: Arc::clone(self.store()), collection, indexes, pin: at.clone(), near: Mutex::default() }
     }
 
     /// The indexes of a collection, with how many entries each has.
@@ -91,7 +85,7 @@ impl CollectionView {
 
     /// So many documents are about to be asked for, in the order of their ids.
     pub fn announce(&self, documents: usize) {
-        self.near.borrow_mut().announce(documents);
+        self.near.lock().announce(documents);
     }
 
     /// A document as it was.
@@ -102,7 +96,7 @@ impl CollectionView {
     /// A document as it was, and the revision that wrote it.
     pub fn document_with_rev(&self, id: &str) -> Result<Option<(u64, Bytes)>, Halt> {
         let Some(collection) = self.collection else { return Ok(None) };
-        let Some(bytes) = self.near.borrow_mut().get(&self.store, collection, id)? else { return Ok(None) };
+        let Some(bytes) = self.near.lock().get(&self.store, collection, id)? else { return Ok(None) };
         let newest = Envelope::decode_owned(bytes)?;
         let state = if newest.rev <= self.pin.rev() {
             Some(newest)

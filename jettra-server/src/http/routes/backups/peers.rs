@@ -105,7 +105,7 @@ pub(super) async fn download(
         }
         Ok(())
     };
-    match service.stream(copy).await? {
+    match service.stream(crate::limits::SCAN_TURN, copy).await? {
         ((Some(range), length), output) => Ok(range.head(Response::output(output), length, &name)),
         ((None, length), _) => ByteRange::missing(length),
     }

@@ -1,0 +1,135 @@
+//! From a `SELECT` to a plan.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::{Aggregate, Groups, Order, Select};
+use crate::dialect::scalar::Scalar;
+use crate::document::sort::{self, Sort, SortPart};
+use crate::error::{Error, Result};
+use crate::query::exec::Executor;
+use crate::query::logical::{
+    Accumulator, Group, Input, Join, Operator, OrderBy, OrderKey, Pipeline, Plan, Scan, SortKey,
+};
+
+impl Select {
+    /// The plan of the statement. It depends on the data: subqueries run now, and ambiguous words are checked.
+    ///
+    /// # Errors
+    /// Those of the subqueries; `bad_request` if a word was probably meant differently.
+    pub fn plan(&self, executor: &Executor) -> Result<Plan> {
+        let select = self.resolved(executor)?;
+        let Some(mut scan) = select.scan() else {
+            let input = Input::Documents([Bytes::new()].into());
+            return Ok(select.lower(Plan { input, pipeline: Pipeline::empty(self.model) }, Some(&[])));
+        };
+        for word in &select.ambiguities {
+            word.check(&scan.collection, &scan.filter, &|filter, sample| {
+                executor.exists(&scan.collection, filter, sample)
+            })?;
+        }
+        let paths = scan.sort.parts.clone();
+        let is_ordered =
+            !paths.is_empty() && executor.collections.access(&scan.collection, &scan.filter, &scan.sort)?.is_ordered;
+        if !is_ordered {
+            scan.sort = Sort::by_id(self.model);
+        }
+        Ok(select.lower(Plan::scan(scan), is_ordered.then_some(&paths[..])))
+    }
+
+    /// The scan and the joins that `EXPLAIN` reports.
+    ///
+    /// # Errors
+    /// Those of the subqueries; `bad_request` without `FROM`.
+    pub fn explained(&self, executor: &Executor) -> Result<(Scan, Vec<Join>)> {
+        let select = self.resolved(executor)?;
+        let nothing = || Error::bad_request("there is nothing to explain: the statement reads no collection");
+        let mut scan = select.scan().ok_or_else(nothing)?;
+        if self.sources.len() == 1 && !self.is_distinct && select.index_order().is_some() {
+            (scan.offset, scan.limit) = (self.offset, self.limit);
+        }
+        Ok((scan, select.joins().collect()))
+    }
+
+    /// Appends the stages. `given_order` is the order of the input, if that satisfies `ORDER BY`.
+    fn lower(&self, mut plan: Plan, given_order: Option<&[SortPart]>) -> Plan {
+        let lower = |scalar: &Scalar| scalar.lower(self.model);
+        let filter = |condition: &Option<Scalar>| {
+            condition.as_ref().map(|condition| Operator::Where(Arc::new(lower(condition))))
+        };
+        let mut add =
+            |label, operator: Option<Operator>| operator.into_iter().for_each(|operator| plan.push(label, operator));
+        let keys: Arc<[OrderKey]> = self.order.iter().map(|term| self.order_key(term)).collect();
+
+        let mut condition = filter(&self.condition);
+        add("WHERE", condition.take_if(|_| self.sources.len() <= 1));
+        // With one path, only rows with equal keys could change places.
+        let has_null_runs = given_order.is_some_and(|paths| paths.len() > 1);
+        add("ORDER BY", has_null_runs.then(|| Operator::SortNullRuns { keys: keys.clone(), limit: None }));
+        self.joins().for_each(|join| add("JOIN", Some(Operator::Join(Arc::new(join)))));
+        add("WHERE", condition);
+        add("GROUP BY", self.groups.as_ref().map(|groups| Operator::Group(Arc::new(self.group(groups)))));
+        add("HAVING", filter(&self.having));
+        let keys = if given_order.is_some() { Arc::default() } else { keys };
+        add("SELECT", Some(Operator::Output(Arc::new(self.output.map(lower)), keys.clone())));
+        add("SELECT DISTINCT", self.is_distinct.then_some(Operator::Distinct));
+        add("ORDER BY", (!keys.is_empty()).then_some(Operator::Sort { key: SortKey::Appended, limit: None }));
+        add("OFFSET", (self.offset > 0).then_some(Operator::Skip(self.offset)));
+        add("LIMIT", self.limit.map(Operator::Limit));
+        plan
+    }
+
+    /// The scan of the first collection. Its filter may match more documents than `WHERE`.
+    pub(in crate::dialect) fn scan(&self) -> Option<Scan> {
+        let (first, sort) = (self.sources.first()?, Sort::new(self.index_order().unwrap_or_default(), self.model));
+        Some(Scan { sort, ..Scan::new(first.collection.as_str(), first.filter.clone()) })
+    }
+
+    /// `ORDER BY` as paths of the first collection, if an index could give that order.
+    fn index_order(&self) -> Option<Vec<SortPart>> {
+        let mut parts: Vec<SortPart> = Vec::new();
+        for term in &self.order {
+            let Scalar::Field { place: 0, path } = &term.by else { return None };
+            // In an index, NULL is the least value.
+            if term.has_nulls_first == term.is_descending {
+                return None;
+            }
+            if !parts.iter().any(|part| part.path == *path) {
+                parts.push(SortPart { path: path.clone(), is_descending: term.is_descending });
+            }
+        }
+        (self.groups.is_none() && parts.len() <= sort::MOST).then_some(parts)
+    }
+
+    fn order_key(&self, term: &Order) -> OrderKey {
+        let by = match &term.by {
+            Scalar::Field { place, path } => OrderBy::Field(*place, path.clone()),
+            scalar => OrderBy::Expression(scalar.lower(self.model)),
+        };
+        OrderKey { by, is_descending: term.is_descending, has_nulls_first: term.has_nulls_first }
+    }
+
+    fn joins(&self) -> impl Iterator<Item = Join> {
+        self.sources.iter().filter_map(|source| {
+            let join = source.join.as_ref()?;
+            Some(Join {
+                collection: source.collection.clone(),
+                filter: source.filter.clone(),
+                field: join.field.clone(),
+                value: join.value.lower(self.model),
+                is_value_id: join.is_value_id,
+                condition: join.condition.lower(self.model),
+                is_outer: join.keeps_all,
+            })
+        })
+    }
+
+    fn group(&self, Groups { keys, aggregates }: &Groups) -> Group {
+        let accumulator = |Aggregate { summary, of, is_distinct }: &Aggregate| {
+            // A computed truth value, as in `SUM(a > 1)`, counts as a number. A stored one does not.
+            Accumulator::sql(*summary, of.lower(self.model), *is_distinct, !matches!(of, Scalar::Field { .. }))
+        };
+        Group::sql(keys.iter().map(|key| key.lower(self.model)).collect(), aggregates.iter().map(accumulator).collect())
+    }
+}

@@ -1,0 +1,42 @@
+//! An estimate of the memory of a parsed filter.
+
+use super::{Condition, DateCondition, ElementTest, Filter, Operand, Test};
+
+impl Filter {
+    /// The approximate size in bytes, including compiled patterns.
+    pub fn memory(&self) -> usize {
+        of_test(&self.test)
+    }
+}
+
+fn of_test(test: &Test) -> usize {
+    size_of::<Test>()
+        + match test {
+            Test::All(tests) | Test::Any(tests) => tests.iter().map(of_test).sum(),
+            Test::Not(test) => of_test(test),
+            Test::At(path, condition) => 2 * path.text().len() + of_condition(condition),
+            Test::Expression(expression) => expression.memory(),
+        }
+}
+
+fn of_condition(condition: &Condition) -> usize {
+    let of_operand = |operand: &Operand| size_of::<Operand>() + operand.bytes().len();
+    size_of::<Condition>()
+        + match condition {
+            Condition::Equal(operand) | Condition::Compare(_, operand) => of_operand(operand),
+            Condition::In(operands) => operands.iter().map(of_operand).sum(),
+            Condition::Date(DateCondition::In(set)) => set.plain.iter().chain(&set.dated).map(of_operand).sum(),
+            Condition::Regex(pattern) => pattern.bytes,
+            Condition::All(conditions) | Condition::Any(conditions) => conditions.iter().map(of_condition).sum(),
+            Condition::Not(condition) => of_condition(condition),
+            Condition::Element(element) => match &**element {
+                ElementTest::Value(condition) => of_condition(condition),
+                ElementTest::Object(test) => of_test(test),
+            },
+            Condition::Date(DateCondition::Compare(..))
+            | Condition::Exists(_)
+            | Condition::Type(_)
+            | Condition::Size(_)
+            | Condition::Remainder { .. } => 0,
+        }
+}

@@ -1,0 +1,137 @@
+//! Turns a plan into a tree of operators.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::context::{Executor, Sources};
+use super::row::{self, Row, Rows};
+use super::{distinct, facet, group, join, lookup, sort, unwind};
+use crate::document::ValueModel;
+use crate::document::compose::ObjectWriter;
+use crate::error::Result;
+use crate::query::logical::{Input, Operator, Pipeline, Plan, Stage};
+use crate::query::memory::Budget;
+use crate::query::optimize::optimize;
+use crate::query::source::{Held, Items, Source};
+
+/// Operators call each other, so the stack is checked after this many of them.
+const STAGES_PER_STACK_CHECK: usize = 16;
+
+/// Starts a plan. Its result ends after the first error.
+///
+/// # Errors
+/// `bad_request` if a value cannot be computed, `too_large` if a single group or document exceeds the memory limit,
+/// `storage_full` if there is no room to spill, and the error of the budget's cancellation check.
+pub fn run(plan: Plan, executor: &Executor) -> Result<Items<Bytes>> {
+    let mut rows = Some(start(plan, executor)?);
+    Ok(Box::new(std::iter::from_fn(move || {
+        let next = rows.as_mut()?.next();
+        if !matches!(next, Some(Ok(_))) {
+            rows = None;
+        }
+        Some(next?.map(Row::into_document))
+    })))
+}
+
+/// Runs a pipeline on documents that are not stored, such as events. All collections appear empty.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_on_documents(pipeline: &Pipeline, documents: &[Bytes], budget: Budget) -> Result<Vec<Bytes>> {
+    let model = pipeline.model;
+    let collections = Arc::new(Sources(move |_: &str| Ok(Arc::new(Held::new([], model)) as Arc<dyn Source>)));
+    let plan = Plan { input: Input::Documents(documents.into()), pipeline: pipeline.clone() };
+    run(plan, &Executor { collections, budget })?.collect()
+}
+
+fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
+    optimize(&mut plan);
+    // `$facet` may read its input several times, so it starts the stages before it by itself.
+    let last_facet = plan.pipeline.stages.iter().rposition(|stage| matches!(stage.operator, Operator::Facet(_)));
+    let (stages, model) = (plan.pipeline.stages.split_off(last_facet.unwrap_or(0)), plan.pipeline.model);
+    let mut rows: Rows = match &plan.input {
+        _ if last_facet.is_some() => Box::new(std::iter::empty()),
+        Input::Scan(scan) => Box::new(executor.scan(scan)?.map(|found| Ok(Row::Document(found?.body)))),
+        Input::Documents(documents) => {
+            let documents = documents.clone();
+            Box::new((0..documents.len()).map(move |n| Ok(Row::Document(documents[n].clone()))))
+        }
+    };
+    for (n, stage) in stages.into_iter().enumerate() {
+        rows = operator(stage, rows, &plan, model, executor)?;
+        if (n + 1).is_multiple_of(STAGES_PER_STACK_CHECK) {
+            rows = Box::new(StackCheck(Some(rows)));
+        }
+    }
+    Ok(rows)
+}
+
+fn start_nested(plan: Plan, executor: &Executor) -> Result<Rows> {
+    with_stack(|| start(plan, executor))
+}
+
+fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel, executor: &Executor) -> Result<Rows> {
+    let memory = executor.budget.reservation(stage.label.clone());
+    Ok(match stage.operator {
+        Operator::Match(filter) => row::filter(input, move |row| filter.matches(row.document())),
+        Operator::Where(condition) => row::filter(input, move |row| join::holds(&condition, row)),
+        Operator::Shape(_) | Operator::Replace(_) | Operator::Project(..) => {
+            Box::new(input.map(move |row| stage.transform(row?.into_document()).map(Row::Document)))
+        }
+        Operator::Output(output, order) => Box::new(input.map(move |row| {
+            let row = row?;
+            let (key, document) = (sort::sql_key(&order, &row, model)?, output.write(row.columns())?);
+            Ok(if order.is_empty() { Row::Document(document) } else { Row::Columns(vec![document, key.into()]) })
+        })),
+        Operator::Values(path) => unwind::values(path, input, model, memory),
+        Operator::Group(spec) => group::run(spec, input, memory)?,
+        Operator::Distinct => distinct::run(input, model, memory),
+        Operator::Sort { key, limit } => sort::run(key, limit, input, model, memory)?,
+        Operator::SortNullRuns { keys, limit } => sort::null_runs(keys, limit, input, model, memory),
+        Operator::Skip(count) => {
+            Box::new(input.enumerate().filter_map(move |(n, row)| (n >= count || row.is_err()).then_some(row)))
+        }
+        Operator::Limit(count) => Box::new(input.take(count)),
+        Operator::Unwind(spec) => unwind::run(spec, input, memory),
+        Operator::Join(spec) => join::run(spec, input, executor.clone(), memory)?,
+        Operator::Lookup(spec) => lookup::run(spec, input, executor.clone(), start_nested, memory),
+        Operator::Count(name) => {
+            let count = input.try_fold(0u64, |count, row| row.map(|_| count + 1))?;
+            let mut out = Vec::new();
+            let mut object = ObjectWriter::new(&mut out);
+            object.key(&name).extend_from_slice(count.to_string().as_bytes());
+            object.end();
+            // As in MongoDB, an empty input has no count.
+            Box::new((count > 0).then(|| Ok(Row::Document(out.into()))).into_iter())
+        }
+        Operator::Facet(facets) => facet::run(&facets, facet_input, executor, start_nested, memory)?,
+        Operator::Union(other) => {
+            // The other plan starts only after the input has ended, so a limit can avoid it.
+            let executor = executor.clone();
+            let later = std::iter::once_with(move || row::or_error(start_nested(Plan::clone(&other), &executor)));
+            Box::new(input.chain(later.flatten()))
+        }
+    })
+}
+
+fn with_stack<T>(work: impl FnOnce() -> T) -> T {
+    stacker::maybe_grow(1 << 20, 4 << 20, work)
+}
+
+/// Extends the stack, if necessary, to run or drop the operators inside it.
+struct StackCheck(Option<Rows>);
+
+impl Iterator for StackCheck {
+    type Item = Result<Row>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        with_stack(|| self.0.as_mut()?.next())
+    }
+}
+
+impl Drop for StackCheck {
+    fn drop(&mut self) {
+        with_stack(|| self.0 = None);
+    }
+}

@@ -1,0 +1,85 @@
+//! The collections that a query reads.
+
+use std::sync::Arc;
+
+use super::row::Rows;
+use super::scan::{Find, find};
+use crate::document::{Filter, Sort};
+use crate::error::Result;
+use crate::query::logical::{Plan, Scan};
+use crate::query::memory::Budget;
+use crate::query::optimize::access;
+use crate::query::source::{Found, Items, Source};
+
+/// What indexes contribute to a scan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Access {
+    /// Whether the scan reads only a part of the collection.
+    pub is_narrowed: bool,
+    /// Whether the scan needs no sort.
+    pub is_ordered: bool,
+}
+
+/// The collections of one database at one revision. A collection that does not exist is empty.
+pub trait Collections: Send + Sync {
+    /// Starts a scan.
+    ///
+    /// # Errors
+    /// As [`find`].
+    fn scan(&self, scan: &Scan, budget: &Budget) -> Result<Items<Found>>;
+
+    /// Plans a scan without running it.
+    ///
+    /// # Errors
+    /// As [`find`].
+    fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access>;
+}
+
+/// Collections that a function opens by name.
+pub struct Sources<F>(pub F);
+
+impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sources<F> {
+    fn scan(&self, scan: &Scan, budget: &Budget) -> Result<Items<Found>> {
+        let source = (self.0)(&scan.collection)?;
+        Ok(find(source.clone(), &Find::of_scan(scan, &*source)?, budget)?.items)
+    }
+
+    fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
+        let path = access::plan(&*(self.0)(collection)?, filter, sort, false, None)?;
+        Ok(Access { is_narrowed: path.is_narrowed(), is_ordered: path.is_in_order })
+    }
+}
+
+/// The data and the resources of a running query.
+#[derive(Clone)]
+pub struct Executor {
+    pub collections: Arc<dyn Collections>,
+    pub budget: Budget,
+}
+
+/// Starts a plan inside an operator.
+pub(super) type StartPlan = fn(Plan, &Executor) -> Result<Rows>;
+
+impl Executor {
+    /// The documents of a scan, with their ids.
+    ///
+    /// # Errors
+    /// As [`find`].
+    pub fn scan(&self, scan: &Scan) -> Result<Items<Found>> {
+        self.collections.scan(scan, &self.budget)
+    }
+
+    /// Whether a document matches `filter`. With `sample`, only that many documents from the start are examined.
+    ///
+    /// # Errors
+    /// As [`find`].
+    pub fn exists(&self, collection: &str, filter: &Filter, sample: Option<usize>) -> Result<bool> {
+        let scanned = if sample.is_some() { Filter::all(filter.model()) } else { filter.clone() };
+        for found in self.scan(&Scan { limit: sample.or(Some(1)), ..Scan::new(collection, scanned) })? {
+            if filter.matches(&found?.body)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

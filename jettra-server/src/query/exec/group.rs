@@ -1,0 +1,225 @@
+//! Grouping, for `$group`, `$bucket` and `GROUP BY`.
+//!
+//! Groups are collected in a hash table. If that outgrows its memory, the values that the groups have retained and the
+//! inputs from all later rows are sorted by group, and the groups are completed one at a time. Either way each
+//! accumulator sees its inputs in the same order, and groups are returned in the order of their first rows.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::row::{Row, Rows};
+use crate::document::compose::{self, ObjectWriter};
+use crate::document::order_key;
+use crate::error::Result;
+use crate::query::logical::accumulator::State;
+use crate::query::logical::{Group, placed};
+use crate::query::memory::{Record, Reservation, Sorter, pack, unpack};
+
+/// The memory of a group in the table, beyond its key and its states.
+const GROUP_BYTES: usize = 128;
+
+/// A group that is being computed.
+struct Partial {
+    /// The values of the keys, packed.
+    values: Box<[u8]>,
+    states: Box<[State]>,
+}
+
+impl Partial {
+    fn new(spec: &Group, values: &[u8]) -> Partial {
+        Partial {
+            values: values.into(),
+            states: spec.accumulators.iter().map(|accumulator| accumulator.start()).collect(),
+        }
+    }
+
+    fn finish(self, spec: &Group, at: &str) -> Result<Row> {
+        let results = spec.accumulators.iter().zip(self.states);
+        let Some(names) = &spec.names else {
+            let results = results.map(|(accumulator, state)| {
+                let mut out = Vec::new();
+                accumulator.write(state, &mut out).map(|()| Bytes::from(out))
+            });
+            let keys = unpack(&self.values).map(|value| Ok(Bytes::copy_from_slice(value)));
+            return results.chain(keys).collect::<Result<_>>().map(Row::Columns);
+        };
+        let mut out = Vec::with_capacity(64);
+        let mut object = ObjectWriter::new(&mut out);
+        unpack(&self.values).for_each(|id| object.key("_id").extend_from_slice(id));
+        for (name, (accumulator, state)) in names.iter().zip(results) {
+            accumulator.write(state, object.key(name))?;
+        }
+        object.end();
+        compose::check_depth(&out).map_err(|error| placed(error, at))?;
+        Ok(Row::Document(out.into()))
+    }
+}
+
+/// The group of a row.
+#[derive(Default)]
+struct Key {
+    /// Equal for equal values, and never a prefix of another key.
+    bytes: Vec<u8>,
+    values: Vec<u8>,
+}
+
+impl Key {
+    fn evaluate(&mut self, spec: &Group, row: &Row) -> Result<()> {
+        self.bytes.clear();
+        self.values.clear();
+        for key in &spec.keys {
+            let value = spec.key_value(key, row.columns())?;
+            let value = value.as_deref().unwrap_or(b"null");
+            order_key::push(&mut self.bytes, Some(value), false, key.model());
+            pack(&mut self.values, value);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) -> Result<Rows> {
+    let (mut positions, mut groups, mut key) = (HashMap::<Box<[u8]>, usize>::new(), Vec::new(), Key::default());
+    while let Some(row) = input.next().transpose()? {
+        key.evaluate(&spec, &row)?;
+        let mut growth = 0;
+        let position = positions.get(&*key.bytes).copied().unwrap_or_else(|| {
+            growth = key.bytes.len() + key.values.len() + GROUP_BYTES + spec.accumulators.len() * size_of::<State>();
+            positions.insert(key.bytes.as_slice().into(), groups.len());
+            groups.push(Partial::new(&spec, &key.values));
+            groups.len() - 1
+        });
+        // The memory beyond the table's limit is required until the row is complete.
+        let mut overflow = None::<Reservation>;
+        let mut reserve = |bytes: usize| match bytes == 0 || memory.try_grow(bytes)? {
+            true => Ok(()),
+            false => overflow.get_or_insert_with(|| memory.sibling()).grow(bytes),
+        };
+        reserve(growth)?;
+        for (accumulator, state) in spec.accumulators.iter().zip(&mut groups[position].states) {
+            let (sort_key, value) = accumulator.input(row.columns())?;
+            reserve(accumulator.add(state, &sort_key, value.as_deref())?)?;
+        }
+        if overflow.take().is_some() {
+            return spill(&spec, positions, groups, input, memory);
+        }
+    }
+    if groups.is_empty() && spec.keys.is_empty() {
+        groups.push(Partial::new(&spec, &[]));
+    }
+    Ok(Box::new(groups.into_iter().map(move |group| {
+        memory.budget().step()?;
+        group.finish(&spec, memory.consumer().name())
+    })))
+}
+
+/// Writes the inputs of accumulators as records that sort by group.
+///
+/// A payload has the position of a row, the values of its keys, and three fields for each input: the number of the
+/// accumulator, a sort key and a value, which is empty if it is missing. An input of a `DISTINCT` aggregate has a record
+/// of its own, whose key continues with the value, so that duplicates are adjacent.
+struct InputWriter<'a> {
+    spec: &'a Group,
+    sorter: Sorter,
+    payload: Vec<u8>,
+}
+
+impl InputWriter<'_> {
+    /// A longer payload continues in another record.
+    const PAYLOAD_BYTES: usize = 4 << 10;
+
+    fn begin(payload: &mut Vec<u8>, position: usize, values: &[u8]) {
+        payload.clear();
+        pack(payload, &position.to_be_bytes());
+        pack(payload, values);
+    }
+
+    fn add(&mut self, group: &[u8], number: usize, sort_key: &[u8], value: &[u8]) -> Result<()> {
+        let fields = [&number.to_be_bytes(), sort_key, value];
+        if self.spec.accumulators[number].is_distinct {
+            let mut payload = Vec::new();
+            Self::begin(&mut payload, 0, &[]);
+            [fields[0], &[], value].iter().for_each(|field| pack(&mut payload, field));
+            return self.sorter.push(&[group, fields[0], sort_key].concat(), &payload);
+        }
+        if self.payload.len() > Self::PAYLOAD_BYTES {
+            self.sorter.push(group, &self.payload)?;
+            Self::begin(&mut self.payload, 0, &[]);
+        }
+        fields.iter().for_each(|field| pack(&mut self.payload, field));
+        Ok(())
+    }
+}
+
+fn spill(
+    spec: &Group,
+    positions: HashMap<Box<[u8]>, usize>,
+    mut groups: Vec<Partial>,
+    input: Rows,
+    mut memory: Reservation,
+) -> Result<Rows> {
+    let mut writer = InputWriter { spec, sorter: Sorter::new(memory.sibling(), None), payload: Vec::new() };
+    for (key, position) in positions {
+        let Partial { values, states } = &mut groups[position];
+        InputWriter::begin(&mut writer.payload, position, &std::mem::take(values));
+        for (number, (accumulator, state)) in spec.accumulators.iter().zip(states).enumerate() {
+            accumulator.drain(state, &mut |sort_key, value| writer.add(&key, number, sort_key, value))?;
+        }
+        writer.sorter.push(&key, &writer.payload)?;
+    }
+    // Sums and counts have a fixed size and stay in memory.
+    let retained = groups.len() * (size_of::<Partial>() + spec.accumulators.len() * size_of::<State>());
+    memory.shrink(memory.bytes().saturating_sub(retained));
+
+    let mut key = Key::default();
+    for (position, row) in (groups.len()..).zip(input) {
+        let row = row?;
+        key.evaluate(spec, &row)?;
+        InputWriter::begin(&mut writer.payload, position, &key.values);
+        for (number, accumulator) in spec.accumulators.iter().enumerate() {
+            let (sort_key, value) = accumulator.input(row.columns())?;
+            writer.add(&key.bytes, number, &sort_key, value.as_deref().unwrap_or_default())?;
+        }
+        writer.sorter.push(&key.bytes, &writer.payload)?;
+    }
+    let by_position = complete(spec, writer.sorter, groups, &memory)?;
+    drop(memory);
+    Ok(Box::new(by_position.finish()?.map(|record| Ok(Row::unpack(&record?.into_payload())))))
+}
+
+/// Computes each group from its sorted inputs. `started` has the states of the groups that were in the table.
+fn complete(spec: &Group, inputs: Sorter, mut started: Vec<Partial>, memory: &Reservation) -> Result<Sorter> {
+    let integer = |field: Option<&[u8]>| field.and_then(|field| field.try_into().ok()).map_or(0, usize::from_be_bytes);
+    let (mut records, mut by_position) = (inputs.finish()?.peekable(), Sorter::new(memory.sibling(), None));
+    while let Some(first) = records.next().transpose()? {
+        let mut header = unpack(first.payload());
+        let (position, mut group) = (integer(header.next()), Partial::new(spec, header.next().unwrap_or_default()));
+        if let Some(started) = started.get_mut(position) {
+            group.states = std::mem::take(&mut started.states);
+        }
+        let (mut group_memory, mut previous) = (memory.sibling(), first.clone());
+        let belongs = |next: &Result<Record>| !next.as_ref().is_ok_and(|next| !next.key().starts_with(first.key()));
+        for record in std::iter::once(Ok(first.clone())).chain(std::iter::from_fn(|| records.next_if(belongs))) {
+            let record = record?;
+            if record.key().len() > first.key().len() && record.key() == previous.key() {
+                continue;
+            }
+            let mut fields = unpack(record.payload()).skip(2);
+            while let (number, Some(sort_key), value) = (integer(fields.next()), fields.next(), fields.next()) {
+                let value = value.filter(|value| !value.is_empty());
+                group_memory.grow(spec.accumulators[number].add_unique(
+                    &mut group.states[number],
+                    sort_key,
+                    value,
+                )?)?;
+            }
+            drop(fields);
+            previous = record;
+        }
+        let mut payload = Vec::new();
+        group.finish(spec, memory.consumer().name())?.pack(&mut payload);
+        by_position.push(&position.to_be_bytes(), &payload)?;
+    }
+    Ok(by_position)
+}

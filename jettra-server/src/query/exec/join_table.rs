@@ -1,0 +1,57 @@
+//! The table over the foreign collection of a join that no index serves.
+//!
+//! It is keyed by hashes and only narrows the search. The join condition is evaluated for each candidate, so a collision
+//! cannot change a result.
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::document::{Value, ValueModel, order_key};
+use crate::error::Result;
+use crate::query::memory::{Reservation, Sorter, Table};
+use crate::query::source::{Found, Items};
+
+/// Receives a join key, which may be missing, and the data to return for it.
+pub(super) type AddEntry<'a> = &'a mut dyn FnMut(Option<&[u8]>, &[u8]) -> Result<()>;
+
+pub(super) struct JoinTable {
+    table: Arc<Table>,
+    hasher: RandomState,
+    model: ValueModel,
+}
+
+fn hash(hasher: &RandomState, key: Option<&[u8]>, model: ValueModel) -> [u8; 8] {
+    let mut bytes = Vec::new();
+    order_key::push(&mut bytes, key, false, model);
+    hasher.hash_one(bytes).to_be_bytes()
+}
+
+impl JoinTable {
+    /// Collects the entries of all documents. Returns `None` if they exceed the memory and `may_spill` is false.
+    pub fn build(
+        documents: Items<Found>,
+        model: ValueModel,
+        memory: Reservation,
+        may_spill: bool,
+        entries: impl Fn(Value<'_>, AddEntry<'_>) -> Result<()>,
+    ) -> Result<Option<JoinTable>> {
+        let (mut sorter, hasher, mut fits) = (Sorter::new(memory, None), RandomState::new(), true);
+        for found in documents {
+            entries(model.value(&found?.body), &mut |key, data| match may_spill {
+                true => sorter.push(&hash(&hasher, key, model), data),
+                false => sorter.try_push(&hash(&hasher, key, model), data).map(|is_added| fits &= is_added),
+            })?;
+            if !fits {
+                return Ok(None);
+            }
+        }
+        Ok(Some(JoinTable { table: Table::new(sorter)?, hasher, model }))
+    }
+
+    /// The data of the entries that may have this key, in the order of their documents.
+    pub fn candidates(&self, key: Option<&[u8]>) -> Items<Bytes> {
+        self.table.get(hash(&self.hasher, key, self.model))
+    }
+}

@@ -1,0 +1,156 @@
+//! `$lookup`: adds an array of matching foreign documents to each document.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::context::{Executor, StartPlan};
+use super::facet::write_array;
+use super::join_table::JoinTable;
+use super::row::{Row, Rows};
+use crate::document::filter::{Condition, Operand, Test, sorted};
+use crate::document::path::Path;
+use crate::document::{Filter, Sort, order_key};
+use crate::error::Result;
+use crate::query::logical::bind::{self, Variable};
+use crate::query::logical::{Input, Lookup, Plan, Scan, bound_pipeline};
+use crate::query::memory::Reservation;
+
+/// The memory for results whose keys may recur.
+const MAX_CACHED_BYTES: usize = 8 << 20;
+/// The memory of a candidate in a filter and in the plan of its scan, beyond its id.
+const CANDIDATE_BYTES: usize = 192;
+
+pub(super) fn run(
+    lookup: Arc<Lookup>,
+    input: Rows,
+    executor: Executor,
+    start: StartPlan,
+    cache_memory: Reservation,
+) -> Rows {
+    let mut foreign = Foreign { executor, start, cache: HashMap::new(), cache_memory, searches: 0, table: None };
+    Box::new(input.map(move |row| foreign.join(&lookup, row?.document()).map(Row::Document)))
+}
+
+/// The foreign side of a `$lookup`.
+struct Foreign {
+    executor: Executor,
+    start: StartPlan,
+    cache: HashMap<Vec<u8>, Vec<u8>>,
+    cache_memory: Reservation,
+    searches: usize,
+    /// Document ids by join key.
+    table: Option<JoinTable>,
+}
+
+impl Foreign {
+    fn join(&mut self, lookup: &Lookup, document: &[u8]) -> Result<Bytes> {
+        let (operands, model, mut memory) = (&lookup.operands, lookup.pipeline.model, self.cache_memory.sibling());
+        let local = operands.on.as_ref().map(|on| on.local_values(model.value(document))).unwrap_or_default();
+        let mut key = Vec::new();
+        local.iter().for_each(|value| order_key::push(&mut key, Some(value.bytes()), false, model));
+        key.push(0);
+        let mut values = Vec::new();
+        for (name, expression) in &operands.variables {
+            let value = expression.evaluate(document)?;
+            memory.grow(value.as_deref().map_or(0, <[u8]>::len))?;
+            // The pipeline can show how a variable is written, so 1 and 1.0 differ. JSON contains neither separator.
+            key.push(u8::from(value.is_some()));
+            key.extend_from_slice(value.as_deref().unwrap_or_default());
+            values.push((&**name, value));
+        }
+        if let Some(matches) = self.cache.get(&key) {
+            return operands.into.apply(document, Some(matches), memory.consumer().name());
+        }
+        // A single search costs no more than building the table.
+        self.searches += 1;
+        if self.searches == 2 {
+            self.table = self.build_table(lookup)?;
+        }
+        let variables: Vec<_> = values.iter().map(|(name, value)| (*name, value.as_deref())).collect();
+        let input = Input::Scan(Scan::new(&operands.from, self.filter(lookup, local, &variables, &mut memory)?));
+        let pipeline = match &operands.template {
+            Some(template) if !variables.is_empty() => {
+                // The bound text and its parsed form each contain the values.
+                let bytes = 2 * bind::estimate_bytes(&template.json, &variables);
+                memory.grow(bytes.min(memory.budget().max_required_bytes() / 4))?;
+                bound_pipeline(template, &variables, &template.at.anew())?
+            }
+            _ => lookup.pipeline.clone(),
+        };
+        let mut matches = Vec::new();
+        write_array((self.start)(Plan { input, pipeline }, &self.executor)?, &mut matches, &mut memory)?;
+        let joined = operands.into.apply(document, Some(&matches), memory.consumer().name())?;
+        let bytes = matches.capacity() + key.capacity() + 64;
+        if self.cache_memory.bytes() + bytes <= MAX_CACHED_BYTES && self.cache_memory.try_grow(bytes)? {
+            self.cache.insert(key, matches);
+        }
+        Ok(joined)
+    }
+
+    /// A table on the join key, unless an index serves the join or there is no such key.
+    fn build_table(&self, Lookup { operands, pipeline }: &Lookup) -> Result<Option<JoinTable>> {
+        let model = pipeline.model;
+        let is_useful = match &operands.on {
+            Some(on) => {
+                // The planner's choice does not depend on the value.
+                let (probe, sort) = (on.filter(vec![Operand::new(model.value(br#""""#))], model), Sort::by_id(model));
+                !on.foreign.is_id() && !self.executor.collections.access(&operands.from, &probe, &sort)?.is_narrowed
+            }
+            None => operands.equality.is_some(),
+        };
+        if !is_useful {
+            return Ok(None);
+        }
+        let documents = self.executor.scan(&Scan::new(&operands.from, Filter::all(model)))?;
+        JoinTable::build(documents, model, self.cache_memory.sibling(), true, |document, add| {
+            let Some(id) = document.member("_id") else { return Ok(()) };
+            let Some(on) = &operands.on else {
+                return operands
+                    .equality
+                    .iter()
+                    .try_for_each(|equality| add(equality.foreign.evaluate(&document)?.as_deref(), &id));
+            };
+            let values = on.foreign.values(document);
+            if values.is_empty() || (model.is_bson() && on.foreign.has_gap(document)) {
+                add(Some(b"null"), &id)?;
+            }
+            values
+                .into_iter()
+                .flat_map(|value| value.elements().chain([value]))
+                .try_for_each(|key| add(Some(&key), &id))
+        })
+    }
+
+    /// The filter that selects the foreign documents before the pipeline runs.
+    fn filter(
+        &self,
+        lookup: &Lookup,
+        local: Vec<Operand>,
+        variables: &[Variable<'_>],
+        memory: &mut Reservation,
+    ) -> Result<Filter> {
+        let model = lookup.pipeline.model;
+        let mut candidates = |keys: &mut dyn Iterator<Item = Option<&[u8]>>| {
+            let Some(table) = &self.table else { return Ok(Filter::all(model)) };
+            let mut ids = Vec::new();
+            for id in keys.flat_map(|key| table.candidates(key)) {
+                let id = id?;
+                if !memory.try_grow(id.len() + CANDIDATE_BYTES)? {
+                    return Ok(Filter::all(model));
+                }
+                ids.push(Operand::new(model.value(&id)));
+            }
+            Ok(Filter::new(Test::At(Path::parse("_id", model)?, Condition::In(sorted(ids))), model))
+        };
+        match (&lookup.operands.on, &lookup.operands.equality) {
+            (Some(on), _) => {
+                let candidates = candidates(&mut local.iter().map(|value| Some(value.bytes())))?;
+                Ok(candidates.and(on.filter(local, model)))
+            }
+            (None, Some(equality)) => candidates(&mut std::iter::once(equality.local_value(variables)?.as_deref())),
+            (None, None) => Ok(Filter::all(model)),
+        }
+    }
+}

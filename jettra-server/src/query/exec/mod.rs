@@ -1,0 +1,35 @@
+//! Runs plans.
+//!
+//! Each operator is an iterator that owns its input, its operands and its snapshot. A query can therefore stop after any
+//! row and continue on another thread. Operators that need their whole input read it when they start.
+//!
+//! - `context`: the collections that a query reads; `row`: the data between operators
+//! - `build`: from a plan to operators
+//! - `scan`, `sort`, `group`, `distinct`, `unwind`, `facet`: the operators of those names
+//! - `join`, `lookup`: the two forms of a join, which share `join_table`
+//! - `suspended`: a query between two batches of a cursor
+
+mod build;
+mod context;
+mod distinct;
+mod facet;
+mod group;
+mod join;
+mod join_table;
+mod lookup;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod model;
+mod row;
+pub(super) mod scan;
+mod sort;
+mod suspended;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+mod unwind;
+
+pub use build::{run, run_on_documents};
+pub use context::{Access, Collections, Executor, Sources};
+pub use join::is_indexed;
+pub use suspended::Resumable;

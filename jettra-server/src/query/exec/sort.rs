@@ -1,0 +1,92 @@
+//! Sorts and samples. Their output has only the first column of each row.
+
+use std::sync::Arc;
+
+use super::row::{self, Row, Rows};
+use crate::document::{ValueModel, order_key};
+use crate::error::Result;
+use crate::query::logical::{OrderKey, SortKey};
+use crate::query::memory::{Reservation, Sorter};
+
+pub(super) fn run(
+    mut by: SortKey,
+    limit: Option<usize>,
+    input: Rows,
+    model: ValueModel,
+    memory: Reservation,
+) -> Result<Rows> {
+    let (mut sorter, mut key) = (Sorter::new(memory, limit), Vec::new());
+    for row in input {
+        let row = row?;
+        key.clear();
+        match &mut by {
+            SortKey::Paths(sort) => {
+                sort.push_values(&mut key, row.document());
+                order_key::push(&mut key, model.value(row.document()).member("_id").as_deref(), false, model);
+            }
+            SortKey::Value => order_key::push(&mut key, Some(row.document()), false, model),
+            SortKey::Appended => key.extend_from_slice(row.columns().last().map_or(&[], |key| key)),
+            SortKey::Random(state) => key.extend_from_slice(&next_random(state).to_be_bytes()),
+        }
+        sorter.push(&key, row.document())?;
+    }
+    documents(sorter)
+}
+
+fn documents(sorter: Sorter) -> Result<Rows> {
+    Ok(Box::new(sorter.finish()?.map(|record| Ok(Row::Document(record?.into_payload())))))
+}
+
+/// The sort key of `ORDER BY` for a row.
+pub(super) fn sql_key(order: &[OrderKey], row: &Row, model: ValueModel) -> Result<Vec<u8>> {
+    let mut key = Vec::new();
+    order.iter().try_for_each(|term| term.push(&mut key, row.columns(), model).map(drop))?;
+    Ok(key)
+}
+
+/// Sorts each run of rows that are equal up to a NULL before the last term. Other rows are in order already.
+pub(super) fn null_runs(
+    order: Arc<[OrderKey]>,
+    limit: Option<usize>,
+    input: Rows,
+    model: ValueModel,
+    memory: Reservation,
+) -> Rows {
+    let (mut input, mut run) = (input.peekable(), Box::new(std::iter::empty()) as Rows);
+    row::from_fn(move || {
+        if let Some(row) = run.next() {
+            return row.map(Some);
+        }
+        let Some(first) = input.next().transpose()? else { return Ok(None) };
+        let prefix = key_up_to_null(&order, &first, model);
+        if prefix.is_none() {
+            return Ok(Some(first));
+        }
+        // An error belongs to the run, which must not be returned in part.
+        let belongs =
+            |next: &Result<Row>| !next.as_ref().is_ok_and(|next| key_up_to_null(&order, next, model) != prefix);
+        let mut sorter = Sorter::new(memory.sibling(), limit);
+        for row in std::iter::once(Ok(first)).chain(std::iter::from_fn(|| input.next_if(belongs))) {
+            let row = row?;
+            sorter.push(&sql_key(&order, &row, model)?, row.document())?;
+        }
+        run = documents(sorter)?;
+        run.next().transpose()
+    })
+}
+
+fn key_up_to_null(order: &[OrderKey], row: &Row, model: ValueModel) -> Option<Vec<u8>> {
+    let mut key = Vec::new();
+    // The terms are fields, which cannot fail.
+    let has_null = order.split_last()?.1.iter().any(|term| term.push(&mut key, row.columns(), model).unwrap_or(false));
+    has_null.then_some(key)
+}
+
+/// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014).
+fn next_random(state: &mut u64) -> u64 {
+    *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
+    let mut value = *state;
+    value = (value ^ (value >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+    value = (value ^ (value >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
+    value ^ (value >> 31)
+}

@@ -1,0 +1,78 @@
+//! Operators that return one row for each element of an array.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::row::{self, Row, Rows};
+use crate::document::numeric::Numeric;
+use crate::document::path::Path;
+use crate::document::value::Kind;
+use crate::document::{Value, ValueModel};
+use crate::error::Result;
+use crate::query::logical::Unwind;
+use crate::query::memory::Reservation;
+
+/// `$unwind`.
+pub(super) fn run(unwind: Arc<Unwind>, input: Rows, memory: Reservation) -> Rows {
+    Box::new(input.flat_map(move |row| {
+        row::or_error(row.and_then(|row| unwound(unwind.clone(), row.into_document(), memory.sibling())))
+    }))
+}
+
+fn unwound(unwind: Arc<Unwind>, document: Bytes, mut memory: Reservation) -> Result<Rows> {
+    let value = unwind.path.value(unwind.model.value(&document));
+    let is_empty = value.is_some_and(|value| value == b"[]");
+    let Some(array) = value.filter(|value| value.kind() == Kind::Array && !is_empty) else {
+        // A value that is not an array counts as its only element.
+        if !unwind.keeps_empty && (is_empty || value.is_none_or(Value::is_null)) {
+            return Ok(Box::new(std::iter::empty()));
+        }
+        let at = memory.consumer().name();
+        let document = if is_empty { unwind.without.apply(&document, None, at)? } else { document };
+        return Ok(Box::new(std::iter::once(with_index(&unwind, document, None, at))));
+    };
+    let (elements, array) = (ranges(&document, array.elements(), &mut memory)?, range(&document, array));
+    Ok(Box::new(elements.into_iter().zip(0..).map(move |(element, index)| {
+        memory.budget().step()?;
+        let unwound = [&document[..array.start], &document[element], &document[array.end..]].concat();
+        with_index(&unwind, unwound.into(), Some(index), memory.consumer().name())
+    })))
+}
+
+fn with_index(unwind: &Unwind, document: Bytes, index: Option<i64>, at: &str) -> Result<Row> {
+    let Some(shape) = &unwind.place else { return Ok(Row::Document(document)) };
+    let index = index.map(|index| Numeric::long(index, unwind.model).to_json());
+    shape.apply(&document, Some(index.as_deref().unwrap_or(b"null")), at).map(Row::Document)
+}
+
+/// The values at a path. The elements of an array count as values, and a missing field does not.
+pub(super) fn values(path: Path, input: Rows, model: ValueModel, memory: Reservation) -> Rows {
+    let of_row = move |row: Result<Row>| {
+        let (document, mut memory) = (row?.into_document(), memory.sibling());
+        let values = path.values(model.value(&document)).into_iter();
+        let values = values.flat_map(|value| value.elements().chain((value.kind() != Kind::Array).then_some(value)));
+        let ranges = ranges(&document, values, &mut memory)?;
+        let rows =
+            ranges.into_iter().map(move |range| memory.budget().step().map(|()| Row::Document(document.slice(range))));
+        Ok(Box::new(rows) as Rows)
+    };
+    Box::new(input.map(of_row).flat_map(row::or_error))
+}
+
+/// The position of a value in the document that contains it.
+fn range(document: &[u8], part: Value<'_>) -> Range<usize> {
+    let start = part.as_ptr().addr() - document.as_ptr().addr();
+    start..start + part.len()
+}
+
+/// The positions of values. The memory for them, and for the document that they keep alive, is reserved.
+fn ranges<'a>(
+    document: &[u8],
+    parts: impl Iterator<Item = Value<'a>>,
+    memory: &mut Reservation,
+) -> Result<Vec<Range<usize>>> {
+    memory.grow(document.len().min(memory.budget().max_required_bytes() / 8))?;
+    parts.map(|part| memory.grow(size_of::<Range<usize>>()).map(|()| range(document, part))).collect()
+}

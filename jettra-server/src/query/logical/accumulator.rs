@@ -1,0 +1,401 @@
+//! Accumulators: the values that a group computes from its documents.
+
+use std::collections::{BTreeMap, HashSet};
+
+use bytes::Bytes;
+
+use super::ranking::{Keep, Rank, Ranking};
+use super::shape::placed;
+use crate::document::ValueModel;
+use crate::document::compose::{ArrayWriter, MergedObject};
+use crate::document::expression::{Evaluated, Expression};
+use crate::document::numeric::Numeric;
+use crate::document::place::{Place, quoted, unknown};
+use crate::document::sort::Sort;
+use crate::document::statistics::{Deviation, Sum};
+use crate::document::table::{self, Entry, entry};
+use crate::document::value::{Kind, Value};
+use crate::error::{Error, Result};
+
+/// The form of an accumulator's operand, and the state of a new group.
+type Definition = (Operand, fn(ValueModel) -> State);
+
+#[derive(Debug, Clone, Copy)]
+enum Operand {
+    Expression,
+    Empty,
+    /// An object with exactly these members. The first is the expression.
+    Members(&'static [&'static str]),
+}
+
+/// The memory of the first and of each further value of a `DISTINCT` aggregate, beyond its bytes.
+const DISTINCT_SET_BYTES: usize = 512;
+const DISTINCT_VALUE_BYTES: usize = 80;
+
+const INPUT_N: Operand = Operand::Members(&["input", "n"]);
+const SORTED: Operand = Operand::Members(&["output", "sortBy"]);
+const SORTED_N: Operand = Operand::Members(&["output", "sortBy", "n"]);
+
+static ACCUMULATORS: &[Entry<Definition>] = &[
+    entry("$sum", "The exact sum of the numbers", (Operand::Expression, |model| State::Sum(Sum::new(model)))),
+    entry("$avg", "The mean of the numbers", (Operand::Expression, |model| State::Average(Sum::new(model)))),
+    entry("$min", "The least value, ignoring nulls", (Operand::Expression, |_| State::One(Choice::Least, None))),
+    entry("$max", "The greatest value, ignoring nulls", (Operand::Expression, |_| State::One(Choice::Greatest, None))),
+    entry("$count", "`{}`: the number of documents", (Operand::Empty, |_| State::Count(0))),
+    entry("$first", "The value for the first document", (Operand::Expression, |_| State::One(Choice::First, None))),
+    entry("$last", "The value for the last document", (Operand::Expression, |_| State::One(Choice::Last, None))),
+    entry("$push", "The array of all values", (Operand::Expression, |_| State::All(Vec::new()))),
+    entry(
+        "$addToSet",
+        "The array of distinct values",
+        (Operand::Expression, |_| State::Set(Vec::new(), HashSet::new())),
+    ),
+    entry(
+        "$mergeObjects",
+        "The objects merged; later fields win",
+        (Operand::Expression, |_| State::Merged(Box::default(), 0)),
+    ),
+    entry(
+        "$stdDevPop",
+        "The population standard deviation",
+        (Operand::Expression, |_| State::Deviation(Deviation::default(), false)),
+    ),
+    entry(
+        "$stdDevSamp",
+        "The sample standard deviation",
+        (Operand::Expression, |_| State::Deviation(Deviation::default(), true)),
+    ),
+    entry("$firstN", "`{input, n}`: the first `n` values", (INPUT_N, |_| ranked(Rank::Arrival, Keep::First))),
+    entry("$lastN", "`{input, n}`: the last `n` values", (INPUT_N, |_| ranked(Rank::Arrival, Keep::Last))),
+    entry(
+        "$minN",
+        "`{input, n}`: the `n` least values, without nulls",
+        (INPUT_N, |_| ranked(Rank::Ascending, Keep::First)),
+    ),
+    entry(
+        "$maxN",
+        "`{input, n}`: the `n` greatest values, without nulls",
+        (INPUT_N, |_| ranked(Rank::Descending, Keep::First)),
+    ),
+    entry(
+        "$top",
+        "`{output, sortBy}`: the value for the first document in that order",
+        (SORTED, |_| ranked(Rank::Document, Keep::First)),
+    ),
+    entry(
+        "$bottom",
+        "`{output, sortBy}`: the value for the last document",
+        (SORTED, |_| ranked(Rank::Document, Keep::Last)),
+    ),
+    entry(
+        "$topN",
+        "`{output, sortBy, n}`: the values for the first `n` documents",
+        (SORTED_N, |_| ranked(Rank::Document, Keep::First)),
+    ),
+    entry(
+        "$bottomN",
+        "`{output, sortBy, n}`: the values for the last `n` documents",
+        (SORTED_N, |_| ranked(Rank::Document, Keep::Last)),
+    ),
+];
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub(crate) fn reference() -> Vec<[String; 2]> {
+    ACCUMULATORS.iter().map(Entry::row).collect()
+}
+
+fn ranked(rank: Rank, keep: Keep) -> State {
+    State::Ranked(Ranking::new(rank, keep))
+}
+
+/// A field of a group, such as `{"$sum":"$amount"}`.
+#[derive(Debug, Clone)]
+pub struct Accumulator {
+    /// The position in the pipeline.
+    at: Box<str>,
+    start: fn(ValueModel) -> State,
+    expression: Expression,
+    /// `n`, if the accumulator takes it.
+    count: Option<usize>,
+    /// `sortBy`; empty if the accumulator does not take it.
+    sort: Sort,
+    /// Whether equal values count once.
+    pub is_distinct: bool,
+    counts_truth: bool,
+    is_empty_sum_null: bool,
+}
+
+/// The aggregates of SQL.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Summary {
+    Count,
+    Sum,
+    Average,
+    Least,
+    Greatest,
+}
+
+/// The running state of an accumulator for one group.
+pub enum State {
+    Sum(Sum),
+    Average(Sum),
+    Count(u64),
+    One(Choice, Option<Vec<u8>>),
+    /// Values with commas between them.
+    All(Vec<u8>),
+    /// Distinct values with commas between them, and their sort keys.
+    Set(Vec<u8>, HashSet<Vec<u8>>),
+    /// With the memory charged so far.
+    Merged(Box<MergedObject>, usize),
+    /// With whether the values are a sample.
+    Deviation(Deviation, bool),
+    Ranked(Ranking),
+    /// Distinct values by sort key, and the state that receives them at the end.
+    Distinct(BTreeMap<Box<[u8]>, Box<[u8]>>, Box<State>),
+}
+
+/// Which single value is retained.
+#[derive(Clone, Copy)]
+pub enum Choice {
+    First,
+    Last,
+    Least,
+    Greatest,
+}
+
+impl Accumulator {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Accumulator> {
+        let mut members = json.members();
+        let (Some((name, operand)), None) = (members.next(), members.next()) else {
+            return Err(at.error(format!(
+                "a field of a group is an object such as {{\"$sum\":\"$amount\"}}, not {}",
+                quoted(json)
+            )));
+        };
+        let here = at.below(&name);
+        let Some(&Entry { value: (form, start), .. }) = table::find(ACCUMULATORS, &name) else {
+            return Err(unknown(&name, at, &here, &table::names(ACCUMULATORS)));
+        };
+        let (mut count, mut sort) = (None, Sort::by_id(at.model));
+        let expression = match form {
+            Operand::Empty if operand != b"{}" => {
+                return Err(here.error(format!("{name} takes {{}}, not {}", quoted(operand))));
+            }
+            Operand::Expression | Operand::Empty => Expression::parse(operand, &here)?,
+            Operand::Members(names) => {
+                let member = |name: &str| operand.member(name);
+                if operand.members().count() != names.len() || names.iter().any(|name| member(name).is_none()) {
+                    return Err(here.error(format!("{name} takes an object with {}", names.join(", "))));
+                }
+                count = member("n").map(|n| positive(n, &here.below("n"))).transpose()?;
+                if let Some(order) = member("sortBy") {
+                    sort = Sort::of_json(order).map_err(|error| here.below("sortBy").error(error.message()))?;
+                }
+                Expression::parse(member(names[0]).unwrap_or(at.model.value(b"")), &here.below(names[0]))?
+            }
+        };
+        Ok(Accumulator {
+            at: here.text.into(),
+            start,
+            expression,
+            count,
+            sort,
+            is_distinct: false,
+            counts_truth: false,
+            is_empty_sum_null: false,
+        })
+    }
+
+    /// An aggregate of SQL. If `counts_truth`, true and false are summed as 1 and 0.
+    pub fn sql(summary: Summary, expression: Expression, is_distinct: bool, counts_truth: bool) -> Accumulator {
+        let start: fn(ValueModel) -> State = match summary {
+            Summary::Count => |_| State::Count(0),
+            Summary::Sum => |model| State::Sum(Sum::new(model)),
+            Summary::Average => |model| State::Average(Sum::new(model)),
+            Summary::Least => |_| State::One(Choice::Least, None),
+            Summary::Greatest => |_| State::One(Choice::Greatest, None),
+        };
+        let counts_truth = counts_truth && matches!(summary, Summary::Sum | Summary::Average);
+        let sort = Sort::by_id(expression.model());
+        Accumulator {
+            at: "".into(),
+            start,
+            expression,
+            count: None,
+            sort,
+            is_distinct,
+            counts_truth,
+            is_empty_sum_null: true,
+        }
+    }
+
+    /// The state of a new group.
+    pub fn start(&self) -> State {
+        let state = (self.start)(self.expression.model());
+        if self.is_distinct { State::Distinct(BTreeMap::new(), Box::new(state)) } else { state }
+    }
+
+    /// The sort key and the value that a row contributes.
+    pub fn input<'a>(&'a self, row: &'a [Bytes]) -> Result<(Vec<u8>, Evaluated<'a>)> {
+        let (mut value, mut key) =
+            (self.expression.evaluate_row(row).map_err(|error| placed(error, &self.at))?, Vec::new());
+        match value.as_deref() {
+            Some(b"true") if self.counts_truth => value = Some(b"1".into()),
+            Some(b"false") if self.counts_truth => value = Some(b"0".into()),
+            _ => {}
+        }
+        match &value {
+            Some(value) if self.is_distinct => key = self.expression.model().value(value).order_key(),
+            _ => self.sort.push_values(&mut key, row.first().map_or(&[], |document| document)),
+        }
+        Ok((key, value))
+    }
+
+    /// Empties a state that retains values, and passes on the inputs that restore it. Other states stay as they are.
+    pub fn drain(&self, state: &mut State, input: &mut impl FnMut(&[u8], &[u8]) -> Result<()>) -> Result<()> {
+        match &mut *state {
+            State::Sum(_) | State::Average(_) | State::Count(_) | State::Deviation(..) => return Ok(()),
+            State::One(_, value) => value.iter().try_for_each(|value| input(&[], value))?,
+            State::All(values) | State::Set(values, _) => {
+                values.insert(0, b'[');
+                values.push(b']');
+                self.expression.model().value(values).elements().try_for_each(|value| input(&[], &value))?;
+            }
+            State::Merged(object, _) => input(&[], &object.to_json())?,
+            State::Ranked(ranking) => ranking.entries().try_for_each(|(key, value)| input(key, value))?,
+            State::Distinct(values, _) => values.iter().try_for_each(|(key, value)| input(key, value))?,
+        }
+        *state = self.start();
+        Ok(())
+    }
+
+    /// Adds an input to a group, and returns the additional bytes of memory that the state uses.
+    pub fn add(&self, state: &mut State, key: &[u8], value: Option<&[u8]>) -> Result<usize> {
+        self.added(state, key, value).map_err(|error| placed(error, &self.at))
+    }
+
+    /// Like [`Self::add`], for a caller that has sorted and deduplicated the inputs of a `DISTINCT` aggregate.
+    pub fn add_unique(&self, state: &mut State, key: &[u8], value: Option<&[u8]>) -> Result<usize> {
+        self.add(if let State::Distinct(_, inner) = state { inner } else { state }, key, value)
+    }
+
+    fn added(&self, state: &mut State, key: &[u8], value: Option<&[u8]>) -> Result<usize> {
+        let value = value.map(|value| self.expression.model().value(value));
+        let number = value.filter(|value| value.kind() == Kind::Number);
+        match state {
+            State::Count(count) => *count += u64::from(value.is_some()),
+            State::Distinct(values, _) => {
+                if let Some(value) = value.filter(|_| !values.contains_key(key)) {
+                    values.insert(key.into(), value.into());
+                    return Ok(key.len()
+                        + value.len()
+                        + if values.len() == 1 { DISTINCT_SET_BYTES } else { DISTINCT_VALUE_BYTES });
+                }
+            }
+            State::Sum(sum) | State::Average(sum) => number.map_or(Ok(()), |number| sum.add(&number))?,
+            State::Deviation(deviation, _) => number.into_iter().for_each(|number| deviation.add(&number)),
+            State::One(choice, kept) => return Ok(choice.choose(kept, value)),
+            State::All(values) => return Ok(value.map_or(0, |value| append(values, &value))),
+            State::Set(values, known) => {
+                let Some(value) = value else { return Ok(0) };
+                let key = value.order_key();
+                let bytes = key.len() + size_of::<Vec<u8>>();
+                return Ok(if known.insert(key) { bytes + append(values, &value) } else { 0 });
+            }
+            State::Merged(object, charged) => {
+                let part = value.unwrap_or(self.expression.model().value(b"null"));
+                if !matches!(part.kind(), Kind::Object | Kind::Null) {
+                    return Err(Error::bad_request(format!("expected an object, found {}", quoted(part))));
+                }
+                part.members().try_for_each(|(name, value)| object.set(&name, value))?;
+                let growth = object.memory().saturating_sub(*charged);
+                *charged += growth;
+                return Ok(growth);
+            }
+            State::Ranked(ranking) => {
+                return Ok(ranking.add(
+                    value.unwrap_or(self.expression.model().value(b"null")),
+                    key,
+                    self.count.unwrap_or(1),
+                ));
+            }
+        }
+        Ok(0)
+    }
+
+    /// Writes the result for a group.
+    pub fn write(&self, state: State, out: &mut Vec<u8>) -> Result<()> {
+        self.written(state, out).map_err(|error| placed(error, &self.at))
+    }
+
+    fn written(&self, state: State, out: &mut Vec<u8>) -> Result<()> {
+        let or_null = |number: Option<Numeric>| number.map_or_else(|| b"null".to_vec(), Numeric::to_json);
+        match state {
+            State::Distinct(values, mut inner) => {
+                values.iter().try_for_each(|(key, value)| self.added(&mut inner, key, Some(value)).map(drop))?;
+                self.written(*inner, out)?;
+            }
+            State::Sum(sum) if self.is_empty_sum_null && sum.is_empty() => out.extend(or_null(None)),
+            State::Sum(sum) => out.extend(sum.total()?.to_json()),
+            State::Average(sum) => out.extend(or_null(sum.average()?)),
+            State::Deviation(deviation, is_sample) => {
+                out.extend(or_null(deviation.result(is_sample, self.expression.model())?))
+            }
+            State::Count(count) => out.extend_from_slice(count.to_string().as_bytes()),
+            State::One(_, value) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
+            State::Merged(object, _) => out.extend(object.to_json()),
+            State::All(values) | State::Set(values, _) => {
+                let mut array = ArrayWriter::new(out);
+                array.push(&values);
+                array.end();
+            }
+            State::Ranked(ranking) if self.count.is_none() => {
+                out.extend_from_slice(ranking.values().next().unwrap_or(b"null"));
+            }
+            State::Ranked(ranking) => {
+                let mut array = ArrayWriter::new(out);
+                ranking.values().for_each(|value| array.push(value));
+                array.end();
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Choice {
+    /// Replaces the retained value if the new one is preferred, and returns the additional bytes of memory.
+    fn choose(self, kept: &mut Option<Vec<u8>>, value: Option<Value<'_>>) -> usize {
+        // As in MongoDB, the least and the greatest are never null.
+        let given = value.filter(|value| *value != b"null");
+        let is_wanted = match (self, &*kept, given) {
+            (Choice::First, kept, _) => kept.is_none(),
+            (Choice::Last, ..) => true,
+            (_, _, None) => false,
+            (_, None, _) => true,
+            (Choice::Least, Some(kept), Some(value)) => value.compare(value.model().value(kept)).is_lt(),
+            (Choice::Greatest, Some(kept), Some(value)) => value.compare(value.model().value(kept)).is_gt(),
+        };
+        if !is_wanted {
+            return 0;
+        }
+        let kept = kept.get_or_insert_default();
+        let before = kept.capacity();
+        kept.clear();
+        kept.extend_from_slice(value.as_deref().unwrap_or(b"null"));
+        kept.capacity() - before
+    }
+}
+
+fn positive(json: Value<'_>, at: &Place) -> Result<usize> {
+    let count = json.integer().and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0);
+    count.ok_or_else(|| at.error(format!("n must be a positive integer constant, not {}", quoted(json))))
+}
+
+fn append(values: &mut Vec<u8>, value: &[u8]) -> usize {
+    if !values.is_empty() {
+        values.push(b',');
+    }
+    values.extend_from_slice(value);
+    value.len() + 1
+}

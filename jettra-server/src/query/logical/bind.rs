@@ -1,0 +1,232 @@
+//! The variables of a `$lookup`'s `let`, put as values into the JSON of its pipeline.
+//!
+//! So filters and expressions need not know of them. A pipeline is read as its stages read it: what is a literal there,
+//! or a value in a filter, stays.
+
+use crate::document::ValueModel;
+use crate::document::compose::{ArrayWriter, ObjectWriter};
+use crate::document::expression::{Expression, is_variable};
+use crate::document::json::push_string;
+use crate::document::names::shown;
+use crate::document::place::Place;
+use crate::document::value::{Kind, Value};
+use crate::error::{Error, Result};
+
+/// A name and its value; `None` is missing.
+pub type Variable<'a> = (&'a str, Option<&'a [u8]>);
+
+/// The size of a pipeline with the values in place of its variables.
+const MAX_BOUND_BYTES: usize = 32 << 20;
+
+/// Those that loops have by themselves.
+const OF_LOOPS: [&str; 2] = ["this", "value"];
+
+/// Checks the name of a variable.
+pub(super) fn check_name(name: &str) -> Result<()> {
+    if is_variable(name) && !OF_LOOPS.contains(&name) {
+        return Ok(());
+    }
+    let rule = "a lowercase letter followed by letters, digits or _, other than this and value";
+    Err(Error::bad_request(format!("invalid variable name {}: use {rule}", shown(name))))
+}
+
+/// The stages with the values of the variables.
+///
+/// # Errors
+/// `too_large` as soon as the result exceeds [`MAX_BOUND_BYTES`].
+pub(super) fn pipeline(json: Value<'_>, variables: &[Variable<'_>]) -> Result<Vec<u8>> {
+    let mut out = Vec::with_capacity(json.len() + 64);
+    stages(json, variables, &mut out).map(|()| out)
+}
+
+/// The size of [`pipeline`]'s result if every reference stands for the largest variable.
+pub fn estimate_bytes(json: &[u8], variables: &[Variable<'_>]) -> usize {
+    let largest = variables.iter().filter_map(|(_, value)| value.map(<[u8]>::len)).max().unwrap_or(0);
+    (json.len() + json.windows(3).filter(|bytes| bytes == b"\"$$").count() * largest).min(MAX_BOUND_BYTES)
+}
+
+fn check_size(bytes: usize) -> Result<()> {
+    if bytes <= MAX_BOUND_BYTES {
+        return Ok(());
+    }
+    let limit = MAX_BOUND_BYTES >> 20;
+    Err(Error::too_large(format!(
+        "the values of let take more than {limit} MiB, counting each use: use large variables less often"
+    )))
+}
+
+/// Recursion is limited by the depth of the JSON, which was checked.
+fn stages(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    if variables.is_empty() || json.kind() != Kind::Array {
+        return append(out, &json);
+    }
+    let mut array = ArrayWriter::new(out);
+    for stage in json.elements() {
+        members(stage, array.element(), |name, operand, out| match name {
+            "$match" => filter(operand, variables, out),
+            "$facet" => members(operand, out, |_, inner, out| stages(inner, variables, out)),
+            "$lookup" | "$unionWith" => lookup(operand, variables, out),
+            _ => expression(operand, variables, out),
+        })?;
+    }
+    array.end();
+    Ok(())
+}
+
+fn append(out: &mut Vec<u8>, json: &[u8]) -> Result<()> {
+    out.extend_from_slice(json);
+    Ok(())
+}
+
+/// Writes an object with new values; what is none stays.
+fn members(
+    json: Value<'_>,
+    out: &mut Vec<u8>,
+    mut write: impl FnMut(&str, Value<'_>, &mut Vec<u8>) -> Result<()>,
+) -> Result<()> {
+    if json.kind() != Kind::Object {
+        return append(out, &json);
+    }
+    let mut object = ObjectWriter::new(out);
+    for (name, value) in json.members() {
+        write(&name, value, object.key(&name))?;
+    }
+    object.end();
+    Ok(())
+}
+
+/// In a filter only `$expr` sees variables.
+fn filter(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    members(json, out, |name, operand, out| match name {
+        "$expr" => expression(operand, variables, out),
+        "$and" | "$or" | "$nor" if operand.kind() == Kind::Array => {
+            let mut filters = ArrayWriter::new(out);
+            for inner in operand.elements() {
+                filter(inner, variables, filters.element())?;
+            }
+            filters.end();
+            Ok(())
+        }
+        _ => append(out, &operand),
+    })
+}
+
+/// A variable of an inner `$lookup` hides one of the same name.
+fn lookup(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    let inner = json.member("let").unwrap_or(json.model().value(b"{}"));
+    let seen = without(variables, |name| inner.member(name).is_some());
+    members(json, out, |name, operand, out| match name {
+        "let" => expression(operand, variables, out),
+        "pipeline" => stages(operand, &seen, out),
+        _ => append(out, &operand),
+    })
+}
+
+fn without<'a>(variables: &[Variable<'a>], is_hidden: impl Fn(&str) -> bool) -> Vec<Variable<'a>> {
+    variables.iter().filter(|(name, _)| !is_hidden(name)).copied().collect()
+}
+
+fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    match json.kind() {
+        Kind::String => reference(json, variables, out),
+        Kind::Array => {
+            let mut array = ArrayWriter::new(out);
+            for element in json.elements() {
+                expression(element, variables, array.element())?;
+            }
+            array.end();
+            Ok(())
+        }
+        Kind::Object => {
+            let renamed = json.member("as").map(Value::text);
+            members(json, out, |name, operand, out| match (name, &renamed) {
+                ("$literal", _) => append(out, &operand),
+                // Inside a loop its own variable is meant.
+                ("in" | "cond", Some(own)) => expression(operand, &without(variables, |name| name == own), out),
+                ("in", None) if json.member("vars").is_some() => {
+                    let own = json.member("vars").unwrap_or(json.model().value(b""));
+                    expression(operand, &without(variables, |name| own.member(name).is_some()), out)
+                }
+                _ => expression(operand, variables, out),
+            })
+        }
+        _ => append(out, &json),
+    }
+}
+
+/// `"$$name"` or `"$$name.path"`.
+fn reference(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    let text = json.text();
+    let Some(reference) = text.strip_prefix("$$") else { return append(out, &json) };
+    let (name, path) = reference.split_once('.').map_or((reference, None), |(name, path)| (name, Some(path)));
+    let Some((_, value)) = variables.iter().find(|(known, _)| *known == name) else { return append(out, &json) };
+    let path = path.map(|path| Expression::of_path(path, json.model())).transpose()?;
+    let value = match (value, &path) {
+        (Some(value), Some(path)) => path.evaluate(value)?,
+        (value, _) => value.map(Into::into),
+    };
+    let Some(value) = value else {
+        push_string(out, "$$REMOVE");
+        return Ok(());
+    };
+    check_size(out.len() + value.len())?;
+    let mut literal = ObjectWriter::new(out);
+    literal.key("$literal").extend_from_slice(&value);
+    literal.end();
+    Ok(())
+}
+
+/// The variables of a command's `let`, evaluated once.
+pub struct Variables {
+    values: Vec<(String, Option<Vec<u8>>)>,
+    model: ValueModel,
+}
+
+impl Variables {
+    /// Evaluates an object of constant expressions.
+    ///
+    /// # Errors
+    /// `bad_request` for an invalid name or expression; `too_large`.
+    pub fn parse(definitions: Value<'_>) -> Result<Variables> {
+        let (model, mut values, mut bytes) = (definitions.model(), Vec::new(), 0);
+        let mut at = None;
+        // Parsed together, the expressions share their limits on patterns and work.
+        let expressions = definitions.members().map(|(name, json)| {
+            check_name(&name)?;
+            Ok((name, Expression::parse(json, at.get_or_insert_with(|| Place::of("let", model)))?))
+        });
+        for (name, expression) in expressions.collect::<Result<Vec<_>>>()? {
+            let value = expression.evaluate(b"{}")?.map(|value| value.into_owned());
+            bytes += value.as_ref().map_or(0, Vec::len);
+            check_size(bytes)?;
+            values.push((name.into_owned(), value));
+        }
+        Ok(Variables { values, model })
+    }
+
+    /// A pipeline with the values in place of the variables. Like the other forms, it fails with `too_large`.
+    pub fn bind_pipeline(&self, json: Vec<u8>) -> Result<Vec<u8>> {
+        self.bind(json, stages)
+    }
+
+    pub fn bind_filter(&self, json: Vec<u8>) -> Result<Vec<u8>> {
+        self.bind(json, filter)
+    }
+
+    pub fn bind_projection(&self, json: Vec<u8>) -> Result<Vec<u8>> {
+        self.bind(json, expression)
+    }
+
+    fn bind(
+        &self,
+        json: Vec<u8>,
+        write: impl Fn(Value<'_>, &[Variable<'_>], &mut Vec<u8>) -> Result<()>,
+    ) -> Result<Vec<u8>> {
+        if self.values.is_empty() {
+            return Ok(json);
+        }
+        let variables: Vec<_> = self.values.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
+        let mut out = Vec::with_capacity(json.len());
+        write(self.model.value(&json), &variables, &mut out).map(|()| out)
+    }
+}

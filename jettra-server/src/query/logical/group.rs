@@ -1,0 +1,150 @@
+//! The operands of `$group`, `$bucket` and `GROUP BY`.
+
+use bytes::Bytes;
+
+use super::accumulator::Accumulator;
+use crate::document::date_literal;
+use crate::document::expression::{Evaluated, Expression};
+use crate::document::filter::{Place, quoted};
+use crate::document::names::shown;
+use crate::document::value::{Kind, Value};
+use crate::error::{Error, Result};
+
+type Fields = (Vec<Box<str>>, Vec<Accumulator>);
+
+/// One row for all rows with equal keys.
+#[derive(Debug, Clone)]
+pub struct Group {
+    /// Without keys there is exactly one group, even for an empty input.
+    pub keys: Vec<Expression>,
+    pub accumulators: Vec<Accumulator>,
+    /// The field for each accumulator, in a document whose `_id` is the only key. Without names, a row has a column
+    /// for each accumulator and then for each key.
+    pub names: Option<Vec<Box<str>>>,
+    buckets: Option<Buckets>,
+}
+
+#[derive(Debug, Clone)]
+struct Buckets {
+    /// Ascending; each is the start of a bucket, but for the last one.
+    bounds: Box<[Box<[u8]>]>,
+    /// The name of the bucket for all the rest.
+    default: Option<Box<[u8]>>,
+    /// Whether the bounds are date literals, so that date strings compare as instants.
+    has_dates: bool,
+    /// Where the stage stands.
+    at: Box<str>,
+}
+
+impl Group {
+    /// That of `GROUP BY`.
+    pub fn sql(keys: Vec<Expression>, accumulators: Vec<Accumulator>) -> Group {
+        Group { keys, accumulators, names: None, buckets: None }
+    }
+
+    fn documents(key: Expression, buckets: Option<Buckets>, (names, accumulators): Fields) -> Group {
+        Group { keys: vec![key], accumulators, names: Some(names), buckets }
+    }
+
+    /// That of `$group`.
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Group> {
+        let Some(key) = json.member("_id") else {
+            return Err(at.error("a group needs an _id: an expression, or null for one group of all"));
+        };
+        let key = Expression::parse(key, &at.below("_id"))?;
+        Ok(Group::documents(key, None, fields(json, at)?))
+    }
+
+    /// One group for each value of an expression, with its `count`; that of `$sortByCount`.
+    pub fn counted(json: Value<'_>, at: &Place) -> Result<Group> {
+        Ok(Group::documents(Expression::parse(json, at)?, None, fields(at.model.value(COUNT), at)?))
+    }
+
+    /// That of `$bucket`.
+    pub fn bucket(json: Value<'_>, at: &Place) -> Result<Group> {
+        if let Some((other, _)) =
+            json.members().find(|(name, _)| !["groupBy", "boundaries", "default", "output"].contains(&&**name))
+        {
+            return Err(at.below(&other).error(format!(
+                "$bucket has no argument {}; it takes groupBy, boundaries, default, output",
+                shown(&other)
+            )));
+        }
+        let key = json.member("groupBy").ok_or_else(|| at.error("$bucket needs groupBy"))?;
+        let stored = |name: &str| {
+            let stored = json.member(name).map(date_literal::stored);
+            stored.transpose().map_err(|message| at.below(name).error(message))
+        };
+        let bounds: Box<[Box<[u8]>]> =
+            at.model.value(&stored("boundaries")?.unwrap_or_default()).elements().map(Into::into).collect();
+        let has_dates = json.member("boundaries").is_some_and(date_literal::occurs_in);
+        let are_bounds = bounds.len() > 1 && bounds.windows(2).all(|pair| {
+            matches!(pair, [a, b] if at.model.value(a).kind().is_comparable(at.model.value(b).kind()) && at.model.value(a).compare(at.model.value(b)).is_lt())
+        });
+        if !are_bounds {
+            return Err(at
+                .below("boundaries")
+                .error("$bucket takes two boundaries or more, of one type, each greater than the one before"));
+        }
+        let default: Option<Box<[u8]>> = stored("default")?.map(Into::into);
+        let buckets = Buckets { bounds, default, has_dates, at: (&*at.text).into() };
+        if let Some(default) =
+            buckets.default.as_deref().filter(|default| buckets.start(at.model.value(default)).is_some())
+        {
+            return Err(at
+                .below("default")
+                .error(format!("{} lies between the boundaries of $bucket", quoted(default))));
+        }
+        Ok(Group::documents(
+            Expression::parse(key, &at.below("groupBy"))?,
+            Some(buckets),
+            fields(json.member("output").unwrap_or(at.model.value(COUNT)), &at.below("output"))?,
+        ))
+    }
+
+    /// The value of one of the keys for a row.
+    pub fn key_value<'a>(&'a self, key: &'a Expression, row: &'a [Bytes]) -> Result<Evaluated<'a>> {
+        let value = key.evaluate_row(row)?;
+        let Some(buckets) = &self.buckets else { return Ok(value) };
+        let start = value.as_deref().and_then(|value| buckets.start(key.model().value(value)));
+        start.or(buckets.default.as_deref()).map(|id| Some(id.into())).ok_or_else(|| {
+            let found = value.as_deref().map_or_else(|| "a missing value".to_owned(), quoted);
+            Error::bad_request(format!("{found} is outside the boundaries: give $bucket a default"))
+                .with("at", &*buckets.at)
+        })
+    }
+}
+
+impl Buckets {
+    /// The start of the bucket that a value is in.
+    fn start(&self, value: Value<'_>) -> Option<&[u8]> {
+        let canonical = self.has_dates.then(|| date_literal::canonical(value));
+        let value = canonical.as_deref().map_or(value, |canonical| value.model().value(canonical));
+        let place = self.bounds.partition_point(|bound| value.model().value(bound).compare(value).is_le());
+        let start = self.bounds.get(place.checked_sub(1)?)?;
+        (place < self.bounds.len()).then_some(start)
+    }
+}
+
+/// What is worked out where nothing else is said.
+const COUNT: &[u8] = br#"{"count":{"$sum":1}}"#;
+
+fn fields(json: Value<'_>, at: &Place) -> Result<Fields> {
+    if json.kind() != Kind::Object {
+        return Err(at.error(format!(
+            "expected an object such as {{\"total\":{{\"$sum\":\"$amount\"}}}}, not {}",
+            quoted(json)
+        )));
+    }
+    let fields = json.members().filter(|(name, _)| name != "_id").map(|(name, accumulator)| {
+        let here = at.below(&name);
+        if name.contains('.') || name.starts_with('$') {
+            return Err(here.error(format!(
+                "{} is not a valid field of a group: its name cannot contain dots or start with $",
+                shown(&name)
+            )));
+        }
+        Ok((Box::<str>::from(name), Accumulator::parse(accumulator, &here)?))
+    });
+    fields.collect()
+}

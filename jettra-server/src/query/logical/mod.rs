@@ -1,0 +1,36 @@
+//! Logical plans: what a query computes, whichever language it was written in.
+//!
+//! - `plan`: a scan and its stages. Joins, unions and facets contain further plans
+//! - `parse`: the table of pipeline stages; `bind`: variables of `let`
+//! - `shape`, `projection`, `columns`: the fields of a result
+//! - `group`, `accumulator`, `ranking`: groups and their values
+//! - `order`, `join`, `lookup`, `unwind`: the operands of those stages
+
+pub(super) mod accumulator;
+pub(super) mod bind;
+mod columns;
+mod group;
+mod join;
+pub(super) mod lookup;
+mod order;
+mod parse;
+mod plan;
+mod projection;
+mod ranking;
+mod shape;
+mod unwind;
+
+pub use accumulator::{Accumulator, Summary};
+pub use bind::Variables;
+pub use columns::{Column, Output};
+pub use group::Group;
+pub use join::Join;
+pub use order::{OrderBy, OrderKey, SortKey};
+pub(super) use parse::bound_pipeline;
+pub(super) use plan::{Facets, Lookup};
+pub use plan::{IndexChoice, Input, Operator, Pipeline, Plan, Scan, Stage};
+pub use projection::FindProjection;
+pub(super) use shape::placed;
+pub(super) use unwind::Unwind;
+#[cfg(test)]
+pub(crate) use {accumulator::reference as accumulators, parse::reference as stages};

@@ -1,0 +1,53 @@
+//! Sort keys.
+
+use bytes::Bytes;
+
+use crate::document::expression::{Evaluated, Expression};
+use crate::document::path::Path;
+use crate::document::{Sort, ValueModel, order_key, sort};
+use crate::error::Result;
+
+/// What a sort stage orders by.
+#[derive(Debug, Clone)]
+pub enum SortKey {
+    /// The values at some paths, and then `_id`.
+    Paths(Sort),
+    /// The whole value of the row.
+    Value,
+    /// The key that [`Operator::Output`](super::Operator::Output) appended.
+    Appended,
+    /// Random numbers from this seed.
+    Random(u64),
+}
+
+/// One term of SQL's `ORDER BY`. A missing field and null are both NULL.
+#[derive(Debug, Clone)]
+pub struct OrderKey {
+    pub by: OrderBy,
+    pub is_descending: bool,
+    pub has_nulls_first: bool,
+}
+
+#[derive(Debug, Clone)]
+pub enum OrderBy {
+    /// A path of the document in this column. As in an index, an array counts by its least or greatest element.
+    Field(usize, Path),
+    Expression(Expression),
+}
+
+impl OrderKey {
+    /// Appends the key for a row, and returns whether its value is NULL.
+    pub(in crate::query) fn push(&self, key: &mut Vec<u8>, row: &[Bytes], model: ValueModel) -> Result<bool> {
+        let value: Evaluated<'_> = match &self.by {
+            OrderBy::Field(column, path) => row
+                .get(*column)
+                .and_then(|document| sort::extreme(path, model.value(document), self.is_descending))
+                .map(Into::into),
+            OrderBy::Expression(expression) => expression.evaluate_row(row)?,
+        };
+        let value = value.as_deref().filter(|value| !model.value(value).is_null());
+        key.push(u8::from(value.is_none() != self.has_nulls_first));
+        order_key::push(key, value, self.is_descending, model);
+        Ok(value.is_none())
+    }
+}

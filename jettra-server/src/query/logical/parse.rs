@@ -1,0 +1,315 @@
+//! From JSON to stages. Whatever is wrong is named with the place where it stands.
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use jettra_client::nearest;
+
+use super::bind::{self, Variable};
+use super::group::Group;
+use super::lookup::{LookupOperands, Template};
+use super::order::SortKey;
+use super::plan::{Lookup, Operator, Pipeline, Plan, Stage};
+use super::shape::Shape;
+use super::unwind::Unwind;
+use crate::document::ValueModel;
+use crate::document::expression::Expression;
+use crate::document::filter::{Filter, Place, quoted};
+use crate::document::json;
+use crate::document::names::shown;
+use crate::document::sort::Sort;
+use crate::document::table::{self, Entry, entry};
+use crate::document::value::{Kind, Value};
+use crate::error::{Error, Result};
+use crate::limits::PARSED_BYTES_PER_BYTE;
+use crate::query::memory::Consumer;
+
+/// Bytes in the longest pipeline.
+const LONGEST: usize = 256 << 10;
+/// Pipelines inside each other; each of them works on the stack of the one around it.
+const DEEPEST: usize = 5;
+/// Stages of a pipeline.
+const MOST: usize = 100;
+
+/// How a stage is parsed, and whether an operand leaves `_id` as it is stored.
+type Definition = (fn(Value<'_>, &Place) -> Result<Vec<Operator>>, fn(Value<'_>) -> bool);
+
+static STAGES: &[Entry<Definition>] = &[
+    entry("$match", "A [filter](#filters). At the start of a pipeline it uses indexes", (filter, always)),
+    entry("$project", "Includes (`1`), excludes (`0`) or computes fields", (project, projects_id)),
+    entry("$addFields", "Adds or replaces fields", (add_fields, omits_id)),
+    entry("$set", "The same as `$addFields`", (add_fields, omits_id)),
+    entry("$unset", "Removes a path or a list of paths", (unset, always)),
+    entry("$group", "`{_id, field: accumulator, …}`: one document for each value of `_id`", (group, groups_by_id)),
+    entry("$sort", "`{path: 1 or -1, …}`. Ties are ordered by `_id`", (sort, always)),
+    entry("$limit", "Passes the first `n` documents", (limit, always)),
+    entry("$skip", "Drops the first `n` documents", (skip, always)),
+    entry(
+        "$unwind",
+        "A path, or `{path, includeArrayIndex?, preserveNullAndEmptyArrays?}`: one document for each element",
+        (unwind, always),
+    ),
+    entry(
+        "$lookup",
+        "`{from, as, localField?, foreignField?, let?, pipeline?}`: joins another collection",
+        (lookup, joins_beside_id),
+    ),
+    entry("$unionWith", "A collection, or `{coll, pipeline?}`: appends its documents", (union, appends_stored)),
+    entry("$count", "One document with the number of documents in the named field", (count, never)),
+    entry("$sortByCount", "Groups by an expression and sorts by descending `count`", (sort_by_count, never)),
+    entry("$facet", "`{name: pipeline, …}`: runs several pipelines on the same input", (facet, never)),
+    entry("$sample", "`{size, seed?}`: random documents", (sample, always)),
+    entry("$replaceRoot", "`{newRoot}`: replaces each document by an object", (replace_root, never)),
+    entry("$replaceWith", "The same, with the expression as the operand", (replace_with, never)),
+    entry("$bucket", "`{groupBy, boundaries, default?, output?}`: groups by ranges", (bucket, never)),
+];
+
+/// The rows of the reference page.
+#[cfg(test)]
+pub(crate) fn reference() -> Vec<[String; 2]> {
+    STAGES.iter().map(Entry::row).collect()
+}
+
+impl Pipeline {
+    /// Parses a pipeline: an array of stages.
+    ///
+    /// # Errors
+    /// `bad_request`, with the place as `at`, such as `2.$group.total`.
+    pub fn parse(text: &[u8], model: ValueModel) -> Result<Pipeline> {
+        if text.len() > LONGEST {
+            return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {LONGEST}", text.len())));
+        }
+        let json = json::compact(text, model)
+            .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
+        pipeline(model.value(&json), &Place { has_text_ids: model.is_json(), ..Place::root(model) })
+    }
+
+    /// Parses the pipeline of an update, whose stages turn one document into another.
+    ///
+    /// # Errors
+    /// As [`Pipeline::parse`].
+    pub fn parse_update(text: &[u8], model: ValueModel) -> Result<Pipeline> {
+        let pipeline = Pipeline::parse(text, model)?;
+        match pipeline.stages.iter().find(|stage| !matches!(stage.operator, Operator::Shape(_) | Operator::Replace(_)))
+        {
+            Some(stage) => Err(Place::of(stage.label.name(), model).error(
+                "an update pipeline supports only $set, $addFields, $unset, $project, $replaceWith and $replaceRoot",
+            )),
+            None => Ok(pipeline),
+        }
+    }
+}
+
+fn pipeline(json: Value<'_>, at: &Place) -> Result<Pipeline> {
+    if json.kind() != Kind::Array {
+        return Err(
+            at.error(format!("a pipeline is an array of stages such as [{{\"$match\":{{…}}}}], not {}", quoted(json)))
+        );
+    }
+    // Each has a place, a stage and a name around it.
+    if at.depth > 3 * DEEPEST {
+        return Err(at.error(format!("pipelines are nested more than {DEEPEST} deep")));
+    }
+    let mut stages: Vec<Stage> = Vec::new();
+    let mut has_text_ids = at.has_text_ids;
+    for (n, json) in json.elements().enumerate() {
+        if n == MOST {
+            return Err(at.error(format!("the pipeline has more than {MOST} stages")));
+        }
+        let here = at.below(&n.to_string());
+        let mut members = json.members();
+        let (Some((name, operand)), None) = (members.next(), members.next()) else {
+            return Err(here.error(format!(
+                "a stage is an object with one name such as {{\"$match\":{{…}}}}, not {}",
+                quoted(json)
+            )));
+        };
+        let here = Place { has_text_ids, ..here.below(&name) };
+        let (parse, keeps_id) = table::find(STAGES, &name).ok_or_else(|| unknown(&name, &here))?.value;
+        has_text_ids &= keeps_id(operand);
+        let label = Consumer::Stage(here.text.as_str().into());
+        stages.extend(parse(operand, &here)?.into_iter().map(|operator| Stage { label: label.clone(), operator }));
+    }
+    let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.regexes.load(Ordering::Relaxed);
+    Ok(Pipeline { stages, model: at.model, memory })
+}
+
+/// Parses the pipeline of a `$lookup` with the values of its variables.
+pub fn bound_pipeline(template: &Template, variables: &[Variable<'_>], at: &Place) -> Result<Pipeline> {
+    pipeline(at.model.value(&bind::pipeline(at.model.value(&template.json), variables)?), at)
+}
+
+fn always(_: Value<'_>) -> bool {
+    true
+}
+
+fn never(_: Value<'_>) -> bool {
+    false
+}
+
+fn omits_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_none()
+}
+
+fn projects_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_none_or(|id| matches!(id.bytes(), b"1" | b"true" | br#""$_id""#))
+}
+
+fn groups_by_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_some_and(|id| id == br#""$_id""#)
+}
+
+fn joins_beside_id(operand: Value<'_>) -> bool {
+    operand.member("as").is_none_or(|path| path != br#""_id""#)
+}
+
+fn appends_stored(operand: Value<'_>) -> bool {
+    let mut stages = operand.member("pipeline").into_iter().flat_map(Value::elements).flat_map(Value::members);
+    stages.all(|(name, operand)| table::find(STAGES, &name).is_some_and(|stage| (stage.value.1)(operand)))
+}
+
+fn filter(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Match(Arc::new(Filter::parse_beside(&json, at).map_err(|error| placed(&error, at))?))])
+}
+
+fn project(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Shape(Arc::new(Shape::project(json, at)?))])
+}
+
+fn add_fields(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Shape(Arc::new(Shape::add_fields(json, at)?))])
+}
+
+fn unset(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Shape(Arc::new(Shape::unset(json, at)?))])
+}
+
+fn group(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Group(Arc::new(Group::parse(json, at)?))])
+}
+
+fn bucket(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Group(Arc::new(Group::bucket(json, at)?)), sort_by(Sort::by_id(at.model))])
+}
+
+fn sort_by(sort: Sort) -> Operator {
+    Operator::Sort { key: SortKey::Paths(sort), limit: None }
+}
+
+fn sort_by_count(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Group(Arc::new(Group::counted(json, at)?)), sort_by(Sort::parse("count:desc", at.model)?)])
+}
+
+fn limit(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Limit(whole("$limit", json, 1, at)?)])
+}
+
+fn skip(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Skip(whole("$skip", json, 0, at)?)])
+}
+
+fn unwind(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Unwind(Arc::new(Unwind::parse(json, at)?))])
+}
+
+fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let operands = LookupOperands::parse(json, at)?;
+    let nulls: Vec<_> = operands.variables.iter().map(|(name, _)| (&**name, Some(b"null".as_slice()))).collect();
+    let pipeline = match &operands.template {
+        Some(template) => bound_pipeline(template, &nulls, &template.at)?,
+        None => Pipeline::empty(at.model),
+    };
+    Ok(vec![Operator::Lookup(Arc::new(Lookup { operands, pipeline }))])
+}
+
+fn union(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let name = json.member("coll").unwrap_or(json);
+    if name.kind() != Kind::String || json.members().any(|(name, _)| name != "coll" && name != "pipeline") {
+        let forms = "a collection name or {\"coll\":…,\"pipeline\":[…]}";
+        return Err(at.error(format!("$unionWith takes {forms}, not {}", quoted(json))));
+    }
+    let stages = json.member("pipeline").unwrap_or(at.model.value(b"[]"));
+    let stages = pipeline(stages, &Place { has_text_ids: at.model.is_json(), ..at.below("pipeline") })?;
+    Ok(vec![Operator::Union(Arc::new(Plan::aggregate(&name.text(), stages)))])
+}
+
+fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    if json.kind() != Kind::Object || json == b"{}" {
+        return Err(
+            at.error(format!("$facet takes an object of pipelines such as {{\"count\":[…]}}, not {}", quoted(json)))
+        );
+    }
+    let facets = json.members().map(|(name, stages)| {
+        let facet = pipeline(stages, &at.below(&name))?;
+        match facet.stages.iter().find(|stage| matches!(stage.operator, Operator::Facet(_))) {
+            Some(inner) => Err(Place::of(inner.label.name(), at.model).error("$facet cannot be nested in $facet")),
+            None => Ok((name.into(), facet)),
+        }
+    });
+    Ok(vec![Operator::Facet(facets.collect::<Result<_>>()?)])
+}
+
+fn replace_with(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Replace(Arc::new(Expression::parse(json, at)?))])
+}
+
+fn replace_root(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    match json.member("newRoot") {
+        Some(root) if json.members().count() == 1 => replace_with(root, &at.below("newRoot")),
+        _ => Err(at.error(format!("$replaceRoot takes {{\"newRoot\":…}}, not {}", quoted(json)))),
+    }
+}
+
+fn sort(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let sort = Sort::of_json(json).map_err(|error| at.error(error.message()))?;
+    if sort.parts.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(vec![sort_by(sort)]) }
+}
+
+fn count(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let name = json.text();
+    if name.is_empty() || name.starts_with('$') || name.contains('.') {
+        return Err(at.error(format!("$count takes a field name without dots or $, not {}", quoted(json))));
+    }
+    Ok(vec![Operator::Count(name.into())])
+}
+
+fn unknown(name: &str, at: &Place) -> Error {
+    at.error(match (name, nearest(name, table::names(STAGES).into_iter())) {
+        ("$out" | "$merge", _) => {
+            format!("{name} is not supported: pipelines are read-only; to store the result, send it to /api/import")
+        }
+        (_, Some(near)) => format!("unknown stage {}; did you mean {near}?", shown(name)),
+        _ => format!("unknown stage {}; expected one of {}", shown(name), table::names(STAGES).join(" ")),
+    })
+}
+
+/// A filter's error, with its place in the pipeline.
+fn placed(error: &Error, at: &Place) -> Error {
+    match error.detail("at").and_then(|inner| inner.as_str()).filter(|inner| !inner.is_empty()) {
+        Some(inner) => at.below(inner).error(error.message()),
+        None => at.error(error.message()),
+    }
+}
+
+fn whole(name: &str, json: Value<'_>, least: usize, at: &Place) -> Result<usize> {
+    let whole = json.integer();
+    let whole = whole.and_then(|whole| usize::try_from(whole).ok()).filter(|whole| *whole >= least);
+    whole.ok_or_else(|| at.error(format!("{name} takes an integer of at least {least}, not {}", quoted(json))))
+}
+
+/// Without a seed each pipeline has its own.
+fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let (mut size, mut seed) = (None, RandomState::new().hash_one(0));
+    for (name, operand) in json.members() {
+        let here = at.below(&name);
+        match &*name {
+            "size" => size = Some(whole("size", operand, 1, &here)?),
+            "seed" => seed = whole("seed", operand, 0, &here)? as u64,
+            _ => return Err(here.error(format!("$sample has no argument {}; it takes size and seed", shown(&name)))),
+        }
+    }
+    let size =
+        size.ok_or_else(|| at.error("$sample takes {\"size\":…}, and \"seed\" for the same documents each time"))?;
+    Ok(vec![Operator::Sort { key: SortKey::Random(seed), limit: Some(size) }])
+}

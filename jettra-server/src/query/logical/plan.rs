@@ -1,0 +1,215 @@
+//! The plan tree. Operands are shared, so plans are cheap to clone and a running operator can own its part.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::columns::Output;
+use super::group::Group;
+use super::join::Join;
+use super::lookup::LookupOperands;
+use super::order::{OrderKey, SortKey};
+use super::projection::FindProjection;
+use super::shape::Shape;
+use super::unwind::Unwind;
+use crate::document::expression::Expression;
+use crate::document::filter::quoted;
+use crate::document::path::Path;
+use crate::document::{Filter, Sort, ValueModel};
+use crate::error::{Error, Result};
+use crate::query::cursor::Cursor;
+use crate::query::memory::Consumer;
+
+/// A query: a source of rows, and the stages that they pass through.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    pub input: Input,
+    pub pipeline: Pipeline,
+}
+
+/// The source of a plan's rows.
+#[derive(Debug, Clone)]
+pub enum Input {
+    Scan(Scan),
+    /// Documents that are not stored, such as change events.
+    Documents(Arc<[Bytes]>),
+}
+
+/// The part of a query that an index can serve.
+#[derive(Debug, Clone)]
+pub struct Scan {
+    pub collection: Arc<str>,
+    pub filter: Arc<Filter>,
+    /// Ties are ordered by `_id`.
+    pub sort: Sort,
+    pub offset: usize,
+    pub limit: Option<usize>,
+    /// The last document of the previous page.
+    pub after: Option<Cursor>,
+    /// The index that must be used.
+    pub hint: Option<IndexChoice>,
+}
+
+/// An index, as a statement refers to it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum IndexChoice {
+    Name(String),
+    Keys(Sort),
+}
+
+/// A sequence of stages.
+#[derive(Debug, Clone)]
+pub struct Pipeline {
+    pub stages: Vec<Stage>,
+    pub model: ValueModel,
+    /// An estimate of the memory of the operands, including compiled patterns.
+    pub(super) memory: usize,
+}
+
+#[derive(Debug, Clone)]
+pub struct Stage {
+    pub label: Consumer,
+    pub operator: Operator,
+}
+
+/// One step of a plan. A row is a document, except between SQL's join or grouping and its output.
+#[derive(Debug, Clone)]
+pub enum Operator {
+    Match(Arc<Filter>),
+    /// Keeps the rows for which an SQL condition is true.
+    Where(Arc<Expression>),
+    /// `$project`, `$addFields` and `$unset`.
+    Shape(Arc<Shape>),
+    /// `$replaceRoot`.
+    Replace(Arc<Expression>),
+    /// The projection of a find, with the filter that selects the element for `$`.
+    Project(Arc<FindProjection>, Arc<Filter>),
+    /// SQL's select list. If there are sort keys, they are appended to each row for [`SortKey::Appended`].
+    Output(Arc<Output>, Arc<[OrderKey]>),
+    /// One row for each value at a path, with the elements of arrays one by one.
+    Values(Path),
+    Group(Arc<Group>),
+    /// Keeps the first of equal rows.
+    Distinct,
+    /// A stable sort, of which only the first `limit` rows are needed.
+    Sort {
+        key: SortKey,
+        limit: Option<usize>,
+    },
+    /// Turns the order of an index, where a missing field precedes null, into SQL's, where they are equal.
+    SortNullRuns {
+        keys: Arc<[OrderKey]>,
+        limit: Option<usize>,
+    },
+    Skip(usize),
+    Limit(usize),
+    Unwind(Arc<Unwind>),
+    /// One row for each matching pair.
+    Join(Arc<Join>),
+    /// One row with an array of all matches.
+    Lookup(Arc<Lookup>),
+    /// The number of rows, in a field of this name.
+    Count(Arc<str>),
+    Facet(Facets),
+    /// Appends the rows of another plan.
+    Union(Arc<Plan>),
+}
+
+/// Named pipelines that read the same input.
+pub type Facets = Arc<[(Box<str>, Pipeline)]>;
+
+/// A `$lookup` stage.
+#[derive(Debug)]
+pub struct Lookup {
+    pub(in crate::query) operands: LookupOperands,
+    /// The stages for the foreign documents, with null in place of the variables.
+    pub(in crate::query) pipeline: Pipeline,
+}
+
+impl Scan {
+    /// All documents that match `filter`, by `_id`.
+    pub fn new(collection: &str, filter: Filter) -> Scan {
+        let (collection, sort) = (collection.into(), Sort::by_id(filter.model()));
+        Scan { collection, filter: Arc::new(filter), sort, offset: 0, limit: None, after: None, hint: None }
+    }
+}
+
+impl Plan {
+    pub fn scan(scan: Scan) -> Plan {
+        Plan { pipeline: Pipeline::empty(scan.filter.model()), input: Input::Scan(scan) }
+    }
+
+    pub fn find(scan: Scan, projection: FindProjection) -> Plan {
+        let filter = scan.filter.clone();
+        let mut plan = Plan::scan(scan);
+        if !projection.is_whole() {
+            plan.pipeline.memory = projection.memory();
+            plan.push("the projection", Operator::Project(Arc::new(projection), filter));
+        }
+        plan
+    }
+
+    pub fn aggregate(collection: &str, pipeline: Pipeline) -> Plan {
+        Plan { input: Input::Scan(Scan::new(collection, Filter::all(pipeline.model))), pipeline }
+    }
+
+    /// The distinct values at a path, in ascending order.
+    pub fn distinct(scan: Scan, path: Path) -> Plan {
+        let mut plan = Plan::scan(scan);
+        for operator in
+            [Operator::Values(path), Operator::Distinct, Operator::Sort { key: SortKey::Value, limit: None }]
+        {
+            plan.push("collecting the distinct values", operator);
+        }
+        plan
+    }
+
+    /// Appends a stage. `label` names it in errors.
+    pub fn push(&mut self, label: &'static str, operator: Operator) {
+        self.pipeline.stages.push(Stage { label: Consumer::Named(label), operator });
+    }
+
+    /// An estimate of the memory that the plan takes while it runs, without its rows.
+    pub fn memory(&self) -> usize {
+        self.pipeline.memory
+            + match &self.input {
+                // The scan has a copy of the filter, and key ranges that are derived from it.
+                Input::Scan(scan) => 3 * scan.filter.memory(),
+                Input::Documents(documents) => documents.iter().map(Bytes::len).sum(),
+            }
+    }
+}
+
+impl Pipeline {
+    pub fn empty(model: ValueModel) -> Pipeline {
+        Pipeline { stages: Vec::new(), model, memory: 0 }
+    }
+
+    /// Applies a projection, or a pipeline from [`Pipeline::parse_update`], to one document.
+    ///
+    /// # Errors
+    /// `bad_request` if an expression cannot be evaluated, `too_large` if the result is too large.
+    pub fn transform(&self, document: Bytes) -> Result<Bytes> {
+        self.stages.iter().try_fold(document, |document, stage| stage.transform(document))
+    }
+}
+
+impl Stage {
+    /// Applies a stage that maps one document to another.
+    pub(in crate::query) fn transform(&self, document: Bytes) -> Result<Bytes> {
+        let at = self.label.name();
+        match &self.operator {
+            Operator::Shape(shape) => shape.apply(&document, None, at),
+            Operator::Project(projection, filter) => projection.apply(document, filter),
+            Operator::Replace(expression) => match expression.evaluate(&document)? {
+                Some(root) if expression.model().value(&root).is_object() => Ok(root.into_owned().into()),
+                other => {
+                    let found = other.map_or_else(|| "missing".to_owned(), quoted);
+                    Err(Error::bad_request(format!("the new document would be {found}, which is not an object"))
+                        .with("at", at))
+                }
+            },
+            _ => Err(Error::internal(format!("{at} cannot update a document"))),
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The projection of a find.
+
+use std::sync::atomic::Ordering;
+
+use bytes::{Bytes, BytesMut};
+
+use super::shape::Shape;
+use crate::document::filter::Place;
+use crate::document::projection::QueryProjection;
+use crate::document::value::Kind;
+use crate::document::{Filter, Value, ValueModel, json};
+use crate::error::Result;
+use crate::limits::PARSED_BYTES_PER_BYTE;
+
+/// The fields that a find returns.
+#[derive(Debug, Clone)]
+pub struct FindProjection {
+    form: Form,
+    memory: usize,
+}
+
+#[derive(Debug, Clone)]
+enum Form {
+    /// Included or excluded paths, `$slice`, `$elemMatch` and `$`.
+    Paths(QueryProjection),
+    /// Expressions or nested objects, as in `$project`.
+    Computed(Shape),
+}
+
+impl FindProjection {
+    pub fn whole(model: ValueModel) -> Self {
+        FindProjection { form: Form::Paths(QueryProjection::whole(model)), memory: 0 }
+    }
+
+    /// Parses a JSON object or a comma-separated list of paths.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
+        let object = text.filter(|text| text.trim_start().starts_with('{'));
+        match object.and_then(|text| json::compact(text.as_bytes(), model).ok()) {
+            Some(json) if is_computed(model.value(&json)) => Self::of_json(model.value(&json)),
+            _ => Ok(FindProjection {
+                form: Form::Paths(QueryProjection::parse(text, model)?),
+                memory: PARSED_BYTES_PER_BYTE * text.map_or(0, str::len),
+            }),
+        }
+    }
+
+    /// Parses a JSON object.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn of_json(json: Value<'_>) -> Result<Self> {
+        let memory = PARSED_BYTES_PER_BYTE * json.len();
+        if !is_computed(json) {
+            return Ok(FindProjection { form: Form::Paths(QueryProjection::of_json(json)?), memory });
+        }
+        let at = Place { has_text_ids: json.model().is_json(), ..Place::of("$project", json.model()) };
+        let form = Form::Computed(Shape::project(json, &at)?);
+        Ok(FindProjection { form, memory: memory + at.together.regexes.load(Ordering::Relaxed) })
+    }
+
+    pub fn is_whole(&self) -> bool {
+        matches!(&self.form, Form::Paths(paths) if paths.fields.is_whole() && paths.arrays.is_empty())
+    }
+
+    /// Whether it only includes or excludes paths.
+    pub fn is_plain(&self) -> bool {
+        matches!(&self.form, Form::Paths(paths) if paths.arrays.is_empty())
+    }
+
+    pub fn is_computed(&self) -> bool {
+        matches!(self.form, Form::Computed(_))
+    }
+
+    pub fn has_positional(&self) -> bool {
+        matches!(&self.form, Form::Paths(paths) if paths.arrays.has_positional())
+    }
+
+    pub(super) fn memory(&self) -> usize {
+        self.memory
+    }
+
+    /// Projects a document that `filter` selected.
+    ///
+    /// # Errors
+    /// `bad_request` if an expression fails, or if the filter selects no element for `$`.
+    pub fn apply(&self, document: Bytes, filter: &Filter) -> Result<Bytes> {
+        let QueryProjection { fields, arrays } = match &self.form {
+            Form::Computed(shape) => return shape.apply(&document, None, "$project"),
+            Form::Paths(paths) => paths,
+        };
+        let document = arrays.narrow(document, filter)?;
+        if fields.is_whole() {
+            return Ok(document);
+        }
+        let mut out = BytesMut::with_capacity(document.len().min(256));
+        fields.write(&document, &mut out);
+        Ok(out.freeze())
+    }
+}
+
+fn is_computed(projection: Value<'_>) -> bool {
+    projection.members().any(|(_, choice)| match choice.kind() {
+        Kind::Number | Kind::False | Kind::True => false,
+        _ => choice.member("$slice").or(choice.member("$elemMatch")).is_none(),
+    })
+}

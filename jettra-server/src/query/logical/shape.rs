@@ -1,0 +1,276 @@
+//! `$project`, `$addFields` and `$unset`: which members of a document stay, go, or get a new value.
+//!
+//! A member that is there keeps its place, also with a new value; new ones come last, in the order in which they were
+//! written. Over an array, what is said of its members is done to each element.
+
+use bytes::Bytes;
+
+use crate::document::ValueModel;
+use crate::document::compose::{self, ArrayWriter, ObjectWriter};
+use crate::document::expression::{Evaluated, Expression};
+use crate::document::filter::{Place, quoted};
+use crate::document::json::Fields;
+use crate::document::number::Number;
+use crate::document::path::Path;
+use crate::document::value::{Kind, Value};
+use crate::error::{Error, Result};
+use crate::limits;
+
+/// What becomes of an object's members.
+#[derive(Debug, Clone)]
+pub struct Shape {
+    /// Whether members stay that are not named.
+    others_stay: bool,
+    /// Whether any member, also further inside, gets a value.
+    sets: bool,
+    parts: Vec<(Box<str>, Part)>,
+    model: ValueModel,
+}
+
+#[derive(Debug, Clone)]
+enum Part {
+    Stays,
+    Goes,
+    Gets(Expression),
+    /// It gets the value that [`Shape::apply`] is given.
+    GetsGiven,
+    Inside(Shape),
+}
+
+/// Where new values come from.
+#[derive(Clone, Copy)]
+struct Source<'a> {
+    document: &'a [u8],
+    given: Option<&'a [u8]>,
+}
+
+impl Shape {
+    fn new(others_stay: bool, model: ValueModel) -> Shape {
+        Shape { others_stay, sets: false, parts: Vec::new(), model }
+    }
+
+    /// That of `$project`.
+    pub fn project(json: Value<'_>, at: &Place) -> Result<Shape> {
+        let mut parts = Vec::new();
+        collect(json, "", at, true, &mut parts)?;
+        let about_id = parts.iter().find(|(path, ..)| path.is_id()).map(|(_, part, _)| matches!(part, Part::Goes));
+        let goes = |(path, part, _): &&(Path, Part, Place)| !path.is_id() && matches!(part, Part::Goes);
+        let is_listed = |(path, part, _): &&(Path, Part, Place)| !path.is_id() && !matches!(part, Part::Goes);
+        let others_stay = match (parts.iter().find(goes), parts.iter().find(is_listed)) {
+            (Some((path, _, at)), Some(_)) => {
+                return Err(
+                    at.error(format!("cannot exclude {path} while other fields are included; only _id may differ"))
+                );
+            }
+            (Some(_), None) => true,
+            (None, Some(_)) => false,
+            (None, None) => about_id.unwrap_or(true),
+        };
+        let mut shape = Shape::new(others_stay, at.model);
+        if !others_stay && !parts.iter().any(|(path, ..)| path.names().next() == Some("_id")) {
+            shape.parts.push(("_id".into(), Part::Stays));
+        }
+        shape.with(parts)
+    }
+
+    /// That of `$addFields`.
+    pub fn add_fields(json: Value<'_>, at: &Place) -> Result<Shape> {
+        let mut parts = Vec::new();
+        collect(json, "", at, false, &mut parts)?;
+        Shape::new(true, at.model).with(parts)
+    }
+
+    /// That of `$unset`: a path, or a list of them.
+    pub fn unset(json: Value<'_>, at: &Place) -> Result<Shape> {
+        let paths = if json.kind() == Kind::Array { json.elements().collect() } else { vec![json] };
+        let parts = paths.into_iter().map(|path| match path.kind() {
+            Kind::String => Ok((parse_path(&path.text(), at)?, Part::Goes, at.clone())),
+            _ => Err(at.error(format!("$unset takes a path or a list of them, not {}", quoted(path)))),
+        });
+        Shape::new(true, at.model).with(parts.collect::<Result<_>>()?)
+    }
+
+    /// Puts what it is given at a path.
+    pub fn putting(path: Path, model: ValueModel) -> Shape {
+        let mut shape = Shape::new(true, model);
+        // The first path can meet no other.
+        let _is_first = shape.insert(&path, Part::GetsGiven);
+        shape
+    }
+
+    /// Takes a member away.
+    pub fn without(path: Path, model: ValueModel) -> Shape {
+        let mut shape = Shape::new(true, model);
+        let _is_first = shape.insert(&path, Part::Goes);
+        shape
+    }
+
+    fn with(mut self, parts: Vec<(Path, Part, Place)>) -> Result<Shape> {
+        if parts.len() > limits::FIELDS {
+            let message = format!("the stage has {} fields; the limit is {}", parts.len(), limits::FIELDS);
+            return Err(Error::bad_request(message));
+        }
+        for (path, part, at) in parts {
+            if !self.insert(&path, part) {
+                return Err(at.error(format!("{path} is named twice, or overlaps another path")));
+            }
+        }
+        Ok(self)
+    }
+
+    /// Whether the path meets none that is there.
+    fn insert(&mut self, path: &Path, part: Part) -> bool {
+        let sets = matches!(part, Part::Gets(_) | Part::GetsGiven);
+        let (mut shape, mut names) = (self, path.names().peekable());
+        while let Some(name) = names.next() {
+            shape.sets |= sets;
+            let known = shape.parts.iter().position(|(known, _)| **known == *name);
+            if names.peek().is_none() {
+                shape.parts.push((name.into(), part));
+                return known.is_none();
+            }
+            let others_stay = shape.others_stay;
+            let place = known.unwrap_or_else(|| {
+                shape.parts.push((name.into(), Part::Inside(Shape::new(others_stay, shape.model))));
+                shape.parts.len() - 1
+            });
+            shape = match shape.parts.get_mut(place) {
+                Some((_, Part::Inside(inside))) => inside,
+                _ => return false,
+            };
+        }
+        false
+    }
+
+    /// The document in this shape; `at` says where the stage stands.
+    pub fn apply(&self, document: &[u8], given: Option<&[u8]>, at: &str) -> Result<Bytes> {
+        let mut out = Vec::with_capacity(document.len() + given.map_or(0, <[u8]>::len) + 64);
+        self.write_object(document, Source { document, given }, &mut out)?;
+        if self.sets {
+            compose::check(&out).map_err(|error| placed(error, at))?;
+        }
+        // What is kept is counted by its length.
+        if out.capacity() > 2 * out.len() {
+            out.shrink_to_fit();
+        }
+        Ok(out.into())
+    }
+
+    fn write_object(&self, object: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
+        let mut writer = ObjectWriter::new(out);
+        // One bit for each part; there are fewer than 128.
+        let mut are_there = 0u128;
+        for field in Fields::of_object(object).into_iter().flatten().map_while(Result::ok) {
+            let part = self.parts.iter().enumerate().find(|(_, (name, _))| field.is_called(name));
+            let Some((n, (_, part))) = part else {
+                if self.others_stay {
+                    writer.raw_key(field.raw_key()).extend_from_slice(field.value);
+                }
+                continue;
+            };
+            are_there |= 1 << n;
+            match part {
+                Part::Stays => writer.raw_key(field.raw_key()).extend_from_slice(field.value),
+                Part::Goes => {}
+                Part::Gets(_) | Part::GetsGiven => {
+                    if let Some(value) = part.value(source)? {
+                        writer.raw_key(field.raw_key()).extend_from_slice(&value);
+                    }
+                }
+                Part::Inside(shape) => {
+                    if shape.shows(field.value) {
+                        shape.write(field.value, source, writer.raw_key(field.raw_key()))?;
+                    }
+                }
+            }
+        }
+        for (_, (name, part)) in self.parts.iter().enumerate().filter(|(n, _)| are_there & (1 << n) == 0) {
+            match part {
+                Part::Inside(shape) if shape.sets => shape.write_object(b"{}", source, writer.key(name))?,
+                part => {
+                    if let Some(value) = part.value(source)? {
+                        writer.key(name).extend_from_slice(&value);
+                    }
+                }
+            }
+        }
+        writer.end();
+        Ok(())
+    }
+
+    /// Whether anything is left of a value.
+    fn shows(&self, value: &[u8]) -> bool {
+        self.others_stay || self.sets || matches!(self.model.value(value).kind(), Kind::Object | Kind::Array)
+    }
+
+    /// Writes a value; what is no object becomes one where a member of it is to be set.
+    fn write(&self, value: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
+        match self.model.value(value).kind() {
+            Kind::Object => self.write_object(value, source, out)?,
+            Kind::Array => {
+                let mut array = ArrayWriter::new(out);
+                for element in self.model.value(value).elements().filter(|element| self.shows(element)) {
+                    self.write(&element, source, array.element())?;
+                }
+                array.end();
+            }
+            _ if self.sets => self.write_object(b"{}", source, out)?,
+            _ => out.extend_from_slice(value),
+        }
+        Ok(())
+    }
+}
+
+impl Part {
+    fn value<'a>(&'a self, source: Source<'a>) -> Result<Evaluated<'a>> {
+        match self {
+            Part::Gets(expression) => expression.evaluate(source.document),
+            Part::GetsGiven => Ok(source.given.map(Into::into)),
+            Part::Stays | Part::Goes | Part::Inside(_) => Ok(None),
+        }
+    }
+}
+
+/// Collects what is said of each path. An object without operators speaks of the members inside. Where `choices` are
+/// taken, 1 and 0, true and false say whether a member is shown.
+fn collect(
+    json: Value<'_>,
+    above: &str,
+    at: &Place,
+    choices: bool,
+    parts: &mut Vec<(Path, Part, Place)>,
+) -> Result<()> {
+    if json.kind() != Kind::Object || json == b"{}" {
+        return Err(at.error(format!("expected an object with at least one field, not {}", quoted(json))));
+    }
+    for (name, value) in json.members() {
+        let here = at.below(&name);
+        let path = format!("{above}{name}");
+        let is_nested = value.members().next().is_some_and(|(name, _)| !name.starts_with('$'));
+        if is_nested {
+            collect(value, &format!("{path}."), &here, choices, parts)?;
+            continue;
+        }
+        let path = parse_path(&path, &here)?;
+        let shown = |is_shown| if is_shown { Part::Stays } else { Part::Goes };
+        let part = match value.kind() {
+            Kind::Number if choices => shown(!Number::of(&value).is_zero()),
+            Kind::True | Kind::False if choices => shown(value == b"true"),
+            _ => Part::Gets(Expression::parse(value, &here)?),
+        };
+        parts.push((path, part, here));
+    }
+    Ok(())
+}
+
+fn parse_path(text: &str, at: &Place) -> Result<Path> {
+    Path::parse(text, at.model).map_err(|error| at.error(error.message()))
+}
+
+/// Adds the position in the pipeline to an error that names none.
+pub fn placed(error: Error, at: &str) -> Error {
+    if at.is_empty() || error.detail("at").is_some() {
+        return error;
+    }
+    Error::new(error.code(), format!("{at}: {}", error.message())).with("at", at)
+}

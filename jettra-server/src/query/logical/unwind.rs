@@ -1,0 +1,63 @@
+//! `$unwind`: a document for each element of an array.
+
+use super::shape::Shape;
+use crate::document::ValueModel;
+use crate::document::filter::{Place, quoted};
+use crate::document::names::shown;
+use crate::document::path::Path;
+use crate::document::value::{Kind, Value};
+use crate::error::Result;
+
+#[derive(Debug, Clone)]
+pub struct Unwind {
+    pub path: Path,
+    /// Takes away what stands at the path.
+    pub without: Shape,
+    /// Puts the place of the element into the document.
+    pub place: Option<Shape>,
+    /// Whether a document without elements stays.
+    pub keeps_empty: bool,
+    pub model: ValueModel,
+}
+
+impl Unwind {
+    pub fn parse(json: Value<'_>, at: &Place) -> Result<Unwind> {
+        let path_of = |json: Value<'_>, at: &Place| match json.text().strip_prefix('$') {
+            Some(path) => Path::parse(path, at.model).map_err(|error| at.error(error.message())),
+            None => Err(at.error(format!("$unwind takes a path such as \"$lines\", not {}", quoted(json)))),
+        };
+        if json.kind() != Kind::Object {
+            let path = path_of(json, at)?;
+            return Ok(Unwind {
+                without: Shape::without(path.clone(), at.model),
+                path,
+                place: None,
+                keeps_empty: false,
+                model: at.model,
+            });
+        }
+        let (mut path, mut place, mut keeps_empty) = (None, None, false);
+        for (name, operand) in json.members() {
+            let here = at.below(&name);
+            match (&*name, operand) {
+                ("path", path_json) => path = Some(path_of(path_json, &here)?),
+                ("includeArrayIndex", name) if name.kind() == Kind::String => {
+                    let path = Path::parse(&name.text(), at.model).map_err(|error| here.error(error.message()))?;
+                    place = Some(Shape::putting(path, at.model));
+                }
+                ("preserveNullAndEmptyArrays", _) if matches!(operand.kind(), Kind::True | Kind::False) => {
+                    keeps_empty = operand == b"true"
+                }
+                ("includeArrayIndex" | "preserveNullAndEmptyArrays", _) => {
+                    return Err(here.error(format!("$unwind: {name} cannot be {}", quoted(operand))));
+                }
+                _ => {
+                    let names = "path, includeArrayIndex, preserveNullAndEmptyArrays";
+                    return Err(here.error(format!("$unwind has no argument {}; it takes {names}", shown(&name))));
+                }
+            }
+        }
+        let path = path.ok_or_else(|| at.error("$unwind needs a path"))?;
+        Ok(Unwind { without: Shape::without(path.clone(), at.model), path, place, keeps_empty, model: at.model })
+    }
+}

@@ -1,0 +1,252 @@
+//! One query's memory, and its cancellation.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Instant;
+
+use parking_lot::Mutex;
+
+use super::pool::{Account, MAX_REQUIRED_BYTES, Pool};
+use super::spill::{RunWriter, SpillFile};
+use crate::error::{Error, Result};
+
+/// Steps between two cancellation checks. One step can be long, such as a regular expression over a large text.
+const CHECK_INTERVAL: usize = 8;
+
+type Check = Box<dyn Fn() -> Result<()> + Send>;
+
+/// The resources of one query. Clones share them, and only one thread uses them at a time.
+#[derive(Clone)]
+pub struct Budget(Arc<Shared>);
+
+struct Shared {
+    pool: Arc<Pool>,
+    account: Mutex<Account>,
+    /// Fails if the query must end.
+    check: Mutex<Check>,
+    steps: AtomicUsize,
+    documents: AtomicUsize,
+    document_bytes: AtomicUsize,
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        self.pool.release(self.account.get_mut());
+    }
+}
+
+/// The part of a query that an error names.
+#[derive(Debug, Clone)]
+pub enum Consumer {
+    /// A pipeline stage with its position, such as `2.$group`.
+    Stage(Arc<str>),
+    /// A clause or an activity, such as `GROUP BY`.
+    Named(&'static str),
+}
+
+impl Consumer {
+    pub fn name(&self) -> &str {
+        match self {
+            Consumer::Stage(at) => at,
+            Consumer::Named(name) => name,
+        }
+    }
+
+    fn too_large(&self, limit: usize) -> Error {
+        let problem = format!("{} takes more than {} MiB of memory", self.name(), limit >> 20);
+        match self {
+            Consumer::Stage(at) => {
+                Error::too_large(format!("the stage {problem}: reduce its input with $match or $project"))
+                    .with("at", &**at)
+            }
+            Consumer::Named(_) => Error::too_large(problem),
+        }
+    }
+}
+
+/// Adds to a counter that has one writer at a time, which needs no atomic addition.
+fn add(counter: &AtomicUsize, amount: usize) -> usize {
+    let sum = counter.load(Relaxed).wrapping_add(amount);
+    counter.store(sum, Relaxed);
+    sum
+}
+
+impl Budget {
+    /// A budget in `pool`. `check` is called regularly and ends the query with its error. Reserving memory may block.
+    pub fn new(pool: &Arc<Pool>, check: impl Fn() -> Result<()> + Send + 'static) -> Self {
+        Budget(Arc::new(Shared {
+            pool: pool.clone(),
+            account: Mutex::default(),
+            check: Mutex::new(Box::new(check)),
+            steps: AtomicUsize::new(0),
+            documents: AtomicUsize::new(0),
+            document_bytes: AtomicUsize::new(0),
+        }))
+    }
+
+    /// A budget for work on a few given documents. It never blocks or spills, so an async task can use it.
+    pub fn standalone(check: impl Fn() -> Result<()> + Send + 'static) -> Self {
+        Budget::new(&Pool::new(2 * MAX_REQUIRED_BYTES, None), check)
+    }
+
+    /// A [standalone](Self::standalone) budget with a deadline.
+    pub fn until(deadline: Instant) -> Self {
+        Budget::standalone(move || {
+            if Instant::now() <= deadline { Ok(()) } else { Err(Error::timeout("the pipeline timed out")) }
+        })
+    }
+
+    /// Replaces the cancellation check when another request continues the query.
+    pub fn resume(&self, check: impl Fn() -> Result<()> + Send + 'static) {
+        *self.0.check.lock() = Box::new(check);
+    }
+
+    /// Counts the query's memory and `extra` bytes as those of a cursor. Returns false if they do not fit.
+    pub fn try_suspend(&self, extra: usize) -> bool {
+        self.0.pool.try_suspend(&mut self.0.account.lock(), extra)
+    }
+
+    /// Counts one step of work, such as reading a document.
+    ///
+    /// # Errors
+    /// The error of the cancellation check.
+    pub fn step(&self) -> Result<()> {
+        if add(&self.0.steps, 1).is_multiple_of(CHECK_INTERVAL) { self.check() } else { Ok(()) }
+    }
+
+    fn check(&self) -> Result<()> {
+        (self.0.check.lock())()
+    }
+
+    /// Records that a stored document was read.
+    pub fn examined(&self, bytes: usize) {
+        add(&self.0.documents, 1);
+        add(&self.0.document_bytes, bytes);
+    }
+
+    /// An estimate of the data that the store has read ahead for the query.
+    pub fn read_ahead_bytes(&self) -> usize {
+        crate::storage::read_ahead_bytes(self.0.documents.load(Relaxed), self.0.document_bytes.load(Relaxed))
+    }
+
+    /// An empty reservation.
+    pub fn reservation(&self, consumer: Consumer) -> Reservation {
+        Reservation { budget: self.clone(), consumer, required: 0, optional: 0 }
+    }
+
+    /// Reserves memory until the query ends.
+    ///
+    /// # Errors
+    /// As [`Reservation::grow`].
+    pub fn take(&self, bytes: usize, consumer: &'static str) -> Result<()> {
+        self.require(bytes, &Consumer::Named(consumer))
+    }
+
+    /// Whether the disk has room for spilled data at present.
+    pub fn can_spill(&self) -> bool {
+        self.0.pool.spill().is_some_and(|file| file.check_space().is_ok())
+    }
+
+    /// The most memory that the query may require.
+    pub fn max_required_bytes(&self) -> usize {
+        self.0.pool.max_required_bytes()
+    }
+
+    fn require(&self, bytes: usize, consumer: &Consumer) -> Result<()> {
+        let mut account = self.0.account.lock();
+        if account.required.saturating_add(bytes) > self.max_required_bytes() {
+            return Err(consumer.too_large(self.max_required_bytes()));
+        }
+        while !self.0.pool.try_required(&mut account, bytes) {
+            self.check()?;
+        }
+        Ok(())
+    }
+}
+
+/// The memory of one operator, released on drop.
+pub struct Reservation {
+    budget: Budget,
+    consumer: Consumer,
+    required: usize,
+    optional: usize,
+}
+
+impl Reservation {
+    pub fn bytes(&self) -> usize {
+        self.required + self.optional
+    }
+
+    pub fn budget(&self) -> &Budget {
+        &self.budget
+    }
+
+    pub fn consumer(&self) -> &Consumer {
+        &self.consumer
+    }
+
+    /// An empty reservation for the same operator.
+    pub fn sibling(&self) -> Reservation {
+        self.budget.reservation(self.consumer.clone())
+    }
+
+    /// Reserves memory that the operator cannot do without. Blocks while other queries hold it.
+    ///
+    /// # Errors
+    /// `too_large` beyond the limit of one query; the error of the cancellation check.
+    pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        self.budget.require(bytes, &self.consumer)?;
+        self.required += bytes;
+        Ok(())
+    }
+
+    /// Reserves memory that the operator can do without. Returns false if it should spill or stop caching.
+    ///
+    /// # Errors
+    /// The error of the cancellation check.
+    pub fn try_grow(&mut self, bytes: usize) -> Result<bool> {
+        let (pool, mut account) = (&self.budget.0.pool, self.budget.0.account.lock());
+        if self.optional + bytes <= pool.max_operator_bytes() && pool.try_optional(&mut account, bytes) {
+            self.optional += bytes;
+            return Ok(true);
+        }
+        // With less than a minimum an operator would spill single rows, so it waits for that much.
+        let limit = pool.max_required_bytes();
+        let is_minimal = self.bytes() + bytes <= limit / 64 && account.required + bytes <= limit / 4;
+        drop(account);
+        if is_minimal { self.grow(bytes).map(|()| true) } else { Ok(false) }
+    }
+
+    /// Releases up to `bytes`.
+    pub fn shrink(&mut self, bytes: usize) {
+        let required = bytes.min(self.required);
+        let optional = (bytes - required).min(self.optional);
+        if required + optional == 0 {
+            return;
+        }
+        let mut account = self.budget.0.account.lock();
+        (self.required, account.required) = (self.required - required, account.required - required);
+        (self.optional, account.optional) = (self.optional - optional, account.optional - optional);
+        self.budget.0.pool.trim(&mut account);
+    }
+
+    /// Releases everything.
+    pub fn clear(&mut self) {
+        self.shrink(usize::MAX);
+    }
+
+    /// Starts a run in the spill file.
+    ///
+    /// # Errors
+    /// `too_large` if the pool has no spill file.
+    pub fn spill(&self) -> Result<RunWriter> {
+        let pool = &self.budget.0.pool;
+        pool.spill().map(SpillFile::writer).ok_or_else(|| self.consumer.too_large(pool.max_operator_bytes()))
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}

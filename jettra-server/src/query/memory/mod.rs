@@ -1,0 +1,24 @@
+//! The memory of queries, and the disk space that they use instead when it is short.
+//!
+//! - `pool`: the memory that all queries of a node share
+//! - `budget`: one query's part of it, and its cancellation
+//! - `spill`: the node's temporary file
+//! - `record`, `sorter`, `table`: an external sort and a lookup table, on which all operators that spill are built
+
+mod budget;
+mod pool;
+mod record;
+mod sorter;
+mod spill;
+mod table;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+pub(crate) mod tests;
+
+pub use budget::{Budget, Consumer, Reservation};
+pub use pool::{MAX_REQUIRED_BYTES, Pool};
+pub(super) use record::{Record, pack, unpack};
+pub(super) use sorter::Sorter;
+pub(super) use spill::RunRecords;
+pub use spill::SpillFile;
+pub(super) use table::Table;

@@ -1,0 +1,187 @@
+//! The memory that all queries of a node share.
+//!
+//! The pool has four parts:
+//! - *Working memory* is for running operators. Memory that an operator can do without, by spilling or by not caching,
+//!   is *optional* and is denied early. For *required* memory it waits.
+//! - The *reserve* holds the largest amount that one query may require, and belongs to one query at a time. That query
+//!   never waits, so queries that wait for each other's memory cannot deadlock.
+//! - Suspended cursors have their own part, so that idle clients cannot starve running queries.
+//! - Parsed requests have the rest. The service admits them before a query has a thread.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+
+use super::spill::SpillFile;
+
+/// The most memory that one query may use for data that cannot be spilled, such as a single group.
+pub const MAX_REQUIRED_BYTES: usize = 64 << 20;
+/// The most optional memory of one operator. A larger sort buffer gains little.
+const MAX_OPERATOR_BYTES: usize = 128 << 20;
+/// Working memory is granted in multiples of this size, so that queries rarely lock the pool.
+const GRANT_BYTES: usize = 16 << 10;
+/// A waiting query checks its deadline and its client this often.
+const WAIT_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The query memory of a node.
+pub struct Pool {
+    reserve_bytes: usize,
+    working_bytes: usize,
+    cursor_bytes: usize,
+    request_bytes: usize,
+    usage: Mutex<Usage>,
+    released: Condvar,
+    spill: Option<Arc<SpillFile>>,
+}
+
+#[derive(Default)]
+struct Usage {
+    working: usize,
+    cursors: usize,
+    is_reserve_taken: bool,
+}
+
+/// The memory of one query, and the parts of the pool that cover it.
+#[derive(Default)]
+pub(super) struct Account {
+    pub required: usize,
+    pub optional: usize,
+    working: usize,
+    has_reserve: bool,
+    /// Bytes taken from the cursors' part.
+    cursor: usize,
+    /// The part of `cursor` that covers `required` and `optional`.
+    prepaid: usize,
+}
+
+impl Account {
+    /// The working memory that the query needs after it has grown by `bytes`.
+    fn working_after(&self, bytes: usize) -> usize {
+        let required = if self.has_reserve { 0 } else { self.required };
+        (required + self.optional + bytes).saturating_sub(self.prepaid).next_multiple_of(GRANT_BYTES)
+    }
+}
+
+impl Pool {
+    /// A pool of `bytes`. Without `spill`, a query that does not fit fails.
+    pub fn new(bytes: usize, spill: Option<Arc<SpillFile>>) -> Arc<Pool> {
+        let reserve_bytes = MAX_REQUIRED_BYTES.min(bytes / 2);
+        let eighth = (bytes - reserve_bytes) / 8;
+        Arc::new(Pool {
+            reserve_bytes,
+            working_bytes: 4 * eighth,
+            cursor_bytes: 3 * eighth,
+            request_bytes: eighth,
+            usage: Mutex::default(),
+            released: Condvar::new(),
+            spill,
+        })
+    }
+
+    /// The size of the part for parsed requests.
+    pub fn request_bytes(&self) -> usize {
+        self.request_bytes
+    }
+
+    /// The memory that running queries hold, and the memory that cursors hold.
+    pub fn used_bytes(&self) -> (usize, usize) {
+        let usage = self.usage.lock();
+        (usage.working + if usage.is_reserve_taken { self.reserve_bytes } else { 0 }, usage.cursors)
+    }
+
+    pub fn spill(&self) -> Option<&Arc<SpillFile>> {
+        self.spill.as_ref()
+    }
+
+    pub(super) fn max_required_bytes(&self) -> usize {
+        self.reserve_bytes
+    }
+
+    pub(super) fn max_operator_bytes(&self) -> usize {
+        MAX_OPERATOR_BYTES.min(self.working_bytes / 4)
+    }
+
+    /// Grants optional memory. One query gets at most half of the working memory, and all together three quarters.
+    pub(super) fn try_optional(&self, account: &mut Account, bytes: usize) -> bool {
+        let is_granted = account.optional + bytes <= self.working_bytes / 2
+            && self.try_cover(account, bytes, self.working_bytes / 4 * 3);
+        account.optional += if is_granted { bytes } else { 0 };
+        is_granted
+    }
+
+    /// Grants required memory. If there is none, waits briefly for a release and returns false.
+    pub(super) fn try_required(&self, account: &mut Account, bytes: usize) -> bool {
+        if !account.has_reserve && !self.try_cover(account, bytes, self.working_bytes) {
+            let mut usage = self.usage.lock();
+            if std::mem::replace(&mut usage.is_reserve_taken, true) {
+                self.released.wait_for(&mut usage, WAIT_INTERVAL);
+                return false;
+            }
+            account.has_reserve = true;
+        }
+        account.required += bytes;
+        true
+    }
+
+    fn try_cover(&self, account: &mut Account, bytes: usize, limit: usize) -> bool {
+        let missing = account.working_after(bytes).saturating_sub(account.working);
+        if missing > 0 {
+            let mut usage = self.usage.lock();
+            if usage.working + missing > limit {
+                return false;
+            }
+            usage.working += missing;
+            account.working += missing;
+        }
+        true
+    }
+
+    /// Takes back the memory that a query no longer needs, apart from one grant.
+    pub(super) fn trim(&self, account: &mut Account) {
+        if account.has_reserve && self.try_cover(account, account.required, self.working_bytes) {
+            account.has_reserve = false;
+            self.usage.lock().is_reserve_taken = false;
+            self.released.notify_one();
+        }
+        let surplus = account.working.saturating_sub(account.working_after(GRANT_BYTES));
+        if surplus > 0 {
+            account.working -= surplus;
+            self.usage.lock().working -= surplus;
+            self.released.notify_one();
+        }
+    }
+
+    /// Moves a query, with `extra` bytes, to the cursors' part. Large cursors must leave room for small ones.
+    pub(super) fn try_suspend(&self, account: &mut Account, extra: usize) -> bool {
+        let prepaid = account.required + account.optional;
+        let bytes = prepaid + extra;
+        let eighths = match bytes >> 10 {
+            0..=16 => 8,
+            17..=2048 => 6,
+            _ => 4,
+        };
+        let mut usage = self.usage.lock();
+        if bytes > account.cursor && usage.cursors - account.cursor + bytes > self.cursor_bytes / 8 * eighths {
+            return false;
+        }
+        self.release_locked(&mut usage, account);
+        usage.cursors += bytes;
+        (account.cursor, account.prepaid) = (bytes, prepaid);
+        true
+    }
+
+    /// Takes back everything from a query that has ended.
+    pub(super) fn release(&self, account: &mut Account) {
+        if account.working > 0 || account.cursor > 0 || account.has_reserve {
+            self.release_locked(&mut self.usage.lock(), account);
+        }
+    }
+
+    fn release_locked(&self, usage: &mut Usage, account: &mut Account) {
+        usage.working -= std::mem::take(&mut account.working);
+        usage.cursors -= std::mem::take(&mut account.cursor);
+        usage.is_reserve_taken &= !std::mem::take(&mut account.has_reserve);
+        self.released.notify_all();
+    }
+}
