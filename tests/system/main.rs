@@ -27,6 +27,7 @@ mod host;
 mod layers;
 mod manual;
 mod mongodb;
+mod scripts;
 mod security;
 mod storage;
 mod ui;

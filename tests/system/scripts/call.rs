@@ -1,0 +1,76 @@
+//! A mongosh call. The parser shares no code with the server's.
+
+use serde_json::{Value, json};
+
+use super::values::CONSTRUCTORS;
+
+pub struct Call {
+    pub text: String,
+    pub collection: String,
+    pub method: String,
+    /// The arguments of each method in the chain, as Extended JSON.
+    chain: Value,
+}
+
+impl Call {
+    pub fn parse(text: &str) -> Call {
+        let (collection, chain) = text["db.".len()..].split_once('.').unwrap();
+        Call {
+            text: text.to_owned(),
+            collection: collection.to_owned(),
+            method: chain.split_once('(').unwrap().0.to_owned(),
+            chain: serde_json::from_str(&to_json(chain)).unwrap_or_else(|error| panic!("{text}: {error}")),
+        }
+    }
+
+    /// An argument of the collection method; `{}` if it is omitted.
+    pub fn argument(&self, position: usize) -> Value {
+        self.chain[&self.method].get(position).cloned().unwrap_or_else(|| json!({}))
+    }
+
+    /// The projection of `find`; null if it is omitted.
+    pub fn projection(&self) -> &Value {
+        &self.chain["find"][1]
+    }
+
+    /// The argument of a cursor method; null if the method is not called.
+    pub fn cursor(&self, method: &str) -> &Value {
+        &self.chain[method][0]
+    }
+
+    pub fn writes(&self) -> bool {
+        !matches!(self.method.as_str(), "find" | "countDocuments" | "distinct" | "aggregate" | "getIndexes")
+    }
+}
+
+/// Turns `find({a: 1}).limit(2)` into `{"find":[{"a": 1}],"limit":[2]}`. Strings cannot contain a double quote.
+fn to_json(chain: &str) -> String {
+    let mut json = String::from("{");
+    let mut word = String::new();
+    let mut closers = Vec::new();
+    let mut is_string = false;
+    for c in chain.chars() {
+        is_string ^= c == '"';
+        if is_string || c.is_alphanumeric() || "_$\"".contains(c) {
+            word.push(c);
+            continue;
+        }
+        json += &match c {
+            '(' if closers.is_empty() => {
+                closers.push(']');
+                format!("\"{word}\":[")
+            }
+            '(' => {
+                closers.push('}');
+                let (_, key) = CONSTRUCTORS.iter().find(|(name, _)| *name == word).expect("a known constructor");
+                format!("{{\"{key}\":")
+            }
+            ')' => format!("{word}{}", closers.pop().unwrap()),
+            '.' if closers.is_empty() => ",".to_owned(),
+            ':' => format!("\"{}\":", word.trim_matches('"')),
+            _ => format!("{word}{c}"),
+        };
+        word.clear();
+    }
+    json + "}"
+}

@@ -1,0 +1,46 @@
+//! mongosh text and SQL, through `/api/command`.
+
+use serde_json::{Value, json};
+
+use super::call::Call;
+use super::outcome::{Outcome, Part};
+use super::values::typed;
+use crate::common::{Answer, Node};
+
+pub async fn mongosh(node: &Node, db: &str, call: &Call, explains: bool) -> Outcome {
+    let response = command(node, db, &call.text).await;
+    let Ok(body) = response.success() else { return Outcome::http_error(&response) };
+    match call.method.as_str() {
+        "find" if explains => {
+            let plan = command(node, db, &format!("{}.explain()", call.text)).await;
+            Outcome::returned(call, typed(&body)).with_http_plan(Part::Plan, &plan)
+        }
+        "countDocuments" => Outcome::returned(call, typed(&body["count"])),
+        method if call.writes() && !method.starts_with("findOneAnd") => summary(&body),
+        _ => Outcome::returned(call, typed(&body)),
+    }
+}
+
+pub async fn sql(node: &Node, db: &str, statement: &str, explains: bool) -> Outcome {
+    let response = command(node, db, statement).await;
+    let Ok(body) = response.success() else { return Outcome::http_error(&response) };
+    let outcome = typed(&body).as_array().map_or_else(|| summary(&body), |rows| Outcome::rows(rows));
+    if !explains {
+        return outcome;
+    }
+    outcome.with_http_plan(Part::SqlPlan, &command(node, db, &format!("EXPLAIN {statement}")).await)
+}
+
+async fn command(node: &Node, db: &str, text: &str) -> Answer {
+    node.post(&format!("/api/command?db={db}"), json!({ "command": text })).await
+}
+
+fn summary(body: &Value) -> Outcome {
+    let mut outcome = Outcome::result("ok").with(Part::Upserted, body["upserted"].as_str().unwrap_or(""));
+    for (part, name) in [(Part::Count, "count"), (Part::Modified, "modified")] {
+        if let Some(count) = body.get(name) {
+            outcome = outcome.with(part, count);
+        }
+    }
+    outcome
+}
