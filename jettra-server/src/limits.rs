@@ -63,7 +63,7 @@ pub const INDEX_BUILD: Duration = Duration::from_secs(30);
 /// A query that takes longer is broken off, since its view holds back what may be deleted.
 pub const SCAN: Duration = Duration::from_secs(600);
 /// Fields that a projection names.
-pub const FIELDS: usize = 100;
+pub const FIELDS: usize = 10_000;
 /// Events of the journal in one answer.
 pub const EVENTS: usize = 10_000;
 

@@ -41,6 +41,7 @@ pub mod number;
 pub mod numeric;
 pub mod numeric_id;
 pub mod order_key;
+pub(crate) mod parse_limits;
 mod patch;
 pub mod path;
 mod pattern;

@@ -11,13 +11,6 @@ use super::place::Place;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
-/// Bytes in the longest regular expression.
-const LONGEST_REGEX: usize = 4 << 10;
-/// Bytes that a regular expression may take once it is compiled. How many it takes is only known by trying.
-const REGEX_BYTES: [usize; 4] = [4 << 10, 32 << 10, 256 << 10, 1 << 20];
-/// The same for all those that are parsed together.
-const ALL_REGEXES: usize = 16 << 20;
-
 /// A regular expression, as it was written and ready for use.
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern {
@@ -85,8 +78,9 @@ impl Pattern {
 
 /// Compiles a regular expression within bounds.
 pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
-    if text.len() > LONGEST_REGEX {
-        let message = format!("the regular expression has {} bytes and {LONGEST_REGEX} are the most", text.len());
+    let limit = at.limits.pattern_bytes;
+    if text.len() > limit {
+        let message = format!("the regular expression has {} bytes and {limit} are the most", text.len());
         return Err(at.error(message));
     }
     if let Some(other) =
@@ -99,7 +93,7 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
     builder.case_insensitive(has('i')).multi_line(has('m')).dot_matches_new_line(has('s')).ignore_whitespace(has('x'));
     builder.nest_limit(64);
     let mut failed = None;
-    let built = REGEX_BYTES.into_iter().find_map(|bytes| {
+    let built = at.limits.compiled_pattern_bytes.iter().copied().find_map(|bytes| {
         match builder.size_limit(bytes).dfa_size_limit((16 * bytes).min(1 << 20)).build() {
             Ok(regex) => Some((regex, bytes)),
             Err(error) => {
@@ -113,8 +107,9 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
         let reason = reason.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned();
         return Err(at.error(format!("{} is no regular expression that is taken: {reason}", shown_in(text, at.model))));
     };
-    if at.together.regexes.fetch_add(bytes, Ordering::Relaxed) + bytes > ALL_REGEXES {
-        let message = format!("the regular expressions take more than {} MiB together", ALL_REGEXES >> 20);
+    if at.together.regexes.fetch_add(bytes, Ordering::Relaxed) + bytes > at.limits.total_compiled_bytes {
+        let message =
+            format!("the regular expressions take more than {} MiB together", at.limits.total_compiled_bytes >> 20);
         return Err(at.error(format!("{message}: use fewer, or simpler ones")));
     }
     Ok(Pattern { text: text.into(), options: options.into(), regex, bytes })

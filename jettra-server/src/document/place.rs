@@ -1,11 +1,12 @@
 //! The position of a value within a filter, expression or pipeline, and the error messages that name it.
 
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use jettra_client::nearest;
 
 use super::model::ValueModel;
+use super::parse_limits::{OPERATOR_PARTS, ParseLimits};
 use crate::error::Error;
 
 /// What is counted over all that is parsed together.
@@ -15,6 +16,8 @@ pub(crate) struct Together {
     pub regexes: AtomicUsize,
     /// Expressions with loops: they share what may be gone through for a document.
     pub loops: AtomicUsize,
+    /// See [`ParseLimits::total_parts`].
+    parts: AtomicUsize,
     /// The value of `$$NOW` in milliseconds since 1970, fixed at its first use.
     pub now_ms: OnceLock<u64>,
 }
@@ -36,6 +39,7 @@ pub(crate) struct Place {
     pub is_replicated: bool,
     /// The value model of the database.
     pub model: ValueModel,
+    pub limits: &'static ParseLimits,
 }
 
 impl Place {
@@ -53,12 +57,28 @@ impl Place {
             has_text_ids: false,
             is_legacy: false,
             is_replicated: false,
+            limits: ParseLimits::replicated(model),
             model,
         }
     }
 
+    /// The top of a query over stored documents. Unlike the other constructors, it has limits that `apply` must not use.
+    pub fn query(model: ValueModel) -> Place {
+        Place { has_text_ids: model.is_json(), limits: &ParseLimits::QUERY, ..Place::root(model) }
+    }
+
+    /// Counts towards [`ParseLimits::total_parts`].
+    pub fn count_parts(&self, parts: usize) -> Result<(), Error> {
+        let limit = self.limits.total_parts;
+        if self.together.parts.fetch_add(parts, Ordering::Relaxed) + parts <= limit {
+            return Ok(());
+        }
+        Err(self.error(format!("the query has more than {limit} values, counting each operator as {OPERATOR_PARTS}")))
+    }
+
     pub fn below(&self, name: &str) -> Place {
         let dot = if self.text.is_empty() { "" } else { "." };
+        let name = &name[..name.floor_char_boundary(self.limits.position_bytes.saturating_sub(self.text.len()))];
         let text = format!("{}{dot}{name}", self.text);
         Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
     }

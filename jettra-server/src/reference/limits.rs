@@ -7,6 +7,7 @@ use regex::Regex;
 use self::Figure::{Bytes, Count, Time};
 use self::Source::{Constant, Private, Reported};
 use super::{bytes, check_region, count, millis, source_of, table};
+use crate::document::parse_limits::ParseLimits;
 use crate::limits;
 use crate::service::limit_table::TABLE;
 
@@ -65,13 +66,21 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Duration of any query", time(limits::SCAN)),
         ("Memory of a query for data that cannot be spilled, such as one group; at most half of `QueryMemoryBytes`", Bytes(Reported("queryMemoryBytes"))),
         ("Size of a pipeline with the values of `let` in place of its variables", Bytes(Private("query/logical/bind.rs", "MAX_BOUND_BYTES"))),
-        ("Size of a filter", Bytes(Private("document/filter/parse.rs", "LONGEST"))),
-        ("Conditions in a filter", Count(Private("document/filter/parse.rs", "MOST"))),
-        ("Size of a regular expression", Bytes(Private("document", "LONGEST_REGEX"))),
+        ("Size of a filter", Bytes(size(ParseLimits::QUERY.filter_bytes))),
+        ("Conditions in a filter", Count(size(ParseLimits::QUERY.conditions))),
+        ("Values of `$in` and other lists", Count(size(ParseLimits::QUERY.list_values))),
+        ("Values and operators in an expression", Count(size(ParseLimits::QUERY.expression_parts))),
+        ("Values in a whole query; a stage, field, condition or operator counts as 8", Count(size(ParseLimits::QUERY.total_parts))),
+        ("Size of a regular expression", Bytes(size(ParseLimits::QUERY.pattern_bytes))),
+        ("Compiled size of all regular expressions of a query", Bytes(size(ParseLimits::QUERY.total_compiled_bytes))),
+        ("Size of a filter in an index, a watch, `$pull` or `arrayFilters`", Bytes(size(ParseLimits::REPLICATED.filter_bytes))),
+        ("The same in a `bson` database", Bytes(size(ParseLimits::REPLICATED_BSON.filter_bytes))),
+        ("Conditions in such a filter", Count(size(ParseLimits::REPLICATED.conditions))),
+        ("Size of a regular expression in such a filter or in a rule", Bytes(size(ParseLimits::REPLICATED.pattern_bytes))),
         ("Fields in a projection", Count(size(limits::FIELDS))),
         ("Paths in a sort order or an index", Count(size(crate::document::sort::MOST))),
-        ("Size of a pipeline", Bytes(Private("query/logical/parse.rs", "LONGEST"))),
-        ("Stages in a pipeline", Count(Private("query/logical/parse.rs", "MOST"))),
+        ("Size of a pipeline", Bytes(Private("query/logical/parse.rs", "MAX_BYTES"))),
+        ("Stages in a pipeline", Count(Private("query/logical/parse.rs", "MAX_STAGES"))),
         ("Size of an SQL, JQL or mongosh statement", Bytes(Private("dialect/mod.rs", "LONGEST"))),
         ("`params` of a statement", Count(size(crate::dialect::MAX_PARAMETERS))),
         ("Nesting depth of SQL", Count(Private("dialect/sql/syntax.rs", "DEEPEST"))),

@@ -9,12 +9,9 @@ mod superset;
 #[allow(clippy::unwrap_used)]
 mod tests;
 
-use bytes::Bytes;
-
 pub(super) use crate::document::expression::sql::{Arithmetic as Operator, Constants, FUNCTIONS, Like, Relation, Type};
 pub(super) use superset::superset;
 
-use crate::document::expression::Evaluated;
 use crate::document::expression::sql::Definition;
 use crate::document::path::Path;
 use crate::document::table::Entry;
@@ -101,16 +98,6 @@ impl Scalar {
     /// The value of a literal other than NULL.
     pub fn constant(&self, model: ValueModel) -> Option<Value<'_>> {
         if let Scalar::Literal(Some(json)) = self { Some(model.value(json)) } else { None }
-    }
-
-    /// Its value for a single row. For many rows, call [`Scalar::lower`] once.
-    pub fn value<'a>(&'a self, row: &'a [Bytes], model: ValueModel) -> Result<Evaluated<'a>> {
-        Ok(self.lower(model).evaluate_row(row)?.map(|value| value.into_owned().into()))
-    }
-
-    /// Whether it is true for a single row, and neither false nor unknown.
-    pub fn is_true(&self, row: &[Bytes], model: ValueModel) -> Result<bool> {
-        self.lower(model).holds_for_row(row)
     }
 
     fn operands(&self) -> &[Scalar] {

@@ -10,18 +10,15 @@ use super::{Call, Coercion, Node, Prepared, operators};
 use crate::document::ValueModel;
 use crate::document::date_literal;
 use crate::document::names::shown_in;
+use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::pattern::{Pattern, literal_parts, regex};
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
-/// Bytes in the longest expression.
-const LONGEST: usize = 64 << 10;
 /// Operators inside each other.
 const DEEPEST: usize = 32;
-/// Values and operators of an expression.
-const MOST: usize = 1_000;
 
 /// Variables that may be in scope inside a `$let`.
 const MAX_VARIABLES: usize = 32;
@@ -30,8 +27,9 @@ const LITERAL: &str = "$literal";
 
 /// Parses an expression.
 pub(super) fn node(json: Value<'_>, at: &Place) -> Result<Node> {
-    if json.len() > LONGEST && !at.is_bound {
-        return Err(at.error(format!("the expression has {} bytes; the limit is {LONGEST}", json.len())));
+    let limit = at.limits.expression_bytes;
+    if json.len() > limit && !at.is_bound {
+        return Err(at.error(format!("the expression has {} bytes; the limit is {limit}", json.len())));
     }
     Parser { nodes: 0, depth: at.depth, variables: Vec::new() }.node(json, at)
 }
@@ -47,8 +45,9 @@ struct Parser {
 impl Parser {
     fn node(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
         self.nodes += 1;
-        if self.nodes > MOST {
-            return Err(at.error(format!("the expression has more than {MOST} parts")));
+        at.count_parts(if json.is_object() { OPERATOR_PARTS } else { 1 })?;
+        if self.nodes > at.limits.expression_parts {
+            return Err(at.error(format!("the expression has more than {} parts", at.limits.expression_parts)));
         }
         if at.depth - self.depth > 2 * DEEPEST {
             return Err(at.error(format!("the expression nests deeper than {DEEPEST} levels")));

@@ -9,6 +9,12 @@ impl Filter {
     }
 }
 
+impl Test {
+    pub fn memory(&self) -> usize {
+        of_test(self)
+    }
+}
+
 fn of_test(test: &Test) -> usize {
     size_of::<Test>()
         + match test {

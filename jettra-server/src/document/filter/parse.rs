@@ -5,6 +5,7 @@ use crate::document::expression::Expression;
 use crate::document::extended::BsonType;
 use crate::document::names::shown_in;
 use crate::document::number::Number;
+use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::path::Path;
 use crate::document::pattern::{literal_parts, regex};
 use crate::document::place::{Place, cut, quoted, unknown};
@@ -14,16 +15,8 @@ use crate::document::{ValueModel, date_literal, json, numeric_id};
 use crate::error::{Error, Result};
 use crate::feature;
 
-/// Bytes in the longest filter.
-const LONGEST: usize = 64 << 10;
 /// Filters and conditions inside each other.
 const DEEPEST: usize = 32;
-/// Conditions of a filter, and values of a list.
-const MOST: usize = 1_000;
-
-/// The bytes of a filter and the values of a list in a `bson` database, where object mappers fetch by long lists of ids.
-const BSON_BYTES: usize = 4 << 20;
-const BSON_VALUES: usize = 100_000;
 
 /// An operator that takes the place of a path.
 type LogicalOperator = Entry<fn(&mut Parser, Value<'_>, &Place) -> Result<Test>>;
@@ -108,7 +101,7 @@ impl Filter {
     /// # Errors
     /// `bad_request`, with the place as `at`.
     pub fn parse(text: &[u8], model: ValueModel) -> Result<Filter> {
-        Filter::parse_beside(text, &Place { has_text_ids: model.is_json(), ..Place::root(model) })
+        Filter::parse_beside(text, &Place::query(model))
     }
 
     /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.
@@ -124,7 +117,7 @@ impl Filter {
 
     /// The same for one that stands beside others, such as a stage's; its own places begin anew.
     pub(crate) fn parse_beside(text: &[u8], others: &Place) -> Result<Filter> {
-        let longest = if others.model.is_bson() { BSON_BYTES } else { LONGEST };
+        let longest = others.limits.filter_bytes;
         if text.len() > longest && !others.is_bound {
             return Err(Error::bad_request(format!("the filter has {} bytes; the limit is {longest}", text.len())));
         }
@@ -142,8 +135,9 @@ struct Parser {
 impl Parser {
     fn count(&mut self, at: &Place) -> Result<()> {
         self.conditions += 1;
-        if self.conditions > MOST {
-            return Err(at.error(format!("the filter has more than {MOST} conditions")));
+        at.count_parts(OPERATOR_PARTS)?;
+        if self.conditions > at.limits.conditions {
+            return Err(at.error(format!("the filter has more than {} conditions", at.limits.conditions)));
         }
         Self::check_depth(at)
     }
@@ -362,12 +356,12 @@ fn list<'a>(json: Value<'a>, at: &Place, of: &str) -> Result<Vec<Value<'a>>> {
     if json.kind() != Kind::Array {
         return Err(at.error(format!("{} takes a list of {of}, not {}", at.text, quoted(json))));
     }
-    let values: Vec<Value<'_>> = json.elements().collect();
-    let limit = if at.model.is_bson() { BSON_VALUES } else { MOST };
+    let limit = at.limits.list_values;
+    let values: Vec<Value<'_>> = json.elements().take(limit + 1).collect();
     if values.len() > limit {
-        return Err(at.error(format!("{} has {} {of}; the limit is {limit}", at.text, values.len())));
+        return Err(at.error(format!("{} has {} {of}; the limit is {limit}", at.text, json.elements().count())));
     }
-    Ok(values)
+    at.count_parts(values.len()).map(|()| values)
 }
 
 fn type_names(json: Value<'_>, at: &Place) -> Result<Vec<TypeName>> {

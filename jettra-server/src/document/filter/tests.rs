@@ -104,7 +104,7 @@ fn elements_of_elements_are_no_elements() {
 
 #[test]
 fn whatever_is_wrong_is_named_with_its_place() {
-    let many = format!(r#"{{"a":{{"$in":[{}0]}}}}"#, "1,".repeat(1_000));
+    let many = format!(r#"{{"a":{{"$in":[{}0]}}}}"#, "1,".repeat(1_000_000));
     let deep = format!("{}{{}}{}", r#"{"$and":["#.repeat(40), "]}".repeat(40));
     for (filter, at, told) in [
         (r#"{"total":{"$gtt":1}}"#, "total.$gtt", "unknown operator $gtt at total; did you mean $gt?"),
@@ -132,7 +132,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         assert!(error.message().contains(told), "{filter}: {error}");
         assert_eq!(error.detail("at").and_then(|at| at.as_str()), Some(at), "{filter}");
     }
-    for filter in ["[]", "5", "{", "", &deep, &format!("{{\"a\":\"{}\"}}", "x".repeat(70_000))] {
+    for filter in ["[]", "5", "{", "", &deep, &format!("{{\"a\":\"{}\"}}", "x".repeat(16 << 20))] {
         assert!(Filter::parse(filter.as_bytes(), ValueModel::Json).is_err());
     }
 }

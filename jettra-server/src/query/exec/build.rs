@@ -75,7 +75,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
     let memory = executor.budget.reservation(stage.label.clone());
     Ok(match stage.operator {
         Operator::Match(filter) => row::filter(input, move |row| filter.matches(row.document())),
-        Operator::Where(condition) => row::filter(input, move |row| join::holds(&condition, row)),
+        Operator::Where(condition) => row::filter(input, move |row| condition.holds_for_row(row.columns())),
         Operator::Shape(_) | Operator::Replace(_) | Operator::Project(..) => {
             Box::new(input.map(move |row| stage.transform(row?.into_document()).map(Row::Document)))
         }

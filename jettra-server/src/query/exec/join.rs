@@ -7,7 +7,6 @@ use bytes::Bytes;
 use super::context::Executor;
 use super::join_table::JoinTable;
 use super::row::{self, Row, Rows};
-use crate::document::expression::Expression;
 use crate::document::{Sort, numeric_id};
 use crate::error::Result;
 use crate::query::logical::{Join, Scan};
@@ -16,11 +15,6 @@ use crate::query::source::Items;
 
 /// After this many index lookups, the foreign collection is read into a table if that fits into memory.
 const MAX_INDEX_LOOKUPS: usize = 1_000;
-
-/// Whether an SQL condition is true, rather than false or unknown.
-pub(super) fn holds(condition: &Expression, row: &Row) -> Result<bool> {
-    Ok(condition.evaluate_row(row.columns())?.is_some_and(|truth| *truth == *b"true"))
-}
 
 /// Whether an index finds the matches of a row.
 ///
@@ -58,7 +52,7 @@ impl Foreign {
             for candidate in &mut candidates {
                 budget.step()?;
                 let pair = row.extended(candidate?);
-                if holds(&join.condition, &pair)? {
+                if join.condition.holds_for_row(pair.columns())? {
                     needs_row = false;
                     return Ok(Some(pair));
                 }

@@ -341,9 +341,9 @@ fn a_sample_with_a_seed_is_always_the_same() {
 
 #[test]
 fn whatever_is_wrong_is_named_with_its_place() {
-    let lookups = (0..6)
+    let lookups = (0..21)
         .fold("[]".to_owned(), |inner, _| format!(r#"[{{"$lookup":{{"from":"b","as":"c","pipeline":{inner}}}}}]"#));
-    let many = format!("[{}{{\"$skip\":1}}]", r#"{"$skip":1},"#.repeat(100));
+    let many = format!("[{}{{\"$skip\":1}}]", r#"{"$skip":1},"#.repeat(1_000));
     let store = shop();
     for (pipeline, at, told) in [
         (r#"{"$match":{}}"#, "", "a pipeline is an array"),
@@ -353,8 +353,8 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (r#"[{"$out":"x"}]"#, "0.$out", "$out is not supported"),
         (r#"[{"$merge":{}}]"#, "0.$merge", "$merge is not supported"),
         (r#"[{"$graphLookup":{}}]"#, "0.$graphLookup", "unknown stage \"$graphLookup\""),
-        (&many, "", "more than 100 stages"),
-        (&lookups, &["0.$lookup.pipeline"; 6].join("."), "more than 5 deep"),
+        (&many, "", "more than 1000 stages"),
+        (&lookups, &["0.$lookup.pipeline"; 21].join("."), "more than 20 deep"),
         (r#"[{"$match":{"a":{"$gtt":1}}}]"#, "0.$match.a.$gtt", "did you mean $gt?"),
         (r#"[{"$match":5}]"#, "0.$match", "a filter is a JSON object"),
         (r#"[{"$group":{"n":{"$sum":1}}}]"#, "0.$group", "needs an _id"),
@@ -410,7 +410,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         assert!(error.message().contains(told), "{pipeline}: {error}");
         assert_eq!(error.detail("at").and_then(|at| at.as_str()), Some(at), "{pipeline}");
     }
-    for (pipeline, told) in [("[", "not JSON"), (&format!("[{}]", " ".repeat(300_000)), "the limit is 262144")] {
+    for (pipeline, told) in [("[", "not JSON"), (&format!("[{}]", " ".repeat(16 << 20)), "the limit is 16777216")] {
         assert!(run(&store, pipeline).unwrap_err().message().contains(told));
     }
 }
@@ -418,8 +418,8 @@ fn whatever_is_wrong_is_named_with_its_place() {
 #[test]
 fn the_deepest_pipeline_fits_the_stack() {
     // The threads of tests have 2 MiB, as those of the server have. `$group` works while the pipeline is started.
-    let stages = r#",{"$skip":0}"#.repeat(98);
-    let pipeline = (0..5).fold(r#"[{"$count":"n"}]"#.to_owned(), |inner, _| {
+    let stages = r#",{"$skip":0}"#.repeat(998);
+    let pipeline = (0..20).fold(r#"[{"$count":"n"}]"#.to_owned(), |inner, _| {
         format!(r#"[{{"$lookup":{{"from":"orders","as":"c","pipeline":{inner}}}}},{{"$group":{{"_id":null,"c":{{"$first":"$c"}}}}}}{stages}]"#)
     });
     let store = Store::of(&[("orders", r#"[{"_id":"x"}]"#)]);

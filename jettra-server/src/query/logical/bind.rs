@@ -193,7 +193,7 @@ impl Variables {
         // Parsed together, the expressions share their limits on patterns and work.
         let expressions = definitions.members().map(|(name, json)| {
             check_name(&name)?;
-            Ok((name, Expression::parse(json, at.get_or_insert_with(|| Place::of("let", model)))?))
+            Ok((name, Expression::parse(json, at.get_or_insert_with(|| Place::query(model).below("let")))?))
         });
         for (name, expression) in expressions.collect::<Result<Vec<_>>>()? {
             let value = expression.evaluate(b"{}")?.map(|value| value.into_owned());

@@ -18,6 +18,7 @@ use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::json;
 use crate::document::names::shown;
+use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
@@ -26,11 +27,11 @@ use crate::limits::PARSED_BYTES_PER_BYTE;
 use crate::query::memory::Consumer;
 
 /// Bytes in the longest pipeline.
-const LONGEST: usize = 256 << 10;
+const MAX_BYTES: usize = 16 << 20;
 /// Pipelines inside each other; each of them works on the stack of the one around it.
-const DEEPEST: usize = 5;
+const MAX_DEPTH: usize = 20;
 /// Stages of a pipeline.
-const MOST: usize = 100;
+const MAX_STAGES: usize = 1_000;
 
 /// How a stage is parsed, and whether an operand leaves `_id` as it is stored.
 type Definition = (fn(Value<'_>, &Place) -> Result<Vec<Operator>>, fn(Value<'_>) -> bool);
@@ -77,12 +78,12 @@ impl Pipeline {
     /// # Errors
     /// `bad_request`, with the place as `at`, such as `2.$group.total`.
     pub fn parse(text: &[u8], model: ValueModel) -> Result<Pipeline> {
-        if text.len() > LONGEST {
-            return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {LONGEST}", text.len())));
+        if text.len() > MAX_BYTES {
+            return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {MAX_BYTES}", text.len())));
         }
         let json = json::compact(text, model)
             .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        pipeline(model.value(&json), &Place { has_text_ids: model.is_json(), ..Place::root(model) })
+        pipeline(model.value(&json), &Place::query(model))
     }
 
     /// Parses the pipeline of an update, whose stages turn one document into another.
@@ -108,15 +109,16 @@ fn pipeline(json: Value<'_>, at: &Place) -> Result<Pipeline> {
         );
     }
     // Each has a place, a stage and a name around it.
-    if at.depth > 3 * DEEPEST {
-        return Err(at.error(format!("pipelines are nested more than {DEEPEST} deep")));
+    if at.depth > 3 * MAX_DEPTH {
+        return Err(at.error(format!("pipelines are nested more than {MAX_DEPTH} deep")));
     }
     let mut stages: Vec<Stage> = Vec::new();
     let mut has_text_ids = at.has_text_ids;
     for (n, json) in json.elements().enumerate() {
-        if n == MOST {
-            return Err(at.error(format!("the pipeline has more than {MOST} stages")));
+        if n == MAX_STAGES {
+            return Err(at.error(format!("the pipeline has more than {MAX_STAGES} stages")));
         }
+        at.count_parts(OPERATOR_PARTS)?;
         let here = at.below(&n.to_string());
         let mut members = json.members();
         let (Some((name, operand)), None) = (members.next(), members.next()) else {
@@ -214,6 +216,8 @@ fn unwind(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 }
 
 fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    // The stage keeps a copy of its text.
+    at.count_parts(json.len() / 32)?;
     let operands = LookupOperands::parse(json, at)?;
     let nulls: Vec<_> = operands.variables.iter().map(|(name, _)| (&**name, Some(b"null".as_slice()))).collect();
     let pipeline = match &operands.template {

@@ -56,7 +56,7 @@ impl FindProjection {
         if !is_computed(json) {
             return Ok(FindProjection { form: Form::Paths(QueryProjection::of_json(json)?), memory });
         }
-        let at = Place { has_text_ids: json.model().is_json(), ..Place::of("$project", json.model()) };
+        let at = Place::query(json.model()).below("$project");
         let form = Form::Computed(Shape::project(json, &at)?);
         Ok(FindProjection { form, memory: memory + at.together.regexes.load(Ordering::Relaxed) })
     }

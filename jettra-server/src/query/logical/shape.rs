@@ -3,6 +3,8 @@
 //! A member that is there keeps its place, also with a new value; new ones come last, in the order in which they were
 //! written. Over an array, what is said of its members is done to each element.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 
 use crate::document::ValueModel;
@@ -11,10 +13,14 @@ use crate::document::expression::{Evaluated, Expression};
 use crate::document::filter::{Place, quoted};
 use crate::document::json::Fields;
 use crate::document::number::Number;
+use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 use crate::limits;
+
+/// This many parts are searched faster than hashed.
+const SEARCHED_PARTS: usize = 16;
 
 /// What becomes of an object's members.
 #[derive(Debug, Clone)]
@@ -24,6 +30,8 @@ pub struct Shape {
     /// Whether any member, also further inside, gets a value.
     sets: bool,
     parts: Vec<(Box<str>, Part)>,
+    /// The positions of the parts after the first [`SEARCHED_PARTS`], by name.
+    positions: HashMap<Box<str>, usize>,
     model: ValueModel,
 }
 
@@ -42,11 +50,20 @@ enum Part {
 struct Source<'a> {
     document: &'a [u8],
     given: Option<&'a [u8]>,
+    at: &'a str,
+}
+
+impl Source<'_> {
+    /// Appends a computed value. Many fields, or one field in many array elements, must not outgrow the limit unchecked.
+    fn append(self, out: &mut Vec<u8>, value: &[u8]) -> Result<()> {
+        out.extend_from_slice(value);
+        compose::check_length(out.len()).map_err(|error| placed(error, self.at))
+    }
 }
 
 impl Shape {
     fn new(others_stay: bool, model: ValueModel) -> Shape {
-        Shape { others_stay, sets: false, parts: Vec::new(), model }
+        Shape { others_stay, sets: false, parts: Vec::new(), positions: HashMap::new(), model }
     }
 
     /// That of `$project`.
@@ -68,7 +85,7 @@ impl Shape {
         };
         let mut shape = Shape::new(others_stay, at.model);
         if !others_stay && !parts.iter().any(|(path, ..)| path.names().next() == Some("_id")) {
-            shape.parts.push(("_id".into(), Part::Stays));
+            shape.push("_id", Part::Stays);
         }
         shape.with(parts)
     }
@@ -83,7 +100,7 @@ impl Shape {
     /// That of `$unset`: a path, or a list of them.
     pub fn unset(json: Value<'_>, at: &Place) -> Result<Shape> {
         let paths = if json.kind() == Kind::Array { json.elements().collect() } else { vec![json] };
-        let parts = paths.into_iter().map(|path| match path.kind() {
+        let parts = paths.into_iter().take(limits::FIELDS + 1).map(|path| match path.kind() {
             Kind::String => Ok((parse_path(&path.text(), at)?, Part::Goes, at.clone())),
             _ => Err(at.error(format!("$unset takes a path or a list of them, not {}", quoted(path)))),
         });
@@ -107,7 +124,7 @@ impl Shape {
 
     fn with(mut self, parts: Vec<(Path, Part, Place)>) -> Result<Shape> {
         if parts.len() > limits::FIELDS {
-            let message = format!("the stage has {} fields; the limit is {}", parts.len(), limits::FIELDS);
+            let message = format!("the stage has too many fields; the limit is {}", limits::FIELDS);
             return Err(Error::bad_request(message));
         }
         for (path, part, at) in parts {
@@ -118,20 +135,32 @@ impl Shape {
         Ok(self)
     }
 
+    fn push(&mut self, name: &str, part: Part) {
+        if self.parts.len() >= SEARCHED_PARTS {
+            self.positions.insert(name.into(), self.parts.len());
+        }
+        self.parts.push((name.into(), part));
+    }
+
+    fn position(&self, name: &str) -> Option<usize> {
+        let searched = self.parts.iter().take(SEARCHED_PARTS).position(|(known, _)| **known == *name);
+        searched.or_else(|| self.positions.get(name).copied())
+    }
+
     /// Whether the path meets none that is there.
     fn insert(&mut self, path: &Path, part: Part) -> bool {
         let sets = matches!(part, Part::Gets(_) | Part::GetsGiven);
         let (mut shape, mut names) = (self, path.names().peekable());
         while let Some(name) = names.next() {
             shape.sets |= sets;
-            let known = shape.parts.iter().position(|(known, _)| **known == *name);
+            let known = shape.position(name);
             if names.peek().is_none() {
-                shape.parts.push((name.into(), part));
+                shape.push(name, part);
                 return known.is_none();
             }
             let others_stay = shape.others_stay;
             let place = known.unwrap_or_else(|| {
-                shape.parts.push((name.into(), Part::Inside(Shape::new(others_stay, shape.model))));
+                shape.push(name, Part::Inside(Shape::new(others_stay, shape.model)));
                 shape.parts.len() - 1
             });
             shape = match shape.parts.get_mut(place) {
@@ -145,7 +174,7 @@ impl Shape {
     /// The document in this shape; `at` says where the stage stands.
     pub fn apply(&self, document: &[u8], given: Option<&[u8]>, at: &str) -> Result<Bytes> {
         let mut out = Vec::with_capacity(document.len() + given.map_or(0, <[u8]>::len) + 64);
-        self.write_object(document, Source { document, given }, &mut out)?;
+        self.write_object(document, Source { document, given, at }, &mut out)?;
         if self.sets {
             compose::check(&out).map_err(|error| placed(error, at))?;
         }
@@ -158,23 +187,24 @@ impl Shape {
 
     fn write_object(&self, object: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
         let mut writer = ObjectWriter::new(out);
-        // One bit for each part; there are fewer than 128.
-        let mut are_there = 0u128;
+        let mut is_present = vec![false; if self.sets { self.parts.len() } else { 0 }];
         for field in Fields::of_object(object).into_iter().flatten().map_while(Result::ok) {
-            let part = self.parts.iter().enumerate().find(|(_, (name, _))| field.is_called(name));
-            let Some((n, (_, part))) = part else {
+            let Some(n) = self.position(&field.key()) else {
                 if self.others_stay {
                     writer.raw_key(field.raw_key()).extend_from_slice(field.value);
                 }
                 continue;
             };
-            are_there |= 1 << n;
+            if self.sets {
+                is_present[n] = true;
+            }
+            let (_, part) = &self.parts[n];
             match part {
                 Part::Stays => writer.raw_key(field.raw_key()).extend_from_slice(field.value),
                 Part::Goes => {}
                 Part::Gets(_) | Part::GetsGiven => {
                     if let Some(value) = part.value(source)? {
-                        writer.raw_key(field.raw_key()).extend_from_slice(&value);
+                        source.append(writer.raw_key(field.raw_key()), &value)?;
                     }
                 }
                 Part::Inside(shape) => {
@@ -184,12 +214,12 @@ impl Shape {
                 }
             }
         }
-        for (_, (name, part)) in self.parts.iter().enumerate().filter(|(n, _)| are_there & (1 << n) == 0) {
+        for ((name, part), _) in self.parts.iter().zip(is_present).filter(|(_, is_present)| !is_present) {
             match part {
                 Part::Inside(shape) if shape.sets => shape.write_object(b"{}", source, writer.key(name))?,
                 part => {
                     if let Some(value) = part.value(source)? {
-                        writer.key(name).extend_from_slice(&value);
+                        source.append(writer.key(name), &value)?;
                     }
                 }
             }
@@ -244,6 +274,7 @@ fn collect(
         return Err(at.error(format!("expected an object with at least one field, not {}", quoted(json))));
     }
     for (name, value) in json.members() {
+        at.count_parts(OPERATOR_PARTS + above.len() / 8)?;
         let here = at.below(&name);
         let path = format!("{above}{name}");
         let is_nested = value.members().next().is_some_and(|(name, _)| !name.starts_with('$'));

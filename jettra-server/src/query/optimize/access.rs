@@ -21,6 +21,8 @@ use crate::storage::keys::after_prefix;
 
 /// Combinations of values at the first paths of an index that are looked up one by one.
 const COMBINATIONS: usize = 1_000;
+/// Each branch of an `$or` is planned with a copy of the other conditions. This limits the size of all copies.
+const MAX_UNION_BYTES: usize = 16 << 20;
 
 /// How a query is answered.
 #[derive(Debug)]
@@ -530,8 +532,14 @@ fn texts(operands: &[Operand], model: ValueModel) -> Vec<String> {
 
 /// An access for each branch of an `$or`, where all have one.
 fn union(source: &dyn Source, conjuncts: &[&Test]) -> Option<Vec<Access>> {
+    let (mut total, mut copied) = (None, 0_usize);
     conjuncts.iter().enumerate().find_map(|(n, test)| {
         let Test::Any(branches) = test else { return None };
+        let total: usize = *total.get_or_insert_with(|| conjuncts.iter().map(|test| test.memory()).sum());
+        copied = copied.saturating_add(branches.len() * (total - test.memory()));
+        if copied > MAX_UNION_BYTES {
+            return None;
+        }
         let others = conjuncts.iter().enumerate().filter(|(m, _)| *m != n).map(|(_, test)| (*test).clone());
         let others: Vec<Test> = others.collect();
         let serve = |branch: &Test| {

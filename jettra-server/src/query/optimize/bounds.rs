@@ -282,7 +282,10 @@ impl Bounds {
     pub fn both(&self, other: &Bounds) -> Bounds {
         let mut ranges = Vec::new();
         for one in &self.ranges {
-            ranges.extend(other.ranges.iter().map(|two| one.both(two)).filter(|range| !range.is_empty()));
+            let first = other.ranges.partition_point(|two| two.to.as_ref().is_some_and(|to| *to <= one.from));
+            let overlapping =
+                other.ranges[first..].iter().take_while(|two| one.to.as_ref().is_none_or(|to| two.from < *to));
+            ranges.extend(overlapping.map(|two| one.both(two)).filter(|range| !range.is_empty()));
         }
         let are_points = self.are_points || other.are_points;
         Bounds { ranges: in_order(ranges), are_exact: self.are_exact && other.are_exact, are_points }

@@ -1,5 +1,6 @@
 //! The filter of a change stream.
 
+use crate::document::filter::Place;
 use crate::document::{Filter, ValueModel};
 use crate::error::Result;
 
@@ -12,7 +13,9 @@ pub(super) struct WatchFilter {
 impl WatchFilter {
     /// Parses a filter that must be valid in `model`.
     pub fn parse(text: &str, model: ValueModel) -> Result<WatchFilter> {
-        let parse = |other: ValueModel| match Filter::parse(text.as_bytes(), other) {
+        // The feed evaluates the filters of all watchers, outside the memory pool, so they have the smaller limits.
+        let place = |model: ValueModel| Place { has_text_ids: model.is_json(), ..Place::root(model) };
+        let parse = |other: ValueModel| match Filter::parse_beside(text.as_bytes(), &place(other)) {
             Err(error) if other == model => Err(error),
             parsed => Ok(parsed.ok()),
         };

@@ -1,5 +1,6 @@
 //! Queries as clients ask them: literal requests and literal answers, with and without the help of indexes.
 
+mod large;
 mod rejected;
 
 use crate::common::{Answer, Node, SECOND, eventually};

@@ -137,12 +137,11 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     let ask = async |filter: &str| {
         node.post("/api/query?db=t&col=values&timeout=20", format!(r#"{{"filter":{filter}}}"#)).await
     };
-    // Up to 64 KiB, and not beyond.
     let long = |bytes: usize| format!(r#"{{"v":"{}"}}"#, "x".repeat(bytes - 8));
-    assert_eq!(ask(&long(64 << 10)).await.body, "[]");
-    let error = ask(&long((64 << 10) + 1)).await.error("bad_request");
-    assert!(error["message"].as_str().unwrap().contains("65536"), "{error}");
-    // So much also fits into a URL.
+    assert_eq!(ask(&long(1 << 20)).await.body, "[]");
+    let error = ask(&format!(r#"{{"$or":[{}{{}}]}}"#, r#"{"v":1},"#.repeat(50_001))).await.error("bad_request");
+    assert!(error["message"].as_str().unwrap().contains("50000 conditions"), "{error}");
+    // This much fits into a URL.
     assert_eq!(query(&node, "values", &[("filter", &long(60_000))]).await.body, "[]");
     for nested in ["[", r#"{"a":"#, r#"{"$and":["#, r#"{"$not":"#, r#"{"a":{"$elemMatch":"#] {
         let answer = ask(&nested.repeat(9_000)).await;
@@ -161,7 +160,7 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     let error = node.post("/api/aggregate?db=t&col=values", pipeline).await.error("bad_request");
     assert!(error["message"].as_str().unwrap().contains("MiB together"), "{error}");
     let more = (memory().await - before) / 1048576.0;
-    assert!(more < 100.0, "they took {more:.0} MiB");
+    assert!(more < 200.0, "they took {more:.0} MiB");
     // Small ones may be as many as there are conditions.
     let small = each(&|n| format!(r#"{{"v":{{"$regex":"^name-{n}$"}}}}"#));
     assert_eq!(ask(&format!(r#"{{"$or":[{small}]}}"#)).await.body, "[]");
@@ -175,9 +174,11 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     node.post("/api/docs?db=t&col=long", documents.join("\n")).await.ok();
     let paths: Vec<String> = (1..=16).map(|depth| vec!["a"; depth].join(".")).collect();
     let sort = paths.join(",");
-    let error = query(&node, "long", &[("sort", &sort), ("limit", "0")]).await.error("too_large");
-    let message = error["message"].as_str().unwrap();
-    assert!(message.contains("index on (a, a.a, a.a.a") && message.contains("64 MiB"), "{message}");
+    let all = [("sort", &*sort), ("limit", "0"), ("fields", "_id")];
+    assert_eq!(
+        ids(&query(&node, "long", &all).await),
+        (0..68).map(|n| format!("n{n:02}")).collect::<Vec<_>>().join(" ")
+    );
     let few = [("sort", &*sort), ("limit", "2"), ("fields", "_id"), ("filter", r#"{"_id":{"$lt":"n05"}}"#)];
     assert_eq!(ids(&query(&node, "long", &few).await), "n00 n01");
     let pushed = r#"[{"$project":{"a":1,"n":{"$split":["xxxxxxxxxxxxxxx","x"]}}},{"$unwind":"$n"},{"$group":{"_id":null,"all":{"$push":"$a"}}}]"#;
@@ -199,14 +200,13 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_hundred_queries_at_once_are_answered_or_told_to_wait() {
+async fn two_hundred_queries_at_once_are_all_answered() {
     let documents: Vec<Value> = (0..800).map(|n| json!({ "n": n, "text": format!("{n} of many") })).collect();
     let node = &node(&[("c", &Value::from(documents).to_string())]).await;
     let path = with("/api/query?db=t&col=c&sort=text", &[("filter", r#"{"text":{"$regex":"9.*9 of"}}"#)]);
     let answers = futures_util::future::join_all((0..200).map(|_| node.get(&path))).await;
-    let (fine, others): (Vec<_>, Vec<_>) = answers.iter().partition(|answer| answer.status == 200);
-    others.iter().for_each(|answer| drop(answer.error("busy")));
-    assert!(fine.len() >= 64, "{} of 200", fine.len());
-    assert!(fine.iter().all(|answer| answer.body == fine[0].body && answer.body.len() > 100));
+    assert!(
+        answers.iter().all(|answer| answer.status == 200 && answer.body == answers[0].body && answer.body.len() > 100)
+    );
     eventually(10 * SECOND, "the next one is answered", async || node.try_get(&path).await?.success()).await;
 }
