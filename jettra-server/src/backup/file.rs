@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
@@ -13,16 +13,15 @@ use super::users;
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
 use crate::state::{Halt, Past, Pin, Saved, State, Tally, When};
+use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader, RecordWriter};
 
 /// Version of this format.
 const FORMAT: u32 = 1;
 /// The names in the ZIP.
 const RECORDS: &str = "backup.jettra";
 const MANIFEST: &str = "manifest.json";
-/// Bytes of records in a chunk, about.
-const CHUNK: usize = 256 << 10;
-/// Bytes that a chunk may have: one record of the largest document fits.
-const CHUNK_LIMIT: usize = 64 << 20;
+/// More than the stored text of any document. It limits the memory that a small compressed file can claim.
+const MAX_RECORD_BYTES: u64 = 512 << 20;
 /// Bytes of the comment: a hash in hexadecimal digits.
 const HASH: usize = 64;
 const USERS: &str = "users.age";
@@ -105,32 +104,16 @@ pub fn write(
     let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored).large_file(true);
     zip.start_file(RECORDS, options).map_err(zip_failed(path))?;
     let mut packed = zstd::Encoder::new(&mut zip, 1).map_err(&failed)?;
-    let mut records = BytesMut::with_capacity(CHUNK + 4096);
-    let mut count = 0u64;
-    let flush = |records: &mut BytesMut, packed: &mut zstd::Encoder<'_, _>| {
-        let mut head = [0; 8];
-        head[..4].copy_from_slice(&(records.len() as u32).to_be_bytes());
-        head[4..].copy_from_slice(&crc32fast::hash(records).to_be_bytes());
-        let written = packed.write_all(&head).and_then(|()| packed.write_all(records));
-        records.clear();
-        written
+    let mut records = RecordWriter::default();
+    let mut emit = |chunk: &[u8]| {
+        let head = [chunk.len() as u32, crc32fast::hash(chunk)].map(u32::to_be_bytes);
+        packed.write_all(head.as_flattened()).and_then(|()| packed.write_all(chunk)).map_err(&failed)
     };
-    for record in state.backup(pin, db).map_err(|e| e.to_string())? {
-        let (key, value) = record.map_err(|e| e.to_string())?;
-        records.extend_from_slice(&(key.len() as u32).to_be_bytes());
-        records.extend_from_slice(&(value.len() as u32).to_be_bytes());
-        records.extend_from_slice(&key);
-        records.extend_from_slice(&value);
-        count += 1;
-        if records.len() >= CHUNK {
-            flush(&mut records, &mut packed).map_err(&failed)?;
-            go_on(count)?;
-        }
+    for (record, count) in state.backup(pin, db).map_err(|e| e.to_string())?.zip(1..) {
+        records.push(&record.map_err(|e| e.to_string())?, |chunk| emit(chunk).and_then(|()| go_on(count)))?;
     }
-    if !records.is_empty() {
-        flush(&mut records, &mut packed).map_err(&failed)?;
-    }
-    packed.write_all(&[0; 4]).and_then(|()| packed.write_all(&count.to_be_bytes())).map_err(&failed)?;
+    records.flush(emit)?;
+    packed.write_all(&[0; 4]).and_then(|()| packed.write_all(&records.count.to_be_bytes())).map_err(&failed)?;
     packed.finish().map_err(&failed)?;
 
     let mut manifest = manifest(state, pin, cluster, db);
@@ -262,40 +245,26 @@ impl Backup {
         let records = self.zip.by_name(RECORDS).map_err(zip_failed(&path))?;
         let mut records = zstd::Decoder::new(records).map_err(&failed)?;
         let damaged = |what: &str| format!("{} is corrupt: {what}", path.display());
-        let mut count = 0u64;
+        let mut reader = RecordReader::new(MAX_RECORD_BYTES);
         loop {
             let length = number(&mut records).map_err(&failed)? as usize;
             if length == 0 {
                 let mut told = [0; 8];
                 records.read_exact(&mut told).map_err(&failed)?;
-                let told = u64::from_be_bytes(told);
-                return if told == count {
-                    Ok(())
-                } else {
-                    Err(damaged(&format!("found {count} records, expected {told}")))
-                };
+                return reader.finish(u64::from_be_bytes(told)).map_err(|why| damaged(&why));
             }
-            if length > CHUNK_LIMIT {
+            if length > MAX_CHUNK_BYTES {
                 return Err(damaged(&format!("a chunk of {length} bytes exceeds the limit")));
             }
             let crc = number(&mut records).map_err(&failed)?;
             let mut chunk = vec![0; length];
             records.read_exact(&mut chunk).map_err(&failed)?;
             if crc32fast::hash(&chunk) != crc {
-                return Err(damaged(&format!("checksum mismatch after record {count}")));
+                return Err(damaged(&format!("checksum mismatch after record {}", reader.count)));
             }
-            let mut chunk = Bytes::from(chunk);
-            while chunk.has_remaining() {
-                if chunk.len() < 8 {
-                    return Err(damaged("a record is truncated"));
-                }
-                let (key, value) = (chunk.get_u32() as usize, chunk.get_u32() as usize);
-                if chunk.len() < key.saturating_add(value) {
-                    return Err(damaged("a record is truncated"));
-                }
-                let (key, value) = (chunk.split_to(key), chunk.split_to(value));
+            reader.push(&chunk);
+            while let Some((key, value)) = reader.pop().map_err(|why| damaged(&why))? {
                 take(key, value)?;
-                count += 1;
             }
         }
     }

@@ -11,7 +11,7 @@
 //! ```text
 //! chunk*  u32 length > 0 of the records, u32 CRC-32 of them, records
 //! end     u32 0, u64 records in all
-//! record  u32 length, u32 length, key, value
+//! record  u32 length, u32 length, key, value; a large one spans chunks
 //! ```
 //!
 //! - [`bucket`]: copies of them in a bucket

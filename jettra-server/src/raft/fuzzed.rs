@@ -6,6 +6,7 @@ use codeq::Decode as _;
 use super::log::{StoredLogId, StoredPayload, StoredVote};
 use super::{snapshot, wire};
 use crate::state::Tally;
+use crate::storage::records::RecordReader;
 
 /// Entries of the log, as a leader sends them.
 pub fn append(bytes: Bytes) {
@@ -20,12 +21,14 @@ pub fn entry(bytes: &[u8]) {
 }
 
 /// A chunk of a snapshot, or its head.
-pub fn snapshot(mut bytes: Bytes) {
+pub fn snapshot(bytes: Bytes) {
     let mut reader = snapshot::Reader::new(std::path::Path::new("."));
     reader.push(&bytes);
     reader.head().ok();
     let mut tally = Tally::default();
-    while let Ok(Some((key, value))) = snapshot::next_record(&mut bytes) {
+    let mut records = RecordReader::new(u32::MAX.into());
+    records.push(&bytes);
+    while let Ok(Some((key, value))) = records.pop() {
         if tally.count(&key, &value).is_err() {
             return;
         }

@@ -4,7 +4,7 @@
 //! u32 length, head as JSON (sealed as a call)
 //! chunk*  u32 length > 0 of the records, records, sealed at their position: 16 bytes more
 //! end     u32 0, u64 records in all, sealed
-//! record  u32 length, u32 length, key, value
+//! record  u32 length, u32 length, key, value; a large one spans chunks
 //! ```
 //! A stream without its end mark is not a snapshot.
 
@@ -17,12 +17,11 @@ use super::log::Vote;
 use super::types::SnapshotMeta;
 use crate::peers::StreamKey;
 use crate::state::{Halt, Importer, Pin, State};
+use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader, RecordWriter};
 use crate::sys::host_metrics::disk_space;
 
-/// Bytes of records in a chunk, about.
-const CHUNK: usize = 256 << 10;
-/// Bytes that a chunk may have: one record of the largest document fits.
-const CHUNK_LIMIT: usize = 64 << 20;
+/// The largest record that the format can express. Version 0.2 may have stored a change of any size.
+const MAX_RECORD_BYTES: u64 = u32::MAX as u64;
 /// Version of this format.
 const VERSION: u32 = 2;
 /// Bytes that the head may have.
@@ -90,33 +89,25 @@ pub fn frame_head(head: &[u8]) -> Bytes {
 /// # Errors
 /// What reading the state says.
 pub fn write(state: &State, pin: &Pin, key: &StreamKey, mut send: impl FnMut(Bytes) -> bool) -> Result<(), Halt> {
-    let mut records = BytesMut::with_capacity(CHUNK + 4096);
-    let (mut position, mut count) = (0u64, 0u64);
-    let mut flush = |records: &mut BytesMut, position: &mut u64| {
-        let mut out = BytesMut::with_capacity(records.len() + 20);
-        out.put_u32(records.len() as u32);
-        out.put_slice(&key.seal(*position, records));
-        *position += 1;
-        records.clear();
-        send(out.freeze())
+    let (mut records, mut position) = (RecordWriter::default(), 0);
+    let mut emit = |chunk: &[u8]| {
+        let mut out = BytesMut::with_capacity(chunk.len() + 20);
+        out.put_u32(chunk.len() as u32);
+        out.put_slice(&key.seal(position, chunk));
+        position += 1;
+        send(out.freeze()).then_some(()).ok_or(())
     };
     for record in state.export(pin) {
-        let (k, v) = record?;
-        records.put_u32(k.len() as u32);
-        records.put_u32(v.len() as u32);
-        records.put_slice(&k);
-        records.put_slice(&v);
-        count += 1;
-        if records.len() >= CHUNK && !flush(&mut records, &mut position) {
+        if records.push(&record?, &mut emit).is_err() {
             return Ok(());
         }
     }
-    if !records.is_empty() && !flush(&mut records, &mut position) {
+    if records.flush(emit).is_err() {
         return Ok(());
     }
     let mut end = BytesMut::with_capacity(28);
     end.put_u32(0);
-    end.put_slice(&key.seal(position, &count.to_be_bytes()));
+    end.put_slice(&key.seal(position, &records.count.to_be_bytes()));
     send(end.freeze());
     Ok(())
 }
@@ -126,24 +117,6 @@ const KEPT_FREE: u64 = 64 << 20;
 /// Bytes that arrive between two looks at the disk.
 const LOOK: usize = 8 << 20;
 
-/// Takes the next record off a chunk.
-///
-/// # Errors
-/// One that is cut short.
-pub fn next_record(records: &mut Bytes) -> Result<Option<(Bytes, Bytes)>, String> {
-    if records.is_empty() {
-        return Ok(None);
-    }
-    let lengths = records.get(..8).ok_or("a record is truncated")?;
-    let (mut key, mut value) = lengths.split_at(4);
-    let (key, value) = (key.get_u32() as usize, value.get_u32() as usize);
-    if records.len() - 8 < key.saturating_add(value) {
-        return Err("a record is truncated".into());
-    }
-    records.advance(8);
-    Ok(Some((records.split_to(key), records.split_to(value))))
-}
-
 /// Reads a stream piece by piece, whatever its pieces are.
 pub struct Reader {
     /// Where the records go.
@@ -152,14 +125,21 @@ pub struct Reader {
     unseen: usize,
     buffer: BytesMut,
     position: u64,
-    count: u64,
+    records: RecordReader,
     ended: bool,
 }
 
 impl Reader {
     /// A reader of records that go to the disk that holds `dir`.
     pub fn new(dir: &Path) -> Reader {
-        Reader { dir: dir.to_owned(), unseen: LOOK, buffer: BytesMut::new(), position: 0, count: 0, ended: false }
+        Reader {
+            dir: dir.to_owned(),
+            unseen: LOOK,
+            buffer: BytesMut::new(),
+            position: 0,
+            records: RecordReader::new(MAX_RECORD_BYTES),
+            ended: false,
+        }
     }
 
     /// Ends what would fill the disk: the node would stop, with the state that it has.
@@ -209,7 +189,7 @@ impl Reader {
             if self.ended {
                 return Err("unexpected bytes after the end marker".into());
             }
-            if len > CHUNK_LIMIT {
+            if len > MAX_CHUNK_BYTES {
                 return Err(format!("a chunk of {len} bytes exceeds the limit"));
             }
             let body = if len == 0 { 8 } else { len };
@@ -225,21 +205,13 @@ impl Reader {
             self.leave_room(len)?;
             if len == 0 {
                 self.ended = true;
-                let count = (&records[..]).get_u64();
-                if count != self.count {
-                    return Err(format!("received {} records, expected {count}", self.count));
-                }
-            } else {
-                self.import_records(records, importer)?;
+                self.records.finish((&records[..]).get_u64())?;
+                continue;
             }
-        }
-        Ok(())
-    }
-
-    fn import_records(&mut self, mut records: Bytes, importer: &mut Importer) -> Result<(), String> {
-        while let Some((key, value)) = next_record(&mut records)? {
-            importer.put(key, value).map_err(|e| e.to_string())?;
-            self.count += 1;
+            self.records.push(&records);
+            while let Some((key, value)) = self.records.pop()? {
+                importer.put(key, value).map_err(|e| e.to_string())?;
+            }
         }
         Ok(())
     }

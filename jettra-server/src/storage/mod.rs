@@ -8,6 +8,7 @@
 //! - `fjall`, `sled`: the engines; nothing of their crates is named outside these folders; `memory`: one for tests
 //! - [`Store`]: a write buffer before an engine: what the state works on; [`Scan`]: iterators over it, in bounded chunks;
 //!   [`ReadAhead`]: long ones, on two threads
+//! - [`records`]: keys and values in the chunks of a snapshot or backup
 //! - `open`, `format`: which engine a directory was made with, and its store
 //!
 //! # What a store promises
@@ -30,6 +31,7 @@ pub mod keys;
 #[cfg(test)]
 mod memory;
 mod open;
+pub mod records;
 mod scan;
 mod sled;
 mod sorted;
