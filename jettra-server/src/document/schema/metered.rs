@@ -1,7 +1,9 @@
 //! A JSON representation for the schema validator that counts every access to the document.
 //!
 //! References, alternatives and `unevaluatedProperties` can make the validator visit a value any number of times, and no
-//! static estimate is both safe and tight. The validator has no way to be cancelled, so an exhausted budget unwinds out of it.
+//! static estimate is both safe and tight. The validator cannot be cancelled, so once the budget is exhausted, objects, arrays and
+//! strings appear to have no contents. The validator then returns without descending further, and its result is discarded. This
+//! needs no unwinding, so it works with `panic = "abort"`.
 //!
 //! The count depends on the validator's evaluation order. A test pins it: a library version that changes it needs a new
 //! feature level.
@@ -23,6 +25,9 @@ use crate::error::Result;
 const ACCESS_STEPS: u64 = 32;
 /// Steps to build an error.
 const ERROR_STEPS: u64 = 256;
+/// Accesses beyond the budget after which a build that can unwind does so. The result is the same. It shortens the wait for a
+/// schema with exponentially many paths to a cycle, which needs no contents to keep the validator busy.
+const MAX_OVERRUN: u64 = 100_000;
 
 /// What accesses cost under one schema.
 #[derive(Debug, Clone, Copy, Default)]
@@ -37,18 +42,30 @@ pub(super) struct Prices {
 
 thread_local! {
     // The validator creates nodes for member names without any context, so the meter cannot be a field of a node.
-    static LEFT: Cell<u64> = const { Cell::new(0) };
+    static METER: Cell<Meter> = const { Cell::new(Meter::Left(0)) };
     static PRICES: Cell<Prices> = Cell::new(Prices::default());
 }
 
-/// The payload of the unwinding that stops the validator.
+#[derive(Clone, Copy)]
+enum Meter {
+    /// The steps that remain.
+    Left(u64),
+    /// The accesses since the budget ran out.
+    Overrun(u64),
+}
+
+/// The payload of the unwinding after [`MAX_OVERRUN`].
 struct Exhausted;
 
-fn charge(steps: u64) {
-    match LEFT.get().checked_sub(steps) {
-        Some(left) => LEFT.set(left),
-        None => resume_unwind(Box::new(Exhausted)),
-    }
+/// Counts steps, and returns whether the budget covers them.
+fn charge(steps: u64) -> bool {
+    let meter = match METER.get() {
+        Meter::Left(left) => left.checked_sub(steps).map_or(Meter::Overrun(0), Meter::Left),
+        Meter::Overrun(MAX_OVERRUN) if cfg!(panic = "unwind") => resume_unwind(Box::new(Exhausted)),
+        Meter::Overrun(accesses) => Meter::Overrun(accesses + 1),
+    };
+    METER.set(meter);
+    matches!(meter, Meter::Left(_))
 }
 
 /// Runs the validator and charges its accesses to `budget`.
@@ -57,12 +74,12 @@ fn charge(steps: u64) {
 /// `too_large` if the budget runs out first.
 pub(super) fn run<T>(budget: &StepBudget, prices: Prices, validate: impl FnOnce() -> T) -> Result<T> {
     let available = budget.available();
-    LEFT.set(available);
+    METER.set(Meter::Left(available));
     PRICES.set(prices);
-    match catch_unwind(AssertUnwindSafe(validate)) {
-        Ok(result) => budget.charge(available - LEFT.get()).map(|()| result),
-        Err(payload) if payload.is::<Exhausted>() => Err(budget.exhaust()),
-        Err(payload) => resume_unwind(payload),
+    match (catch_unwind(AssertUnwindSafe(validate)), METER.get()) {
+        (Ok(result), Meter::Left(left)) => budget.charge(available - left).map(|()| result),
+        (Err(payload), _) if !payload.is::<Exhausted>() => resume_unwind(payload),
+        _ => Err(budget.exhaust()),
     }
 }
 
@@ -98,6 +115,11 @@ impl<'a> Metered<&'a Value> {
         charge(ACCESS_STEPS);
         self.0
     }
+
+    /// The value, unless the budget is exhausted.
+    fn contents(self) -> Option<&'a Value> {
+        charge(ACCESS_STEPS).then_some(self.0)
+    }
 }
 
 impl<'a> Node<'a, MeteredJson> for Metered<&'a Value> {
@@ -106,17 +128,16 @@ impl<'a> Node<'a, MeteredJson> for Metered<&'a Value> {
     type Number = &'a Number;
 
     fn as_object(&self) -> Option<Self::Object> {
-        Value::as_object(self.access()).map(Metered)
+        Value::as_object(self.contents()?).map(Metered)
     }
 
     fn as_array(&self) -> Option<Self::Array> {
-        Value::as_array(self.access()).map(|elements| Metered(&elements[..]))
+        Value::as_array(self.contents()?).map(|elements| Metered(&elements[..]))
     }
 
     fn as_string(&self) -> Option<Cow<'a, str>> {
         let text = self.access().as_str()?;
-        charge(PRICES.get().string.steps(text.len()).saturating_add(text.len() as u64));
-        Some(Cow::Borrowed(text))
+        charge(PRICES.get().string.steps(text.len()).saturating_add(text.len() as u64)).then_some(Cow::Borrowed(text))
     }
 
     fn as_number(&self) -> Option<&'a Number> {
@@ -137,13 +158,11 @@ impl<'a> Node<'a, MeteredJson> for Metered<&'a Value> {
 
     fn string_length(&self) -> Option<u64> {
         let text = self.access().as_str()?;
-        charge(text.len() as u64 / 4);
-        Some(text.chars().count() as u64)
+        charge(text.len() as u64 / 4).then(|| text.chars().count() as u64)
     }
 
     fn equals_value(&self, expected: &Value) -> bool {
-        charge(comparison_steps(expected));
-        cmp::equal(self.0, expected)
+        charge(0) && charge(comparison_steps(expected)) && cmp::equal(self.0, expected)
     }
 
     fn to_value(&self) -> Cow<'a, Value> {
@@ -167,8 +186,7 @@ impl<'a> Object<'a, MeteredJson> for Metered<&'a Map<String, Value>> {
     }
 
     fn get(&self, key: &String) -> Option<Self::Node> {
-        charge(ACCESS_STEPS + key.len() as u64);
-        Map::get(self.0, key.as_str()).map(Metered)
+        charge(ACCESS_STEPS + key.len() as u64).then(|| Map::get(self.0, key.as_str()))?.map(Metered)
     }
 
     fn members(&self) -> Self::MembersIter {
@@ -181,8 +199,8 @@ impl<'a> Iterator for Metered<serde_json::map::Iter<'a>> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let (name, value) = self.0.next()?;
-        charge(PRICES.get().name.steps(name.len()).saturating_add(ACCESS_STEPS + name.len() as u64));
-        Some((name, Metered(value)))
+        charge(PRICES.get().name.steps(name.len()).saturating_add(ACCESS_STEPS + name.len() as u64))
+            .then_some((name.as_str(), Metered(value)))
     }
 }
 
@@ -204,8 +222,7 @@ impl<'a> Array<'a, MeteredJson> for Metered<&'a [Value]> {
         self.0.iter().all(|element| {
             let mut key = Vec::new();
             push_canonical(&mut key, element);
-            charge(4 * ACCESS_STEPS + 2 * key.len() as u64);
-            seen.insert(key)
+            charge(4 * ACCESS_STEPS + 2 * key.len() as u64) && seen.insert(key)
         })
     }
 }
@@ -215,8 +232,7 @@ impl<'a> Iterator for Metered<std::slice::Iter<'a, Value>> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let element = self.0.next()?;
-        charge(ACCESS_STEPS / 4);
-        Some(Metered(element))
+        charge(ACCESS_STEPS / 4).then_some(Metered(element))
     }
 }
 
@@ -258,7 +274,9 @@ fn push_canonical(key: &mut Vec<u8>, value: &Value) {
         }
         Value::Object(members) => {
             push(5, &(members.len() as u64).to_le_bytes());
-            charge(4 * ACCESS_STEPS * members.len() as u64);
+            if !charge(4 * ACCESS_STEPS * members.len() as u64) {
+                return;
+            }
             let mut members: Vec<_> = members.iter().collect();
             members.sort_unstable_by_key(|(name, _)| *name);
             for (name, value) in members {
@@ -273,4 +291,41 @@ fn push_text(key: &mut Vec<u8>, text: &str) {
     key.push(6);
     key.extend_from_slice(&(text.len() as u64).to_le_bytes());
     key.extend_from_slice(text.as_bytes());
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_validator_returns_without_unwinding_wherever_the_budget_ends() {
+        let branch = json!({ "anyOf": [{ "type": "null" }, { "properties": { "a": { "$ref": "#" } } }] });
+        let list = json!({
+            "prefixItems": [{ "enum": [1, "x"] }], "contains": { "pattern": "^x+y", "minLength": 2 }, "uniqueItems": true,
+            "unevaluatedItems": { "oneOf": [{ "required": ["k"] }, { "not": { "const": { "k": 1 } } }] },
+        });
+        let schema = json!({
+            "allOf": vec![branch; 3], "patternProperties": { "^l+$": list }, "propertyNames": { "maxLength": 3 },
+            "unevaluatedProperties": false,
+        });
+        let validator = jsonschema::options_for::<MeteredJson>().build(&schema).unwrap();
+        for last in [json!({ "k": 1 }), json!({ "k": 2 })] {
+            let document = json!({ "a": { "a": {}, "l": [1, "xy", last] } });
+            let attempt = |limit| {
+                let (budget, mut has_returned) = (StepBudget::new(limit), false);
+                let result = run(&budget, Prices::default(), || {
+                    drop(validator.validate(Metered(&document)).map_err(|error| error.to_string()));
+                    has_returned = true;
+                });
+                assert!(has_returned, "{limit}");
+                result.ok().map(|()| budget.used())
+            };
+            let needed = attempt(1 << 30).unwrap();
+            assert_eq!(attempt(needed), Some(needed));
+            assert!((0..needed).rev().step_by(16).all(|limit| attempt(limit).is_none()));
+        }
+    }
 }
