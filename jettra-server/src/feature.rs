@@ -45,6 +45,8 @@ pub const DATES: u64 = 8;
 pub const VERIFIED_RESTORES: u64 = 8;
 /// From this level on, rules, indexes and read validation are charged against the step budget of a command.
 pub const APPLY_BUDGET: u64 = 8;
+/// From this level on, `apply` limits the size of update descriptions, rules, index definitions, index build steps and errors.
+pub const SIZE_LIMITS: u64 = 9;
 /// Raising a cluster to this level creates the indexes that its stored rules lack.
 pub const RULE_INDEXES: u64 = 8;
 /// From this level on, sessions in use are evicted after idle ones even while cluster time stands still.

@@ -213,6 +213,14 @@ impl IndexDefinition {
         Some(u64::try_from(earliest).unwrap_or(0))
     }
 
+    /// The estimated memory of the parsed definition. This is replicated logic.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        let json = self.to_json();
+        // Each value and each name of a path is a separate allocation.
+        let parts = json.iter().filter(|byte| matches!(byte, b',' | b'.' | b':')).count();
+        (256 + 2 * json.len() + 64 * parts) as u64
+    }
+
     /// Its definition as JSON; equal definitions are written alike.
     pub fn to_json(&self) -> Vec<u8> {
         let mut out = b"{\"name\":".to_vec();

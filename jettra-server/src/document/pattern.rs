@@ -34,6 +34,11 @@ impl Pattern {
     const SMALL: usize = 32 << 10;
     const WORK: usize = 16 << 30;
 
+    /// The estimated memory of the compiled pattern and of the scratch space for ordinary matches.
+    pub fn memory_bytes(&self) -> u64 {
+        self.bytes as u64 + (32 << 10)
+    }
+
     /// Whether it finds something in a text.
     ///
     /// # Errors

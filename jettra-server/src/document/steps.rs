@@ -53,6 +53,14 @@ impl StepBudget {
         if self.used() <= self.limit.min(self.allowance) { Ok(()) } else { Err(self.exhaust()) }
     }
 
+    /// Precedes slow work that is not counted because only this node has to do it.
+    ///
+    /// # Errors
+    /// If there is an allowance; the command is then [deferred](StepBudget::is_deferred).
+    pub fn require_blocking_thread(&self) -> Result<()> {
+        if self.allowance == u64::MAX { Ok(()) } else { Err(self.exhaust()) }
+    }
+
     /// Marks the budget as exceeded, and returns the error that says so.
     pub fn exhaust(&self) -> Error {
         self.used.set(u64::MAX);

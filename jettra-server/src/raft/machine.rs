@@ -163,7 +163,7 @@ struct Work {
 
 impl Work {
     /// Applies them, answers who waits, and deletes what was superseded where that is due; the rest goes each second.
-    /// Returns the entries that are too expensive for an async thread.
+    /// Returns the entries that remain, for a thread that may block.
     fn run(mut self) -> Result<Option<Work>, Halt> {
         #[cfg(test)]
         assert!(!self.dies, "a bug");
@@ -193,9 +193,12 @@ fn size(entry: &Entry) -> usize {
 
 pub(super) fn apply_entries(
     state: &State,
-    batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
-) -> Result<Vec<Reply>, Halt> {
-    apply_within(state, batch, u64::MAX)
+    mut batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
+) -> Result<(), Halt> {
+    while !batch.is_empty() {
+        batch = &batch[apply_within(state, batch, u64::MAX)?.len()..];
+    }
+    Ok(())
 }
 
 /// See [`State::apply_within`].

@@ -49,6 +49,9 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Stored documents that one write reads or replaces", Bytes(Constant(crate::state::TOUCHED))),
         ("Steps in the [work budget](../guarantees.md#work-limit) of a write", Count(Constant(crate::document::steps::MAX_STEPS))),
         ("Rules in one document of `_rules`", Count(Private("document/rule", "MOST"))),
+        ("[Estimated memory](../guarantees.md#size-limits) of the rules of one database", Bytes(Private("state/apply/size_limits.rs", "MAX_DATABASE_RULE_BYTES"))),
+        ("Estimated memory of the rules of all databases", Bytes(Constant(crate::document::rule::MAX_RULE_BYTES))),
+        ("Error message of a write; a longer one is truncated", Bytes(Private("state/apply/size_limits.rs", "MAX_ERROR_BYTES"))),
         ("Size of a JSON Schema", Bytes(Reported("schemaBytes"))),
     ]),
     ("Requests", &[
@@ -83,6 +86,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ]),
     ("Indexes", &[
         ("Indexes per collection", Count(Private("state/apply/indexes.rs", "MOST"))),
+        ("Estimated memory of all index definitions, including filters", Bytes(Private("state/apply/size_limits.rs", "MAX_DEFINITION_BYTES"))),
         ("Entries of one document in one index", Count(Private("document/index_key.rs", "MOST"))),
         ("Stored length of a key; longer keys are truncated, and results stay exact", Bytes(size(crate::document::index_key::CUT))),
         ("Concurrent index builds", Count(Reported("indexBuilds"))),

@@ -6,7 +6,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use super::indexes::{self, CreationStatus};
 use super::shared::Service;
 use crate::cluster::Call;
-use crate::document::rule::{Needed, Rules};
+use crate::document::rule::{Needed, RuleCache, Rules};
 use crate::document::steps::StepBudget;
 use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
@@ -54,7 +54,7 @@ fn compile<'a>(
         for write in writes {
             let Some(json) = rules_in(service, write)? else { continue };
             check(&json)?;
-            compiled.push((write, Rules::parse_within(&json, &budget)?.needed_in_turn()));
+            compiled.push((write, Rules::parse_within(&json, &budget, &RuleCache::new(0))?.needed_in_turn()));
         }
         Ok(compiled)
     };

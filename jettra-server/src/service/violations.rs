@@ -11,7 +11,7 @@ use super::query::view::{self, Scope, View};
 use super::shared::Service;
 use crate::document::model::is_bson;
 use crate::document::path::Path;
-use crate::document::rule::{Rule, Rules, Work};
+use crate::document::rule::{Rule, RuleCache, Rules, Work};
 use crate::document::value::{self, Kind};
 use crate::document::{CollectionName, DatabaseName, Filter, Sort, order_key};
 use crate::error::{Error, Result};
@@ -68,10 +68,10 @@ fn parse(json: &[u8]) -> Result<Rules> {
 /// The stored rules. A document of `_rules` that is not a rule is reported in `broken`.
 fn rules_of(view: &View, budget: &Budget<'_>, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
     let (all, sort) = (Filter::all(), Sort::default());
-    let mut rules = Vec::new();
+    let (mut rules, cache) = (Vec::new(), RuleCache::default());
     for found in find(view.database.source(RULES), &Find::of(&all, &sort), budget)? {
         let found = found?;
-        match Rules::parse(&found.body) {
+        match Rules::load(&found.body, &cache) {
             Ok(parsed) => rules.push(parsed),
             Err(_) if broken.len() == MAX_VIOLATIONS => {}
             Err(error) => broken.push(Violation {

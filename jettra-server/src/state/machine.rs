@@ -8,6 +8,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::apply;
+use super::command::Op;
 use super::model::{Applied, DigestCheck, Halt, Horizon, LogEntry, META_FORMAT, Outcome, STATE_FORMAT, Scrub, Swept};
 use super::pins::{Pin, Pins};
 use super::stage::Gaps;
@@ -15,6 +16,7 @@ use super::stage::Stage;
 use super::view::View;
 use crate::document::steps::StepBudget;
 use crate::document::{DatabaseName, ValueModel};
+use crate::error::Error;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
 
@@ -22,6 +24,8 @@ use crate::storage::{Batch, ChunkLimit, Order, Store};
 const CHECKS: usize = 2;
 /// Bytes that entries write together, about: a few short ones may take away very much.
 const RUN: usize = 32 << 20;
+/// Bytes of outcomes after which no further entry is applied in the same call: a short command can return a large document.
+const OUTCOME_BYTES: usize = 32 << 20;
 
 /// The documents of a node: one writer, any number of readers. A clone is the same state.
 #[derive(Clone)]
@@ -118,12 +122,12 @@ impl State {
 
     /// Applies entries in order, and returns the outcome of each. Each is atomic; many go together, as long as what they write
     /// takes no more than 32 MiB. The first entry that exceeds `allowance` steps in total leaves no trace; it and the
-    /// following ones remain to be applied. With `u64::MAX`, all are applied.
+    /// following ones remain to be applied. So do those after 32 MiB of outcomes. With `u64::MAX`, at least one is applied.
     ///
     /// All entries are held in memory until the end: the caller bounds a call to about 1 MiB. After an error the node stops.
     pub fn apply_within(&self, entries: &[LogEntry<'_>], mut allowance: u64) -> Result<Vec<Outcome>, Halt> {
         let (mut outcomes, is_limited) = (Vec::with_capacity(entries.len()), allowance < u64::MAX);
-        let mut is_deferred = false;
+        let (mut is_deferred, mut outcome_bytes) = (false, 0);
         while let Some(rest) = entries.get(outcomes.len()..).filter(|rest| !rest.is_empty() && !is_deferred) {
             self.staged(|stage| {
                 for entry in rest {
@@ -141,8 +145,10 @@ impl State {
                         allowance = allowance.saturating_sub(stage.budget.used());
                     }
                     stage.commit();
+                    outcome_bytes += outcome.memory_bytes();
                     outcomes.push(outcome);
-                    if stage.run_bytes() > RUN {
+                    is_deferred = outcome_bytes > OUTCOME_BYTES;
+                    if is_deferred || stage.run_bytes() > RUN {
                         break;
                     }
                 }
@@ -150,6 +156,16 @@ impl State {
             })?;
         }
         Ok(outcomes)
+    }
+
+    /// Whether `op` must pass [`State::preflight`] before it is proposed.
+    pub(crate) fn needs_preflight(&self, op: &Op) -> bool {
+        apply::preflight::is_needed(&self.view().core, op)
+    }
+
+    /// Checks the size limits that `apply` does not enforce at the current feature level. Blocks.
+    pub(crate) fn preflight(&self, op: &Op) -> Result<(), Error> {
+        apply::preflight::check(&mut Stage::new(&self.0.store, &self.view(), Vec::new()), op)
     }
 
     /// Writes what `write` stages as one atomic batch, and nothing after an error.

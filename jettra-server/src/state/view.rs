@@ -10,7 +10,7 @@ use super::model::{
     META_APPLIED, MemberDoc, Meta, RULES, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc,
     parse_id, system,
 };
-use crate::document::rule::Rules;
+use crate::document::rule::{RuleCache, Rules};
 use crate::feature;
 use crate::storage::Store;
 use crate::storage::keys::{self, CollectionId};
@@ -35,6 +35,7 @@ pub(super) struct Core {
     pub feature_level: u64,
     /// What databases keep of their documents.
     pub rules: Arc<AllRules>,
+    pub rule_cache: RuleCache,
 }
 
 impl View {
@@ -92,6 +93,7 @@ impl Core {
             cluster: None,
             feature_level: 1,
             rules: Arc::default(),
+            rule_cache: RuleCache::default(),
         };
         for doc in live_docs(store, system::SETTINGS) {
             let (id, _, body) = doc?;
@@ -124,7 +126,7 @@ impl Core {
             for doc in live_docs(store, collection) {
                 let (id, _, body) = doc?;
                 // What was written before rules were kept may be none.
-                if let Ok(rules) = Rules::parse(&body) {
+                if let Ok(rules) = Rules::load(&body, &self.rule_cache) {
                     all.entry(collection).or_default().insert(id, Arc::new(rules));
                 }
             }

@@ -17,6 +17,7 @@ mod requests;
 mod rules;
 mod serializability;
 mod settings;
+mod size_limits;
 mod statements;
 mod transactions;
 mod watch;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
+use tokio::sync::Semaphore;
 
 use super::call::{Call, NODE_PRINCIPAL, Requester};
 use super::consistency::{Consistency, ReadBarrier};
@@ -23,6 +24,9 @@ use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
 use crate::state::{Answer, Command, Op, RequestKey, stamp};
 
+/// Commands whose size limits are checked concurrently. Each check may hold several large documents.
+const MAX_PREFLIGHTS: usize = 4;
+
 /// Proposes commands.
 pub struct Writer {
     local: Arc<LocalNode>,
@@ -32,6 +36,7 @@ pub struct Writer {
     forwarder: Arc<Forwarder>,
     reads: Arc<ReadBarrier>,
     fences: Arc<WriteFences>,
+    preflights: Arc<Semaphore>,
 }
 
 impl Writer {
@@ -52,6 +57,7 @@ impl Writer {
             forwarder: forwarder.clone(),
             reads: reads.clone(),
             fences: fences.clone(),
+            preflights: Arc::new(Semaphore::new(MAX_PREFLIGHTS)),
         })
     }
 
@@ -112,6 +118,9 @@ impl Writer {
         if call.principal != NODE_PRINCIPAL {
             self.split_brain.check_writable()?;
         }
+        if self.local.state()?.needs_preflight(&command.op) {
+            Box::pin(self.preflight(call, command)).await?;
+        }
         let own = call.principal == NODE_PRINCIPAL;
         let node = self.clone();
         // A command with a key is applied once, whatever happens to its answers: so it may be sent again.
@@ -164,6 +173,31 @@ impl Writer {
         .with("featureLevel", level))
     }
 
+    /// Rejects a command that exceeds a size limit which `apply` does not enforce yet.
+    async fn preflight(&self, call: &Call, command: &Command) -> Result<()> {
+        match self.preflight_locally(call, command).await {
+            // This node's state may be old.
+            Err(error) if error.code() == ErrorCode::TooLarge => {
+                self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
+                self.preflight_locally(call, command).await
+            }
+            result => result,
+        }
+    }
+
+    async fn preflight_locally(&self, call: &Call, command: &Command) -> Result<()> {
+        let permit = tokio::time::timeout(call.left(), self.preflights.clone().acquire_owned()).await;
+        let permit = permit.map_err(|_| Error::busy("too many large updates are in progress: try again"))?;
+        let (state, command, now_ms) = (self.local.state()?, command.clone(), self.clock.time_ms());
+        let check = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            // The retry of an applied command only returns the recorded outcome.
+            let is_retry = command.request.is_some_and(|key| matches!(state.outcome_of(&key, now_ms), Ok(Some(_))));
+            if is_retry || !state.needs_preflight(&command.op) { Ok(()) } else { state.preflight(&command.op) }
+        });
+        check.await.map_err(|e| Error::internal(e.to_string()))?
+    }
+
     /// Proposes a command that another node forwarded, if this node leads.
     pub async fn propose_forwarded(
         &self,
@@ -179,6 +213,10 @@ impl Writer {
         if who.principal != NODE_PRINCIPAL {
             check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
             self.disk.check_leader_space(consensus, command.op.brings_in())?;
+        }
+        // The sender may run a version that does not check.
+        if consensus.state().needs_preflight(&command.op) {
+            Box::pin(self.preflight(&Call::internal(limit), &command)).await?;
         }
         self.fences.pass(&command.op).await;
         let stamped = stamp(raw.get().as_bytes(), self.clock.time_ms())?;

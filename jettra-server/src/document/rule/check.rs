@@ -2,11 +2,12 @@
 
 use jettra_client::wire::ErrorCode;
 
-use super::{Rule, Test};
-use crate::document::filter::quoted;
+use super::{Rule, Test, key_set};
+use crate::document::filter::{Place, quoted, regex};
 use crate::document::names::shown;
 use crate::document::number::Number;
 use crate::document::order_key;
+use crate::document::schema::Schema;
 use crate::document::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
 use crate::document::value::{self, Kind};
 use crate::document::work::Work;
@@ -24,7 +25,7 @@ impl Rule {
     /// Charges for reading the values that the rule is about.
     fn charge(&self, document: &[u8], shape: Shape, budget: &StepBudget) -> Result<()> {
         let per_value = match &self.test {
-            Test::Schema(_) | Test::Unique => return Ok(()),
+            Test::Schema(..) | Test::Unique => return Ok(()),
             Test::NotNull | Test::NotEmpty => return budget.charge(2 * shape.walk(&self.path)),
             Test::Within(min, max) => VALUE_STEPS + min.iter().chain(max).map(|bound| bound.len() as u64).sum::<u64>(),
             _ => VALUE_STEPS,
@@ -96,9 +97,10 @@ impl Rule {
                     });
                 }
             }
-            Test::Matches(pattern, cost) => {
+            Test::Matches { text, options, cost, pattern } => {
                 for value in values() {
                     work.steps.charge(cost.steps(value.len()))?;
+                    let pattern = pattern.get(&work.steps, || regex(text, options, &Place::default()))?;
                     work.take(value.len(), (pattern.bytes as u64).min(EXPRESSION))?;
                     if value::kind(value) != Kind::String || !pattern.finds(&value::text(value))? {
                         return wrong(format!("must be a text that fits {}", shown(&pattern.text)));
@@ -106,11 +108,13 @@ impl Rule {
                 }
             }
             Test::OneOf(list, sorted) => {
+                let sorted = sorted.get(&work.steps, || Ok(key_set(list)))?;
                 if let Some(other) = values().find(|value| !sorted.contains(&order_key::of(value))) {
                     return wrong(format!("must be one of {} and is {}", quoted(list), quoted(other)));
                 }
             }
-            Test::Schema(schema) => {
+            Test::Schema(json, schema) => {
+                let schema = schema.get(&work.steps, || Schema::parse(json, &Place::default()))?;
                 work.take(document.len(), schema.tests.saturating_mul(TEST))?;
                 // Less than for a rule of its own: few bytes of a document are looked through, and the largest one is to pass.
                 work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION / 4))?;

@@ -1,5 +1,7 @@
 //! The indexes that unique and reference rules depend on.
 
+use std::sync::Arc;
+
 use super::{Rules, Test};
 use crate::document::IndexDefinition;
 use crate::document::json::push_string;
@@ -8,8 +10,8 @@ use crate::error::Result;
 /// An index that a rule needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Needed {
-    /// The collection's name.
-    pub collection: String,
+    /// The collection's name. It is shared, because it is not validated yet and may be long.
+    pub collection: Arc<str>,
     field: String,
     is_unique: bool,
 }
@@ -18,9 +20,10 @@ impl Rules {
     /// The indexes without which they cannot be kept.
     pub fn needed(&self) -> Vec<Needed> {
         let mut needed = Vec::new();
-        for (collection, rule) in self.all() {
-            let index = |collection: &str, field: String, is_unique| Needed {
-                collection: collection.to_owned(),
+        let all = self.by_collection.iter().flat_map(|(name, rules)| rules.iter().map(move |rule| (name, rule)));
+        for (collection, rule) in all {
+            let index = |collection: &Arc<str>, field: String, is_unique| Needed {
+                collection: Arc::clone(collection),
                 field,
                 is_unique,
             };
@@ -28,7 +31,7 @@ impl Rules {
                 Test::Exists(target, path) => {
                     needed.push(index(collection, rule.field.clone(), false));
                     needed.push(index(collection, format!("{}.{}", rule.field, path.text()), false));
-                    needed.push(index(target, path.text().to_owned(), false));
+                    needed.push(index(&target.as_str().into(), path.text().to_owned(), false));
                 }
                 Test::Unique => needed.push(index(collection, rule.field.clone(), true)),
                 _ => {}
@@ -48,7 +51,7 @@ impl Rules {
     /// The fewest indexes that a collection needs: a unique one serves for all on its path.
     pub fn needed_by(&self, collection: &str) -> Vec<Needed> {
         let mut needed = self.needed();
-        needed.retain(|index| index.collection == collection);
+        needed.retain(|index| &*index.collection == collection);
         needed.sort_by(|a, b| a.field.cmp(&b.field).then(b.is_unique.cmp(&a.is_unique)));
         needed.dedup_by(|a, b| a.field == b.field);
         needed

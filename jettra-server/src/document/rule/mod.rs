@@ -2,9 +2,11 @@
 //! `{"person":[{"name":{"type":"validation","value":"notnull"}},{"age":{"type":"min_value","value":18}}]}`.
 //!
 //! - `parse`: compiles such a document
+//! - `cache`: limits the memory of the compiled forms
 //! - `check`: validates a document against a rule
 //! - `indexes`: the indexes that rules depend on
 
+mod cache;
 mod check;
 mod indexes;
 mod parse;
@@ -15,20 +17,26 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::cache::Cached;
 use super::filter::Pattern;
 use super::json::push_string;
+use super::order_key;
 use super::path::Path;
 use super::regex_cost::RegexCost;
 use super::schema::Schema;
 use super::value::{self, Kind};
 
 pub use super::work::Work;
+pub use cache::{MAX_RULE_BYTES, RuleCache};
 pub use check::SIMPLE;
 pub use indexes::Needed;
 
 /// The rules of one document of `_rules`, by collection.
 #[derive(Debug, Clone, Default)]
-pub struct Rules(BTreeMap<String, Vec<Rule>>);
+pub struct Rules {
+    by_collection: BTreeMap<Arc<str>, Vec<Rule>>,
+    memory_bytes: u64,
+}
 
 /// One rule: of one field of the documents of a collection.
 #[derive(Debug, Clone)]
@@ -46,10 +54,16 @@ enum Test {
     NotNegative,
     /// Bounds of numbers, as written.
     Within(Option<Box<str>>, Option<Box<str>>),
-    Matches(Pattern, RegexCost),
+    Matches {
+        text: String,
+        options: String,
+        cost: RegexCost,
+        pattern: Cached<Pattern>,
+    },
     /// The list as it was written, and what sorts as its values do.
-    OneOf(Box<[u8]>, Arc<BTreeSet<Vec<u8>>>),
-    Schema(Schema),
+    OneOf(Box<[u8]>, Cached<BTreeSet<Vec<u8>>>),
+    /// The schema as it was written, and compiled.
+    Schema(Box<[u8]>, Cached<Schema>),
     /// A document of this collection has the value there.
     Exists(String, Path),
     /// Its index sees to that.
@@ -59,17 +73,22 @@ enum Test {
 impl Rules {
     /// The rules of a collection.
     pub fn of(&self, collection: &str) -> &[Rule] {
-        self.0.get(collection).map_or(&[], |rules| rules)
+        self.by_collection.get(collection).map_or(&[], |rules| rules)
     }
 
     /// The number of collections and rules.
     pub fn size(&self) -> u64 {
-        self.0.values().map(|rules| 1 + rules.len() as u64).sum()
+        self.by_collection.values().map(|rules| 1 + rules.len() as u64).sum()
+    }
+
+    /// The estimated memory of the rules when all are compiled. This is replicated logic.
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
     }
 
     /// The collections that have rules, with them.
     pub fn all(&self) -> impl Iterator<Item = (&str, &Rule)> {
-        self.0.iter().flat_map(|(collection, rules)| rules.iter().map(|rule| (collection.as_str(), rule)))
+        self.by_collection.iter().flat_map(|(collection, rules)| rules.iter().map(|rule| (&**collection, rule)))
     }
 }
 
@@ -104,6 +123,11 @@ impl Rule {
         let Test::Exists(_, path) = &self.test else { return Vec::new() };
         vec![self.field.clone(), format!("{}.{}", self.field, path.text())]
     }
+}
+
+/// The order keys of the values in a list.
+fn key_set(list: &[u8]) -> BTreeSet<Vec<u8>> {
+    value::elements(list).map(order_key::of).collect()
 }
 
 /// A document that has nothing but `value` at `path`.

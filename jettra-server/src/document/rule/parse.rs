@@ -1,9 +1,8 @@
 //! Parses and compiles a document of `_rules`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use super::{Rule, Rules, Test};
+use super::{Rule, RuleCache, Rules, Test, key_set};
 use crate::document::filter::{Place, quoted, regex};
 use crate::document::names::shown;
 use crate::document::path::Path;
@@ -11,7 +10,7 @@ use crate::document::regex_cost::RegexCost;
 use crate::document::schema::{Schema, check_keywords};
 use crate::document::steps::StepBudget;
 use crate::document::value::{self, Kind};
-use crate::document::{CollectionName, json, order_key};
+use crate::document::{CollectionName, json};
 use crate::error::{Error, Result};
 
 /// Rules of one document, at most.
@@ -20,6 +19,11 @@ const MOST: usize = 1_000;
 const RULE_BYTE_STEPS: u64 = 64;
 const SCHEMA_BYTE_STEPS: u64 = 1_024;
 const COMPILED_BYTE_STEPS: u64 = 32;
+/// The estimated memory of a rule or a list of rules, and of a value or name in a rule.
+const PART_BYTES: u64 = 512;
+const VALUE_BYTES: u64 = 64;
+/// The least memory that is assumed for a compiled list or schema.
+const COMPILED_BYTES: u64 = 4 << 10;
 /// What `type` may be.
 const TYPES: [&str; 15] = [
     "validation",
@@ -84,15 +88,24 @@ impl Rules {
     /// # Errors
     /// `bad_request` with what is wrong and where: a rule that is not understood is none that is kept.
     pub fn parse(document: &[u8]) -> Result<Rules> {
-        Rules::parse_within(document, &StepBudget::new(u64::MAX))
+        Rules::load(document, &RuleCache::default())
     }
 
-    /// [`Rules::parse`], charging the compilation to `budget`.
+    /// [`Rules::parse`] for one of many stored documents, which share `cache`.
+    ///
+    /// # Errors
+    /// As [`Rules::parse`].
+    pub fn load(document: &[u8], cache: &RuleCache) -> Result<Rules> {
+        Rules::parse_within(document, &StepBudget::new(u64::MAX), cache)
+    }
+
+    /// [`Rules::parse`], charging the compilation to `budget` and the compiled forms to `cache`.
     ///
     /// # Errors
     /// As [`Rules::parse`]; `too_large` if the budget runs out.
-    pub fn parse_within(document: &[u8], budget: &StepBudget) -> Result<Rules> {
+    pub fn parse_within(document: &[u8], budget: &StepBudget, cache: &RuleCache) -> Result<Rules> {
         let mut rules = BTreeMap::new();
+        let mut memory_bytes = PART_BYTES + 3 * document.len() as u64;
         let (mut count, place) = (0, Place::default());
         for (collection, list) in value::members(document).filter(|(name, _)| name != "_id") {
             let at = |text: &str| Error::bad_request(format!("the rules of {}: {text}", shown(&collection)));
@@ -106,24 +119,26 @@ impl Rules {
                     return Err(at(&format!("{} is no object with one field", quoted(one))));
                 };
                 budget.charge(rule.len() as u64 * if field == "." { SCHEMA_BYTE_STEPS } else { RULE_BYTE_STEPS })?;
-                let rule = Rule::parse(&field, rule, &place);
-                let rule = rule.map_err(|e| at(&format!("{}: {}", shown(&field), e.message())))?;
-                budget.charge(rule.compiled_bytes() * COMPILED_BYTE_STEPS)?;
+                let rule = Rule::parse(&field, rule, &place, cache);
+                let (rule, pattern_bytes) = rule.map_err(|e| at(&format!("{}: {}", shown(&field), e.message())))?;
+                budget.charge(pattern_bytes * COMPILED_BYTE_STEPS)?;
+                memory_bytes += rule.memory_bytes();
                 own.push(rule);
                 count += 1;
                 if count > MOST {
                     return Err(Error::too_large(format!("a document of _rules has {MOST} rules at most")));
                 }
             }
-            rules.insert(collection.into_owned(), own);
+            memory_bytes += PART_BYTES;
+            rules.insert(collection.into(), own);
         }
-        Ok(Rules(rules))
+        Ok(Rules { by_collection: rules, memory_bytes })
     }
 }
 
 impl Rule {
-    /// `place` counts what the expressions of all rules take.
-    fn parse(field: &str, rule: &[u8], place: &Place) -> Result<Rule> {
+    /// Also returns the bytes of the patterns that it compiled. `place` counts what the expressions of all rules take.
+    fn parse(field: &str, rule: &[u8], place: &Place, cache: &RuleCache) -> Result<(Rule, u64)> {
         if value::kind(rule) != Kind::Object {
             return Err(Error::bad_request("a rule is an object such as {\"type\":\"notnull\"}"));
         }
@@ -139,6 +154,7 @@ impl Rule {
         } else {
             kind
         };
+        let mut pattern_bytes = 0;
         let test = match kind.as_str() {
             "notnull" | "not_null" => Test::NotNull,
             "notempty" | "not_empty" => Test::NotEmpty,
@@ -160,11 +176,15 @@ impl Rule {
             "regex" => {
                 let pattern = text("value").ok_or_else(|| Error::bad_request("value is missing: an expression"))?;
                 let options = text("options").unwrap_or_default();
-                Test::Matches(regex(&pattern, &options, place)?, RegexCost::of(&pattern, &options))
+                let (compiled, cost) = (regex(&pattern, &options, place)?, RegexCost::of(&pattern, &options));
+                pattern_bytes = compiled.bytes as u64;
+                Test::Matches { text: pattern, options, cost, pattern: cache.insert(compiled.memory_bytes(), compiled) }
             }
             "enum" => match given("value").filter(|value| value::kind(value) == Kind::Array) {
                 Some(values) => {
-                    Test::OneOf(values.into(), Arc::new(value::elements(values).map(order_key::of).collect()))
+                    let keys = key_set(values);
+                    let bytes: u64 = keys.iter().map(|key| VALUE_BYTES + key.len() as u64).sum();
+                    Test::OneOf(values.into(), cache.insert(COMPILED_BYTES + bytes, keys))
                 }
                 None => return Err(Error::bad_request("value is a list of what may stand there")),
             },
@@ -174,7 +194,11 @@ impl Rule {
             }
             "jsonschema" | "schema" => {
                 let json = given("schema").or_else(|| given("value"));
-                Test::Schema(Schema::parse(json.ok_or_else(|| Error::bad_request("schema is missing"))?, place)?)
+                let json = json.ok_or_else(|| Error::bad_request("schema is missing"))?;
+                let schema = Schema::parse(json, place)?;
+                // The validator compiles each pattern a second time.
+                pattern_bytes = 2 * schema.compiled_bytes;
+                Test::Schema(json.into(), cache.insert(COMPILED_BYTES + schema.memory_bytes, schema))
             }
             other => {
                 let nearest = jettra_client::nearest(other, TYPES.into_iter());
@@ -182,19 +206,22 @@ impl Rule {
                 return Err(Error::bad_request(format!("there is no rule of type {}{nearest}", shown(other))));
             }
         };
-        let is_whole = matches!(test, Test::Schema(_));
+        let is_whole = matches!(test, Test::Schema(..));
         let path = Path::parse(if is_whole { "_id" } else { field })?;
-        Ok(Rule { field: field.to_owned(), path, test })
+        Ok((Rule { field: field.to_owned(), path, test }, pattern_bytes))
     }
 
-    /// The size of its compiled regular expressions, in bytes.
-    fn compiled_bytes(&self) -> u64 {
-        match &self.test {
-            Test::Matches(pattern, _) => pattern.bytes as u64,
-            // The validator compiles each a second time.
-            Test::Schema(schema) => 2 * schema.compiled_bytes,
+    /// The estimated memory of the rule, without its text.
+    fn memory_bytes(&self) -> u64 {
+        let of_path = |path: &Path| VALUE_BYTES * path.names().len() as u64;
+        let of_test = match &self.test {
+            Test::Matches { pattern, .. } => pattern.bytes,
+            Test::OneOf(_, keys) => keys.bytes,
+            Test::Schema(_, schema) => schema.bytes,
+            Test::Exists(_, path) => of_path(path),
             _ => 0,
-        }
+        };
+        PART_BYTES + of_path(&self.path) + of_test
     }
 }
 

@@ -1,6 +1,7 @@
 //! JSON Schema as a rule: compiled once, and weighed, since whoever writes one decides how long all others wait.
 
 mod keywords;
+mod memory;
 mod metered;
 
 use std::collections::{HashMap, HashSet};
@@ -28,6 +29,8 @@ const PATTERN: usize = 1 << 20;
 const MOST_TOLD: u64 = 10_000;
 /// The same for all values of a document together, and what `unevaluatedProperties` or `unevaluatedItems` may have to gather.
 const MOST_HELD: u64 = 200_000;
+/// The estimated memory of those errors.
+const MAX_ERROR_BYTES: u64 = 256 << 20;
 /// Bytes of stack that the library takes at most for each part that it passes through about one value; and for each part of a schema while it
 /// compiles or drops it. References make chains of thousands, which begin anew at each level of a document.
 const STACK_A_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
@@ -65,6 +68,8 @@ pub struct Schema {
     links: usize,
     /// How many tests it makes of one value at most, about.
     pub tests: u64,
+    /// The tests of one value if each reference is followed every time, as it is for errors.
+    expanded_tests: u64,
     /// Whether it can be said what is wrong with a document: of alternatives that lead to others, that would have no end.
     tells: bool,
     has_alternatives: bool,
@@ -74,6 +79,12 @@ pub struct Schema {
     pub pattern_bytes: u64,
     /// Bytes of all its expressions, compiled.
     pub compiled_bytes: u64,
+    /// The estimated memory of the compiled schema, including its expressions.
+    pub memory_bytes: u64,
+    /// The estimated memory of one error, without the position in the document.
+    error_bytes: u64,
+    /// Whether very many paths may lead to a cycle that [`Tests`] cannot follow. The validator then caches no results.
+    may_hide_cycle: bool,
     prices: Prices,
 }
 
@@ -103,7 +114,9 @@ impl Schema {
         let tests = look.of(json);
         // For these the library follows each reference as often as it is led there.
         let is_boundless = tests > MOST_HELD && having(json, &["unevaluatedProperties", "unevaluatedItems"]) > 0;
+        let may_hide_cycle = tests > MOST_HELD && having(json, &["dependencies", "$dynamicRef", "$recursiveRef"]) > 0;
         let tells = !look.has_alternatives || (!look.leads_back && tests < MOST_TOLD);
+        let expanded_tests = tests;
         // What references lead to is tested once for a value, however often they lead there.
         let tests = if look.turn_anywhere(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
         // The engine that takes linear time, as everywhere.
@@ -118,11 +131,15 @@ impl Schema {
             compiled,
             links,
             tests,
+            expanded_tests,
             tells,
             has_alternatives,
             is_boundless,
             pattern_bytes: patterns.largest,
             compiled_bytes: patterns.total,
+            memory_bytes: memory::compiled_bytes(json, 0) + patterns.memory_bytes,
+            error_bytes: memory::error_bytes(json),
+            may_hide_cycle,
             prices: Prices { reference: links as u64 / 4, ..patterns.prices },
         });
         built.map_err(|e| Error::bad_request(format!("the schema is none that is taken: {e}")))
@@ -142,6 +159,9 @@ impl Schema {
             }
             check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
         }
+        if self.may_hide_cycle && work.has(feature::SIZE_LIMITS) {
+            return Err(work.steps.exhaust());
+        }
         let per_value = self.tests.saturating_mul(TEST_STEPS).saturating_add(PARSE_STEPS);
         work.steps.charge(shape.values.saturating_mul(per_value).saturating_add(2 * document.len() as u64))?;
         let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
@@ -153,7 +173,13 @@ impl Schema {
     fn validate(&self, document: &Value, work: &Work) -> Result<()> {
         let validator = self.compiled.0.as_ref().ok_or_else(|| Error::internal("a schema that was dropped"))?;
         // Of alternatives the library gathers every error. What was told at a lower level stays what is told there.
-        let are_many = || self.has_alternatives && self.tests.saturating_mul(parts(document)) > MOST_HELD;
+        let are_large = || {
+            work.has(feature::SIZE_LIMITS)
+                && self.expanded_tests.saturating_mul(memory::errors_bytes(document, self.error_bytes))
+                    > MAX_ERROR_BYTES
+        };
+        let are_many =
+            || self.has_alternatives && (self.tests.saturating_mul(parts(document)) > MOST_HELD || are_large());
         if (work.has(feature::RULES_HOLD) && !self.tells) || (work.has(feature::FAN_OUT) && are_many()) {
             if validator.is_valid(Metered(document)) {
                 return Ok(());
@@ -341,6 +367,7 @@ struct Patterns {
     /// The compiled size of the largest one and of all, in bytes.
     largest: u64,
     total: u64,
+    memory_bytes: u64,
     prices: Prices,
 }
 
@@ -369,7 +396,9 @@ impl Patterns {
     }
 
     fn compile(&mut self, pattern: &str, place: &Place) -> Result<RegexCost> {
-        let bytes = regex(pattern, "", place)?.bytes as u64;
+        let compiled = regex(pattern, "", place)?;
+        let bytes = compiled.bytes as u64;
+        self.memory_bytes += compiled.memory_bytes();
         self.largest = self.largest.max(bytes);
         self.total += bytes;
         Ok(RegexCost::of(pattern, ""))

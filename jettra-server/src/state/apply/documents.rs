@@ -1,6 +1,7 @@
 //! `save`, `update`, `delete`, `restore_version`, `batch` and `load`: one path.
 
 use std::borrow::Borrow;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -9,13 +10,14 @@ use super::indexes::{self, Claims};
 use super::namespaces::collection_for_writing;
 use super::rule_changes;
 use super::rules::{self, References};
+use super::size_limits::{self, rule_sizes};
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::id::{self, for_client};
 use crate::document::json::push_string;
 use crate::document::names::shown;
 use crate::document::steps::Shape;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, too_large};
-use crate::document::{ValueModel, difference, value};
+use crate::document::{ValueModel, value};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
@@ -60,12 +62,17 @@ fn in_order(
 ) -> Result<(), AnswerOrHalt> {
     let (mut touched, are_many) = (0, writes.len() > 1);
     let (mut claims, mut references) = (Claims::default(), References::new(stage));
+    let rules_before = Arc::clone(&stage.core.rules);
     for (n, write) in writes.enumerate() {
         match one(stage, write.borrow(), n, (&mut claims, &mut references), &mut touched) {
             Ok(result) => tell(result),
             Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with("operation", n as u64).into()),
             Err(stop) => return Err(stop),
         }
+    }
+    let core = &stage.core;
+    if core.feature_level >= feature::SIZE_LIMITS && !Arc::ptr_eq(&rules_before, &core.rules) {
+        size_limits::check_rules(&rule_sizes(&core.catalog, &rules_before), &rule_sizes(&core.catalog, &core.rules))?;
     }
     claims.check(stage, are_many)?;
     references.check(stage, are_many)
@@ -202,7 +209,7 @@ fn one(
         (None, _) => ("insert", None),
         (Some((_, old)), Action::Rewrite(_) | Action::Update { .. }) => {
             stage.budget.charge(DIFFERENCE_BYTE_STEPS * (old.len() + body.len()) as u64)?;
-            ("update", Some(difference::describe(old, &body)))
+            ("update", Some(size_limits::describe_update(stage, old, &body)))
         }
         (Some(_), _) => ("replace", None),
     };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::namespaces::{collection_for_writing, next_id, save_doc};
-use super::rules;
+use super::{rules, size_limits};
 use crate::document::extended::id::for_client;
 use crate::document::index::duplicate_key;
 use crate::document::model::is_bson;
@@ -29,6 +29,8 @@ type Result<T> = std::result::Result<T, AnswerOrHalt>;
 const STEP: ChunkLimit = ChunkLimit { pairs: 4_000, bytes: 2 << 20 };
 /// Steps after which a build step or an expiry takes no further document.
 pub(super) const BACKGROUND_STEPS: u64 = MAX_STEPS / 32;
+/// Bytes of entries after which a build step takes no further document: arrays multiply them.
+const BUILD_ENTRY_BYTES: usize = 32 << 20;
 /// Steps to add or remove one index entry.
 const ENTRY_STEPS: u64 = 1_000;
 /// Documents that a failed index names.
@@ -71,6 +73,9 @@ pub(super) fn create(
     } else if indexes.len() >= MOST {
         let message = format!("{db}/{col} has {MOST} indexes and that is the limit: drop one first");
         return Err(Error::too_large(message).with("limit", MOST as u64).into());
+    }
+    if stage.core.feature_level >= feature::SIZE_LIMITS {
+        size_limits::check_index(&stage.core.catalog, (db, col), definition)?;
     }
     rules::check_lasting(stage, db.as_str(), col.as_str(), definition.expire_after.is_some())?;
     let id = CollectionId(next_id(stage)?);
@@ -346,8 +351,9 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
         }
     }
     let mut clashes: Vec<String> = Vec::new();
-    let mut most = 0;
+    let (mut most, mut indexed, mut entry_bytes) = (0, 0, 0);
     for (id, envelope) in &documents {
+        indexed += 1;
         let Some(body) = envelope.body() else { continue };
         let keys = match index.definition.keys_of(body) {
             Ok(keys) => keys,
@@ -378,6 +384,11 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
         if let Some((due, moment)) = index.due.zip(index.definition.due_ms(body, stage.core.feature_level)) {
             stage.enter(due, &moment.to_be_bytes(), id)?;
         }
+        entry_bytes += keys.iter().map(|key| ENTRY_BYTES + key.len() + id.len()).sum::<usize>();
+        if entry_bytes >= BUILD_ENTRY_BYTES && stage.core.feature_level >= feature::SIZE_LIMITS {
+            last = Some(id.clone());
+            break;
+        }
     }
     clashes.truncate(NAMED);
     if !clashes.is_empty() {
@@ -385,7 +396,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
         return Ok(CHANGED);
     }
     let state = match last {
-        Some(after) => IndexState::Building { after, looked_at: looked_at + documents.len() as u64 },
+        Some(after) => IndexState::Building { after, looked_at: looked_at + indexed },
         None => IndexState::Ready,
     };
     let is_multikey = index.is_multikey || most > 1;

@@ -14,9 +14,11 @@ mod journal;
 mod membership;
 mod modify;
 mod namespaces;
+pub(super) mod preflight;
 mod requests;
 mod rule_changes;
 mod rules;
+mod size_limits;
 mod users;
 
 use bytes::Bytes;
@@ -157,7 +159,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Ok(answer) => Ok(answer),
         Err(AnswerOrHalt::Answer(error)) => {
             stage.discard();
-            Err(error)
+            Err(size_limits::limit_error(error, stage.core.feature_level))
         }
         Err(AnswerOrHalt::Halt(halt)) => return Err(halt),
     };

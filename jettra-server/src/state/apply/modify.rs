@@ -39,7 +39,11 @@ struct Search {
     budget: StepBudget,
 }
 
-pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> {
+/// The id and body of the matching document, and the write that the command amounts to.
+type Evaluation = (Option<(DocumentId, Bytes)>, Option<Action>);
+
+/// Finds the document and computes its change, without staging it.
+pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evaluation> {
     let model = stage.core.catalog.model(command.db.as_str()).unwrap_or(command.model);
     if model != command.model {
         return Err(model.mismatch(command.db.as_str()).into());
@@ -69,6 +73,12 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
         }
         (None, ..) => None,
     };
+    Ok((found, action))
+}
+
+pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> {
+    let (found, action) = evaluate(stage, command)?;
+    let _model = command.model.enter();
     let old = found.as_ref().map(|(_, old)| old);
     let document = command.returns.and_then(|image| match (image, &action) {
         (Image::After, Some(action)) => action.document(),

@@ -33,7 +33,7 @@ pub(super) fn change(
     if stage.core.feature_level < feature::RULES {
         return Ok(());
     }
-    let rules = body.map(|body| Rules::parse_within(body, &stage.budget)).transpose()?;
+    let rules = body.map(|body| Rules::parse_within(body, &stage.budget, &stage.core.rule_cache)).transpose()?;
     let holds = stage.core.feature_level >= feature::RULES_HOLD;
     for needed in rules.iter().flat_map(if holds { Rules::needed_in_turn } else { Rules::needed }) {
         let col = CollectionName::parse(&needed.collection)?;
@@ -100,7 +100,9 @@ pub(super) fn take_up(stage: &mut Stage<'_>) -> Result<()> {
             from = Bound::Excluded(last.clone());
             for (key, value) in &chunk {
                 let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document key is invalid"))?;
-                if let Some(rules) = Envelope::decode(value)?.body().and_then(|body| Rules::parse(body).ok()) {
+                if let Some(rules) =
+                    Envelope::decode(value)?.body().and_then(|body| Rules::load(body, &stage.core.rule_cache).ok())
+                {
                     all.entry(collection).or_default().insert(id.to_owned(), Arc::new(rules));
                 }
             }

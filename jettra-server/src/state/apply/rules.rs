@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use jettra_client::wire::ErrorCode;
@@ -89,7 +90,7 @@ pub(super) fn check_drop(stage: &Stage<'_>, db: &str, col: &str, index: Option<&
         let needed = rules.needed();
         let is_needed = match index {
             Some(field) => needed.iter().any(|needed| {
-                needed.collection == col && needed.definition().is_ok_and(|index| index.field() == field)
+                &*needed.collection == col && needed.definition().is_ok_and(|index| index.field() == field)
             }),
             None => rules.all().any(|(source, rule)| source != col && rule.target().is_some_and(|(to, _)| to == col)),
         };
@@ -121,7 +122,7 @@ struct Reference {
     /// The collection, the path there, and the value.
     to: (String, String, Vec<u8>),
     /// The value was taken away: nothing may refer to it from these places. Else it has to be there.
-    from: Option<(String, Vec<String>)>,
+    from: Option<Rc<(String, Vec<String>)>>,
 }
 
 /// Looks at a document that changes from `old` to `new`.
@@ -166,9 +167,10 @@ pub(super) fn keep(
             let is_one = |value: &&[u8]| **value != *b"null" || stage.core.feature_level < feature::RULES_HOLD;
             let gone = each(path, old).into_iter().filter(is_one);
             let gone = gone.filter(|value| !left.contains(&order_key::of(value)));
+            let sources = OnceCell::new();
             for value in gone {
                 let to = (col.to_owned(), path.text().to_owned(), value.to_vec());
-                let from = Some((source.to_owned(), rule.sources()));
+                let from = Some(Rc::clone(sources.get_or_init(|| Rc::new((source.to_owned(), rule.sources())))));
                 references.add(Reference { db: db.to_owned(), write, of: of(), to, from })?;
             }
         }
@@ -220,7 +222,7 @@ impl References {
                 found => found,
             };
             let is_there = has(&target, &path)?;
-            let Some((source, paths)) = from else {
+            let Some((source, paths)) = from.as_deref() else {
                 if !is_there {
                     let value = if value::kind(&value) == Kind::String {
                         value::text(&value)
@@ -237,7 +239,7 @@ impl References {
                 continue;
             }
             for path in paths {
-                if has(&source, &path)? {
+                if has(source, path)? {
                     let message = format!(
                         "Referential Integrity Violation: Cannot delete document in '{target}' because it is referenced by '{source}'"
                     );

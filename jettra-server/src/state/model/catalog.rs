@@ -36,6 +36,7 @@ pub struct Catalog {
     collections: usize,
     /// The indexes of each collection that has some, oldest first.
     indexes: BTreeMap<CollectionId, Arc<[Arc<Index>]>>,
+    definition_bytes: u64,
 }
 
 /// A database.
@@ -81,7 +82,12 @@ impl Catalog {
         let system =
             Database { id: system::DATABASE, engine: OTHER_ENGINE.to_owned(), model: ValueModel::Json, collections };
         let name = DatabaseName::parse(SYSTEM_DATABASE).map_err(broken_name)?;
-        Ok(Catalog { databases: BTreeMap::from([(name, Arc::new(system))]), collections: 0, indexes: BTreeMap::new() })
+        Ok(Catalog {
+            databases: BTreeMap::from([(name, Arc::new(system))]),
+            collections: 0,
+            indexes: BTreeMap::new(),
+            definition_bytes: 0,
+        })
     }
 
     /// The catalog that the documents of `_catalog` tell of, given with their ids.
@@ -187,6 +193,11 @@ impl Catalog {
         self.indexes.get(&collection)?.iter().find(|index| index.id == id)
     }
 
+    /// The estimated memory of all index definitions.
+    pub fn definition_bytes(&self) -> u64 {
+        self.definition_bytes
+    }
+
     /// All indexes.
     pub fn all_indexes(&self) -> impl Iterator<Item = &Arc<Index>> {
         self.indexes.values().flat_map(|indexes| indexes.iter())
@@ -230,6 +241,10 @@ impl Catalog {
     pub fn set_index(&mut self, index: Index) {
         let others = self.indexes(index.collection);
         let (collection, id) = (index.collection, index.id);
+        // The definition of an existing index never changes.
+        if self.index(collection, id).is_none() {
+            self.definition_bytes += index.definition.memory_bytes();
+        }
         let mut indexes: Vec<_> =
             others.iter().filter(|other| other.id != id).cloned().chain([Arc::new(index)]).collect();
         indexes.sort_by_key(|index| index.id);
@@ -238,6 +253,7 @@ impl Catalog {
 
     /// Takes an index away.
     pub fn remove_index(&mut self, collection: CollectionId, id: CollectionId) {
+        self.definition_bytes -= self.index(collection, id).map_or(0, |index| index.definition.memory_bytes());
         let left: Vec<_> = self.indexes(collection).iter().filter(|index| index.id != id).cloned().collect();
         if left.is_empty() {
             self.indexes.remove(&collection);

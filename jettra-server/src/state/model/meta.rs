@@ -99,6 +99,12 @@ impl ChangeBytes {
         }
     }
 
+    /// The bytes of all changes so far.
+    #[cfg(test)]
+    pub fn total(&self) -> u64 {
+        self.total
+    }
+
     /// The revision from which on there are about `most` bytes: what is before it can go. 0 where nothing can.
     pub fn floor(&mut self, most: u64) -> u64 {
         let mut floor = 0;

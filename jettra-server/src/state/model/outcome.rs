@@ -70,6 +70,20 @@ impl Outcome {
         self.result
     }
 
+    /// The approximate size of its variable parts.
+    pub(in crate::state) fn memory_bytes(&self) -> usize {
+        let of_writes =
+            |written: &[WriteResult]| size_of_val(written) + written.iter().map(|one| one.id.len()).sum::<usize>();
+        match &self.result {
+            Ok(Answer::Written(written)) => of_writes(written),
+            Ok(Answer::Amended { written, document, .. }) => {
+                of_writes(written) + document.as_ref().map_or(0, String::len)
+            }
+            Ok(_) => 0,
+            Err(error) => error.message().len(),
+        }
+    }
+
     pub(in crate::state) fn of(rev: u64, result: Result<Answer, Error>) -> Self {
         Outcome { rev, replayed: false, result }
     }

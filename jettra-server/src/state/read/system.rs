@@ -157,7 +157,7 @@ impl State {
         for (db, database) in catalog.databases().filter(|(db, _)| staging_name(db.as_str()).is_none()) {
             let rules = database.collections.get(RULES).and_then(|rules| view.core.rules.get(rules));
             for needed in rules.into_iter().flat_map(|rules| rules.values()).flat_map(|rules| rules.needed()) {
-                let Some(collection) = database.collections.get(needed.collection.as_str()) else { continue };
+                let Some(collection) = database.collections.get(&*needed.collection) else { continue };
                 let indexes = catalog.indexes(*collection);
                 let mut serving = indexes.iter().filter(|index| needed.is_served_by(&index.definition));
                 if view.stats.get(*collection).count == 0 || serving.clone().any(|index| index.is_kept()) {

@@ -57,6 +57,8 @@ pub struct Stage<'a> {
     pub makes_databases: bool,
     /// The steps that this entry has taken.
     pub budget: StepBudget,
+    /// The oversized update descriptions of this entry.
+    pub legacy_descriptions: LegacyDescriptions,
     numbers: Numbers,
     /// The last changes of this entry, where they are saves: their record is not staged yet.
     saves: Option<Saves>,
@@ -79,6 +81,15 @@ pub struct Stage<'a> {
     begun: Vec<CollectionId>,
     /// The same as `fronts` before this entry, where it has changed them.
     fronts_before: Option<BTreeMap<CollectionId, String>>,
+}
+
+/// Update descriptions that are larger than their documents, below [`crate::feature::SIZE_LIMITS`].
+#[derive(Debug, Default)]
+pub struct LegacyDescriptions {
+    /// Their length as version 0.2 stores them.
+    pub full_bytes: u64,
+    /// The part of that length that is not stored, but counts for the retention of changes.
+    pub omitted_bytes: u64,
 }
 
 /// Numbers that make keys and ids of one entry unique.
@@ -110,6 +121,7 @@ impl<'a> Stage<'a> {
             rev: view.rev(),
             makes_databases: true,
             budget: StepBudget::new(u64::MAX),
+            legacy_descriptions: LegacyDescriptions::default(),
             numbers: Numbers::default(),
             saves: None,
             checks: Vec::new(),
@@ -155,6 +167,7 @@ impl<'a> Stage<'a> {
     pub fn discard(&mut self) {
         self.entry = Batch::default();
         self.saves = None;
+        self.legacy_descriptions = LegacyDescriptions::default();
         self.entry_stats.clear();
         self.core = self.core_before.clone();
         self.scrub.clone_from(&self.scrub_before);
@@ -173,7 +186,7 @@ impl<'a> Stage<'a> {
         let changes = (Bound::Included(&[keys::CHANGES][..]), Bound::Excluded(&[keys::CHANGES + 1][..]));
         let bytes =
             self.entry.range(changes.0, changes.1).map(|(key, write)| key.len() + write.value().map_or(0, Bytes::len));
-        let bytes = bytes.sum::<usize>() as u64;
+        let bytes = bytes.sum::<usize>() as u64 + std::mem::take(&mut self.legacy_descriptions).omitted_bytes;
         let most = self.change_bytes();
         self.meta.changes.add(self.rev, bytes, most);
         self.run.append(std::mem::take(&mut self.entry));

@@ -12,6 +12,7 @@ mod properties;
 mod restore;
 mod rules;
 mod scrub;
+mod size_limits;
 mod stories;
 mod value_models;
 

@@ -1,0 +1,106 @@
+//! Limits on what `apply` keeps: rules and index definitions in memory, update descriptions and errors in the store.
+//!
+//! Sizes are estimated from the text, so that all replicas agree. Changing an estimate or a limit needs a new feature level.
+//! A command is rejected only if it adds to a total, so a cluster that is above a limit can shrink. A restore may exceed it, because
+//! it needs a second copy and must bring back everything that was stored.
+
+use std::collections::BTreeMap;
+
+use crate::document::rule::MAX_RULE_BYTES;
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, difference};
+use crate::error::{Error, Result};
+use crate::feature;
+use crate::state::model::{AllRules, Catalog, RULES, staging_name};
+use crate::state::stage::Stage;
+
+/// The estimated memory of the rules of one database.
+const MAX_DATABASE_RULE_BYTES: u64 = 128 << 20;
+/// The estimated memory of all index definitions.
+const MAX_DEFINITION_BYTES: u64 = 128 << 20;
+/// The length of the message of an error, and of each of its details.
+const MAX_ERROR_BYTES: usize = 32 << 10;
+/// Below [`feature::SIZE_LIMITS`], the bytes of one command's descriptions that are larger than their documents. It is nearly
+/// the largest record that version 0.2 can receive in a snapshot.
+pub(super) const LEGACY_DESCRIPTION_BYTES: u64 = 63 << 20;
+
+/// The estimated memory of the rules of each database.
+pub(super) type RuleSizes<'a> = BTreeMap<&'a str, u64>;
+
+pub(super) fn rule_sizes<'a>(catalog: &'a Catalog, rules: &AllRules) -> RuleSizes<'a> {
+    let sizes = catalog.databases().filter_map(|(name, database)| {
+        let documents = rules.get(database.collections.get(RULES)?)?;
+        Some((name.as_str(), documents.values().map(|rules| rules.memory_bytes()).sum()))
+    });
+    sizes.collect()
+}
+
+/// Rejects a change of rules that grows them beyond a limit.
+pub(super) fn check_rules(before: &RuleSizes<'_>, after: &RuleSizes<'_>) -> Result<()> {
+    const REMEDY: &str = "delete or simplify rules; a class such as [a-z0-9_] is much smaller than \\w";
+    let total = after.values().sum();
+    for (db, bytes) in after {
+        if *bytes > before.get(*db).copied().unwrap_or(0) && staging_name(db).is_none() {
+            check_memory(&format!("the rules of {db}"), *bytes, MAX_DATABASE_RULE_BYTES, REMEDY)?;
+            check_memory("the rules of all databases", total, MAX_RULE_BYTES, REMEDY)?;
+        }
+    }
+    Ok(())
+}
+
+/// Rejects a new index if the definitions would exceed their limit.
+pub(super) fn check_index(
+    catalog: &Catalog,
+    (db, col): (&DatabaseName, &CollectionName),
+    definition: &IndexDefinition,
+) -> Result<()> {
+    let indexes = catalog.collection(db.as_str(), col.as_str()).map(|id| catalog.indexes(id)).unwrap_or_default();
+    if indexes.iter().any(|index| index.definition.name == definition.name) {
+        return Ok(());
+    }
+    // Any writer can give a collection a staging name, so a restore has a limit too.
+    let is_restored = staging_name(db.as_str()).or(staging_name(col.as_str())).is_some();
+    let limit = MAX_DEFINITION_BYTES * if is_restored { 4 } else { 1 };
+    let bytes = catalog.definition_bytes() + definition.memory_bytes();
+    check_memory("the definitions of all indexes", bytes, limit, "drop indexes or shorten their filters")
+}
+
+fn check_memory(subject: &str, bytes: u64, limit: u64, remedy: &str) -> Result<()> {
+    if bytes <= limit {
+        return Ok(());
+    }
+    let (needed, allowed) = (bytes.div_ceil(1 << 20), limit >> 20);
+    let message = format!("{subject} would need {needed} MiB of memory, but the limit is {allowed} MiB: {remedy}");
+    Err(Error::too_large(message).with("limit", limit))
+}
+
+/// The description of an update for the change log.
+///
+/// Level 8 has no limit, and version 0.2 may have logged an update whose description fits in no memory. That one is stored in
+/// the short form too, but counted at its full length. Only the length affects later commands, through the retention of
+/// changes, and no digest covers descriptions, so both versions keep deciding alike.
+pub(super) fn describe_update(stage: &mut Stage<'_>, old: &[u8], new: &[u8]) -> Vec<u8> {
+    if stage.core.feature_level >= feature::SIZE_LIMITS {
+        return difference::describe(old, new, 0).json;
+    }
+    let legacy = &mut stage.legacy_descriptions;
+    let description = difference::describe(old, new, LEGACY_DESCRIPTION_BYTES.saturating_sub(legacy.full_bytes));
+    if let Some(full_bytes) = description.oversize {
+        legacy.full_bytes += full_bytes;
+        legacy.omitted_bytes += full_bytes - description.json.len() as u64;
+    }
+    description.json
+}
+
+/// Truncates the message of an error and omits long details, because errors are stored for retries.
+pub(super) fn limit_error(error: Error, level: u64) -> Error {
+    if level < feature::SIZE_LIMITS {
+        return error;
+    }
+    let mut body = error.into_body();
+    let message = &mut body.error.message;
+    if let Some(end) = (MAX_ERROR_BYTES..message.len()).find(|end| message.is_char_boundary(*end)) {
+        *message = format!("{}…", &message[..end]);
+    }
+    body.error.details.retain(|_, detail| detail.as_str().is_none_or(|text| text.len() <= MAX_ERROR_BYTES));
+    body.into()
+}
