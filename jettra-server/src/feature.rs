@@ -26,6 +26,8 @@ pub const LEVEL: u64 = 9;
 
 /// From this level on, `apply` finds and changes a single document itself.
 pub const MODIFY: u64 = 8;
+/// From this level on, `$currentDate` gives each updated document its own BSON timestamp.
+pub const DISTINCT_TIMESTAMPS: u64 = 9;
 
 /// From this level on, every member accepts the `forward-batch` call.
 pub const FORWARD_BATCHES: u64 = 8;
@@ -51,6 +53,10 @@ pub const SIZE_LIMITS: u64 = 9;
 pub const RULE_INDEXES: u64 = 8;
 /// From this level on, sessions in use are evicted after idle ones even while cluster time stands still.
 pub const SESSION_EVICTION: u64 = 8;
+/// From this level on, `apply` checks the session's number at every step of a request.
+pub const SESSION_STEPS: u64 = 9;
+/// From this level on, a command carries the value models for which it was prepared.
+pub const CARRIED_MODELS: u64 = 9;
 /// The level from which on entries say by which right they were asked for, and tokens are ended before their time.
 pub const RIGHTS: u64 = 2;
 /// The level from which on each login is kept, to be listed.

@@ -26,6 +26,7 @@ pub use self::local::lifecycle::Stop;
 pub use self::local::options::Options;
 pub use self::local::{addresses, identity};
 pub use self::membership::join::JoinRequest;
+pub use self::routing::assumed_models::AssumedModels;
 pub use self::routing::call::Call;
 pub use self::routing::cluster_call::{ClusterCall, ClusterRequest};
 pub use self::routing::consistency::Consistency;

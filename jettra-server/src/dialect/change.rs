@@ -6,7 +6,7 @@ use super::scalar::Scalar;
 use crate::document::filter::Filter;
 use crate::document::json::push_string;
 use crate::document::path::Path;
-use crate::document::update::Update;
+use crate::document::update::{Update, UpdateTime};
 use crate::error::Result;
 use crate::query::aggregate::Pipeline;
 
@@ -59,18 +59,18 @@ impl Change {
 }
 
 impl Editor<'_> {
-    /// The new version of a document that `filter` selected. `now_ms` is the value of `$currentDate`.
+    /// The new version of a document that `filter` selected. `time` is the value of `$currentDate`.
     ///
     /// # Errors
     /// `bad_request` if the change does not fit the document or changes its `_id`.
-    pub fn apply(&self, document: &Bytes, filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
+    pub fn apply(&self, document: &Bytes, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
         match self {
-            Editor::Update(update) => update.apply_matched(document, filter, now_ms),
+            Editor::Update(update) => update.apply_matched(document, filter, time),
             Editor::Assignments(assignments) => {
-                Update::parse(&assignments.operators(document)?)?.apply(document, now_ms)
+                Update::parse(&assignments.operators(document)?)?.apply(document, time.ms)
             }
             Editor::Pipeline(pipeline) => {
-                Update::replacement(&pipeline.transform(document.clone())?).apply(document, now_ms)
+                Update::replacement(&pipeline.transform(document.clone())?).apply(document, time.ms)
             }
         }
     }
@@ -79,10 +79,10 @@ impl Editor<'_> {
     ///
     /// # Errors
     /// As [`Editor::apply`], and if the equalities of the filter contradict each other.
-    pub fn upserted(&self, filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
+    pub fn upserted(&self, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
         match self {
-            Editor::Update(update) => update.upserted(filter, now_ms),
-            Editor::Assignments(_) | Editor::Pipeline(_) => self.apply(&Update::seed(filter)?.into(), filter, now_ms),
+            Editor::Update(update) => update.upserted(filter, time),
+            Editor::Assignments(_) | Editor::Pipeline(_) => self.apply(&Update::seed(filter)?.into(), filter, time),
         }
     }
 }

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 
+/// The detail of a mismatch that names the actual model.
+const MODEL: &str = "model";
+
 /// The types, order and arithmetic of a database's values. It is fixed when the database is created.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -82,7 +85,17 @@ impl ValueModel {
     pub fn mismatch(self, db: &str) -> Error {
         let message =
             format!("database {db} was created as a {} database during this request: repeat it", self.as_str());
-        Error::conflict(message).with("model", self.as_str())
+        Error::conflict(message).with(MODEL, self.as_str())
+    }
+
+    /// Like [`Self::mismatch`], if `db` no longer exists and the request would create it with this model.
+    pub(crate) fn mismatch_after_drop(self, db: &str) -> Error {
+        Error::conflict(format!("database {db} was dropped during this request: repeat it")).with(MODEL, self.as_str())
+    }
+
+    /// Whether `error` is a [`Self::mismatch`].
+    pub(crate) fn is_mismatch(error: &Error) -> bool {
+        error.detail(MODEL).is_some()
     }
 }
 

@@ -130,7 +130,10 @@ async fn enter(
         let answered = match proxy::transaction_owner(&app.service, &request).filter(|_| route.kind != Kind::Page) {
             // Boxed, to keep the future of every other request small.
             Some(owner) => Box::pin(proxy::to_owner(&app.service, &owner, &request)).await,
-            None => (route.handler)(app.clone(), request).await,
+            None => {
+                let run = || (route.handler)(app.clone(), request.attempt());
+                app.service.with_current_models(&request.context, run).await
+            }
         };
         let answer = match answered {
             Err(e) if e.detail(CHANGED).is_some() => {

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use crate::auth::{Origin, Principal};
-use crate::cluster::Call;
+use crate::cluster::{AssumedModels, Call};
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
@@ -50,7 +50,7 @@ pub struct RequestHead {
 }
 
 /// A query's parameters, decoded.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Query {
     values: BTreeMap<String, String>,
 }
@@ -175,6 +175,20 @@ impl Request {
         let mut request = Request { method, path, query, headers, body, upload: Mutex::default(), origin, context };
         request.context.idempotency_key = request.key();
         request
+    }
+
+    /// A copy for one run of the handler. The first copy takes the upload.
+    pub fn attempt(&self) -> Request {
+        Request {
+            method: self.method.clone(),
+            path: self.path.clone(),
+            query: self.query.clone(),
+            headers: self.headers.clone(),
+            body: self.body.clone(),
+            upload: Mutex::new(self.upload.lock().take()),
+            origin: self.origin.clone(),
+            context: self.context.clone(),
+        }
     }
 
     /// A GET request of the same user, to be sent to another node.
@@ -346,6 +360,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
         id: id.to_owned(),
         address: None,
         is_step: false,
+        models: AssumedModels::default(),
     })
 }
 

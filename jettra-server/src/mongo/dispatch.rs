@@ -13,7 +13,8 @@ use super::request::{Reply, Request};
 use super::server::Server;
 use super::sessions::Session;
 use crate::auth::Principal;
-use crate::cluster::Call;
+use crate::cluster::{AssumedModels, Call};
+use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::place::cut;
 use crate::error::Result;
@@ -131,7 +132,10 @@ async fn run(
             context.transaction = Some(server.transactions.enter(service, &context, session).await?);
             progress.transaction.clone_from(&context.transaction);
         }
-        (Some(session), Kind::Write) => context.idempotency_key = Ok(Some(session.key(&context.principal))),
+        (Some(session), Kind::Write) => {
+            server.transactions.check_number(&context, session)?;
+            context.idempotency_key = Ok(Some(session.key(&context.principal)));
+        }
         (Some(_), Kind::EndTransaction) | (None, _) => {}
         (Some(_), _) if is_transaction => {
             return Err(fail(Cause::NOT_IN_TRANSACTION, format!("{} cannot run in a transaction", command.name)));
@@ -139,7 +143,7 @@ async fn run(
         (Some(_), _) => return Err(fail(Cause::INVALID_OPTIONS, format!("{} is not a retryable write", command.name))),
     }
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
-    let result = (command.run)(&request).await;
+    let result = service.with_current_models(&request.context, || (command.run)(&request)).await;
     if let Some(id) =
         request.context.transaction.as_ref().filter(|_| !result.as_ref().is_ok_and(|reply| !reply.has_write_errors))
     {
@@ -168,6 +172,7 @@ fn context(
         id: String::new(),
         address: Some(client.origin.address),
         is_step: false,
+        models: AssumedModels::with_default(ValueModel::Bson),
     };
     let read_options =
         if command.kind == Kind::Read && !is_transaction { read_options(fields)? } else { ReadOptions::default() };

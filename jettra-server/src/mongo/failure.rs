@@ -9,6 +9,7 @@ use crate::document::extended::Typed;
 use crate::document::model::CAUSE;
 use crate::error::Error;
 use crate::service::cursors::CURSOR_ID;
+use crate::state::KeyRejection;
 
 /// The name of a code that has only a number.
 const LOCATION: &str = "Location";
@@ -109,6 +110,7 @@ impl Cause {
             })
         };
         named.copied().or_else(located).unwrap_or(match error.code() {
+            _ if KeyRejection::of(error) == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,

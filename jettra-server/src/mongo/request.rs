@@ -41,7 +41,7 @@ impl<'a> Request<'a> {
 
     /// The value model of a database that the command may add to. A missing one is created as a `bson` database.
     pub async fn ensure_database(&self, db: &DatabaseName) -> Result<ValueModel> {
-        catalog::ensure_database(self.service, &self.context, db, ValueModel::Bson).await
+        catalog::ensure_database(self.service, &self.context, db).await
     }
 
     /// A non-empty list of documents, sent as an array or as a document sequence.

@@ -89,18 +89,21 @@ impl Transactions {
         self.last(context, &session.id).filter(|last| last.number == session.number).map(|last| last.id)
     }
 
+    /// Rejects a new transaction or a retryable write unless its number is above that of the session's last transaction.
+    pub fn check_number(&self, context: &Context, session: &Session) -> Result<()> {
+        let Some(last) = self.last(context, &session.id).filter(|last| last.number >= session.number) else {
+            return Ok(());
+        };
+        Err(fail(Cause::TRANSACTION_TOO_OLD, format!("this session has already begun transaction {}", last.number)))
+    }
+
     /// The id of the transaction that a statement belongs to. Begins it if the statement is the first.
     pub async fn enter(&self, service: &Arc<Service>, context: &Context, session: &Session) -> Result<String> {
         if !session.starts_transaction {
             return self.find(context, session).ok_or_else(|| no_such_transaction(session));
         }
+        self.check_number(context, session)?;
         if let Some(last) = self.last(context, &session.id) {
-            if last.number >= session.number {
-                return Err(fail(
-                    Cause::TRANSACTION_TOO_OLD,
-                    format!("this session has already begun transaction {}", last.number),
-                ));
-            }
             transactions::abandon(service, context, &last.id).await;
         }
         let id = transactions::begin(service, context).await?.id;

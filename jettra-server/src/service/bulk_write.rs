@@ -1,4 +1,4 @@
-//! Bulk writes: inserts, updates and deletes that are applied in order, each atomically by itself.
+//! Bulk writes: inserts, updates and deletes that are applied in order, each atomically by itself unless it is split.
 //!
 //! Consecutive inserts share a command. If it fails, the documents before the offending one are sent again, and then that
 //! one alone, so the result is that of inserting them one by one.
@@ -8,13 +8,13 @@ use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::update_many::{self, UpdateSpec};
+use super::update_many::{self, UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, access, documents};
 use crate::dialect::{BulkOperation, Modification};
 use crate::document::{Document, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::state::{Action, Condition, RequestKey, Write};
+use crate::state::{Action, Condition, KeyRejection, Write};
 
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const BATCH_BYTES: usize = 2 << 20;
@@ -50,6 +50,31 @@ pub struct BulkResult {
 }
 
 impl BulkSummary {
+    fn written(&self) -> u64 {
+        (self.inserted.len() + self.upserted.len()) as u64 + self.modified + self.deleted
+    }
+
+    /// Counts one command of the update or delete at position `n`.
+    fn add(&mut self, n: usize, is_delete: bool, done: UpdateResult) {
+        self.index = done.index;
+        match done.upserted {
+            Some(id) => self.upserted.push((n, id)),
+            None if is_delete => self.deleted += done.matched,
+            None => (self.matched, self.modified) = (self.matched + done.matched, self.modified + done.written),
+        }
+    }
+
+    /// Adds the effect so far to an error that ends the request.
+    fn interrupted_by(&self, error: Error) -> Error {
+        let written = self.written();
+        if written == 0 {
+            return error;
+        }
+        let mut body = error.into_body();
+        body.error.message += &format!(" (documents written before this failure: {written})");
+        Error::from(body).with("result", self.to_json())
+    }
+
     /// The result as mongosh prints it.
     pub fn to_json(&self) -> Value {
         let ids = |ids: &[(usize, String)]| {
@@ -76,8 +101,7 @@ impl BulkResult {
         let Some((first, error)) = self.errors.first() else { return Ok(self.summary) };
         let describe =
             |(n, error): &(usize, Error)| json!({ "operation": n, "code": error.code(), "message": error.message() });
-        let BulkSummary { inserted, upserted, modified, deleted, .. } = &self.summary;
-        let written = (inserted.len() + upserted.len()) as u64 + modified + deleted;
+        let written = self.summary.written();
         let message = format!(
             "operation {first}: {} (failed operations: {}; documents written by the others: {written})",
             error.message(),
@@ -95,35 +119,25 @@ fn is_operation_error(error: &Error) -> bool {
     matches!(
         error.code(),
         ErrorCode::BadRequest | ErrorCode::Conflict | ErrorCode::TooLarge | ErrorCode::ValidationFailed
-    )
+    ) && KeyRejection::of(error).is_none()
+        && !ValueModel::is_mismatch(error)
+}
+
+/// Whether the command that failed may still have been applied, so that no exact count is known.
+fn is_in_doubt(error: &Error) -> bool {
+    matches!(error.code(), ErrorCode::Timeout | ErrorCode::Internal)
 }
 
 /// The context of the command for `count` operations from `first` on. Each command needs its own idempotency key.
-fn step(
-    service: &Service,
-    context: &Context,
-    (first, count): (usize, usize),
-    is_first_command: bool,
-) -> Result<Context> {
-    let derived = |principal, base: String, hash| {
-        // No key of a client contains a control character.
-        RequestKey::Key { principal, key: format!("{}\u{1f}{first}+{count}", blake3::hash(base.as_bytes())), hash }
-    };
-    let key = context.key()?.map(|key| match key {
-        key if is_first_command => key,
-        RequestKey::Key { principal, key, hash } => derived(principal, key, hash),
-        RequestKey::Session { principal, session, sequence, .. } => {
-            derived(principal, format!("{session}\u{1f}{sequence}"), String::new())
-        }
-    });
-    Ok(Context { idempotency_key: Ok(key), ..context.renewed(service) })
+fn step(service: &Service, context: &Context, (first, count): (usize, usize), is_first_command: bool) -> Context {
+    if is_first_command { context.renewed(service) } else { context.step(service, &format!("{first}+{count}")) }
 }
 
 impl Bulk {
     /// Applies the operations. One that could not be parsed fails in its turn.
     ///
     /// # Errors
-    /// `forbidden`, or a failure of the cluster, after which any prefix of the operations may have been applied.
+    /// `forbidden`, a [`KeyRejection`], or a failure of the cluster. The detail `result` counts the writes before it.
     pub async fn run(
         &self,
         service: &Service,
@@ -131,10 +145,28 @@ impl Bulk {
         operations: Vec<Result<BulkOperation>>,
     ) -> Result<BulkResult> {
         access::check_write(&context.principal, &self.namespace.0, &self.namespace.1)?;
+        let mut result = BulkResult::default();
+        let done = self.apply(service, context, operations, &mut result).await;
+        done.map_err(|error| result.summary.interrupted_by(error))?;
+        if let Some((_, error)) = result.errors.first()
+            && Box::pin(service.is_caused_by_outdated_model(context, error)).await?
+        {
+            service.check_models(context)?;
+        }
+        Ok(result)
+    }
+
+    async fn apply(
+        &self,
+        service: &Service,
+        context: &Context,
+        operations: Vec<Result<BulkOperation>>,
+        result: &mut BulkResult,
+    ) -> Result<()> {
         let parse = |json: &Bytes| {
             self.model.scope(|| Document::parse(json, service.config.max_body_bytes)?.with_own_id(documents::fresh_id))
         };
-        let (mut result, mut pending) = (BulkResult::default(), Vec::new());
+        let mut pending = Vec::new();
         for (n, operation) in operations.into_iter().enumerate() {
             let operation = match operation {
                 Ok(BulkOperation::Insert(json)) => match parse(&json) {
@@ -147,20 +179,26 @@ impl Bulk {
                 Ok(BulkOperation::Modify(modification)) => Ok(*modification),
                 Err(error) => Err(error),
             };
-            self.insert(service, context, &std::mem::take(&mut pending), &mut result).await?;
-            if !self.has_stopped(&result) {
+            self.insert(service, context, &std::mem::take(&mut pending), result).await?;
+            if !self.has_stopped(result) {
+                let written = result.summary.written();
                 let done = async { self.modify(service, context, (n, operation?), &mut result.summary).await }.await;
                 match done {
                     Err(error) if is_operation_error(&error) => result.errors.push((n, error)),
+                    // Drivers show counts only with a write error. With a key, a retry completes the operation instead.
+                    Err(error)
+                        if result.summary.written() > written && !is_in_doubt(&error) && context.key()?.is_none() =>
+                    {
+                        result.errors.push((n, error));
+                    }
                     done => done?,
                 }
             }
-            if self.has_stopped(&result) {
+            if self.has_stopped(result) {
                 break;
             }
         }
-        self.insert(service, context, &pending, &mut result).await?;
-        Ok(result)
+        self.insert(service, context, &pending, result).await
     }
 
     fn has_stopped(&self, result: &BulkResult) -> bool {
@@ -174,22 +212,14 @@ impl Bulk {
         (n, modification): (usize, Modification),
         summary: &mut BulkSummary,
     ) -> Result<()> {
-        let context = step(service, context, (n, 1), n == 0)?;
+        let context = step(service, context, (n, 1), n == 0);
         let (is_delete, may_split) = (modification.change.is_none(), self.may_split && modification.is_many);
         let (namespace, spec) = (self.namespace.clone(), UpdateSpec::new(self.model, modification));
-        let done = match may_split {
-            true => Box::pin(update_many::run_in_parts(service, &context, namespace, spec)).await?,
-            false => update_many::run(service, &context, namespace, spec).await?,
-        };
-        summary.index = done.index;
-        match done.upserted {
-            Some(id) => summary.upserted.push((n, id)),
-            None if is_delete => summary.deleted += done.matched,
-            None => {
-                (summary.matched, summary.modified) = (summary.matched + done.matched, summary.modified + done.written)
-            }
+        let count = |done| summary.add(n, is_delete, done);
+        match may_split {
+            true => Box::pin(update_many::run_in_parts(service, &context, namespace, spec, count)).await,
+            false => update_many::run(service, &context, namespace, spec).await.map(count),
         }
-        Ok(())
     }
 
     async fn insert(
@@ -214,8 +244,7 @@ impl Bulk {
                 action: Action::Save(document.clone()),
                 condition: Some(Condition::Absent),
             };
-            let context =
-                step(service, context, (*first, batch.len()), *first == 0 && limit == limits::BULK_DOCUMENTS)?;
+            let context = step(service, context, (*first, batch.len()), *first == 0 && limit == limits::BULK_DOCUMENTS);
             match documents::write_batch(service, &context, batch.iter().map(write).collect()).await {
                 Ok(written) => {
                     result.summary.index = written.index;

@@ -59,19 +59,22 @@ pub async fn create_database(
     }
 }
 
-/// The value model of a database that is about to be written to. A missing one is created with `model`.
+/// The value model of a database that is about to be written to. A missing one is created with the protocol's default.
 ///
 /// # Errors
 /// `forbidden` if it is missing and the user is not an administrator.
-pub async fn ensure_database(
-    service: &Service,
-    context: &Context,
-    db: &DatabaseName,
-    model: ValueModel,
-) -> Result<ValueModel> {
+pub async fn ensure_database(service: &Service, context: &Context, db: &DatabaseName) -> Result<ValueModel> {
     context.principal.may_use(db.as_str())?;
-    if let Some(existing) = service.model(context, db).await {
+    if service.needs_barrier(context, db, true) {
+        Box::pin(service.wait_until_readable(context)).await?;
+    }
+    if let Some(existing) = service.local_model(context, db) {
         return Ok(existing);
+    }
+    let model = context.call.models.default_model();
+    // A late copy of a write must not bring a dropped database back.
+    if service.earlier_outcome(context).await?.is_some() {
+        return Ok(model);
     }
     if context.principal.role < ADMINISTER {
         return Err(Error::forbidden(format!("database {db} does not exist, and only an administrator can create it")));
@@ -79,7 +82,8 @@ pub async fn ensure_database(
     db.check_creatable()?;
     let context = Context { idempotency_key: Ok(None), ..context.clone() };
     Box::pin(change(service, &context, Op::CreateDatabase { name: db.clone(), engine: None, model })).await?;
-    Ok(service.cluster.state()?.value_model(db).unwrap_or(model))
+    service.check_models(&context)?;
+    Ok(model)
 }
 
 /// The size of a collection.

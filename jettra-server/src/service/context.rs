@@ -42,6 +42,11 @@ impl Context {
         context
     }
 
+    /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
+    pub(super) fn step(&self, service: &super::Service, label: &str) -> Context {
+        Context { idempotency_key: self.key().map(|key| key.map(|key| key.step(label))), ..self.renewed(service) }
+    }
+
     /// The idempotency key, for an operation that uses it.
     pub fn key(&self) -> Result<Option<RequestKey>> {
         self.idempotency_key.clone()

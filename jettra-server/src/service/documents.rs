@@ -10,7 +10,6 @@ use super::relay::{self, Operation, RelayedDocument};
 use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
 use super::shared::{Service, blocking, internal};
 use super::{access, rules, transactions};
-use crate::auth::Principal;
 use crate::document::{DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::state::{Action, Answer, Doc, Halt, Op, State, Version, Write, WriteResult};
@@ -149,7 +148,7 @@ pub async fn get(service: &Service, context: &Context, (db, col): Namespace, id:
     }
     let mut index = service.wait_until_readable(context).await?;
     let overlay = service.cluster.member_overlay(&db, &col)?.remove(id.as_str());
-    let mut document = read_within_budget(service, &context.principal, move |state| state.get(&db, &col, &id)).await?;
+    let mut document = read_within_budget(service, context, move |state| state.get(&db, &col, &id)).await?;
     if let Some(document) = &mut document {
         // The document may have been written after the wait.
         index = index.max(service.cluster.state()?.index_of(document.rev));
@@ -169,7 +168,9 @@ pub async fn versions(
 ) -> Result<(Vec<Version>, u64)> {
     access::check_read(&context.principal, &db)?;
     let index = service.wait_until_readable(context).await?;
-    Ok((service.read_state(move |state| state.versions(&db, &col, &id)).await?, index))
+    let versions = service.read_state(move |state| state.versions(&db, &col, &id)).await?;
+    service.check_models(context)?;
+    Ok((versions, index))
 }
 
 /// Reads a previous version of a document.
@@ -183,22 +184,24 @@ pub async fn version(
     access::check_read(&context.principal, &db)?;
     let index = service.wait_until_readable(context).await?;
     let read = move |state: &State| state.version(&db, &col, &id, version);
-    let document = read_within_budget(service, &context.principal, read).await?;
+    let document = read_within_budget(service, context, read).await?;
     Ok(Lookup { index, document: document.map(|document| StoredDocument { rev: version.rev, ..document }) })
 }
 
 /// Reads a document and reserves its memory. If the budget is exhausted, drops the document, waits, and reads it again.
 async fn read_within_budget(
     service: &Service,
-    principal: &Principal,
+    context: &Context,
     read: impl Fn(&State) -> Result<Option<Doc>, Halt> + Clone + Send + 'static,
 ) -> Result<Option<StoredDocument>> {
-    let (budget, quota) = (&service.response_budget, &service.quotas.responses);
+    let (budget, quota, principal) = (&service.response_budget, &service.quotas.responses, &context.principal);
     let mut reserved: Option<(usize, BudgetPermit)> = None;
     loop {
         let state = service.cluster.state()?;
         let found =
             if state.is_busy() { service.read_state(read.clone()).await? } else { read(&state).map_err(internal)? };
+        // The database may have been replaced since the read barrier.
+        context.call.models.check(&state)?;
         let Some(Doc { rev, body, .. }) = found else { return Ok(None) };
         let (bytes, kib) = (body.len(), body.len().div_ceil(1024));
         if bytes <= SMALL_RESPONSE_BYTES {

@@ -4,6 +4,7 @@
 //!
 //! - [`access`]: the roles that operations require; every operation checks them itself
 //! - [`documents`], [`update_many`], `update_one`, [`bulk_write`], [`query`], [`cursors`], [`statements`], [`transactions`]: reads and writes
+//! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
@@ -27,6 +28,7 @@ pub mod import;
 pub mod indexes;
 pub mod limit_table;
 pub mod metric_table;
+mod models;
 pub mod query;
 mod query_pool;
 pub mod quotas;

@@ -14,13 +14,10 @@ use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::config::Config;
-use crate::document::extended::id;
-use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::limits;
 use crate::raft::Committed;
-use crate::state::{Command, Halt, Op, State};
+use crate::state::{Command, Halt, Op, Outcome, State};
 use crate::transaction::Transactions;
 
 /// A node's database service.
@@ -74,42 +71,13 @@ impl Service {
     /// Waits until this node's state is as recent as the context requires. Returns a log index that a read then reflects.
     ///
     /// # Errors
-    /// `bad_request`, `no_leader`, `unavailable` (too far behind), `timeout` (`min_index` not reached).
+    /// `bad_request`, `no_leader`, `unavailable` (too far behind), `timeout` (`min_index` not reached),
+    /// `conflict` (the request was parsed in an outdated value model).
     pub(super) async fn wait_until_readable(&self, context: &Context) -> Result<u64> {
         let options = context.read_options.clone()?;
-        self.cluster.ready_to_read(&context.call, options.consistency(), options.min_index).await
-    }
-
-    /// The value model of a database; `None` if it does not exist. Requests must be parsed in that model. If the database is
-    /// created with another one before they run, they fail without effect.
-    pub async fn model(&self, context: &Context, db: &DatabaseName) -> Option<ValueModel> {
-        let state = self.cluster.state().ok()?;
-        let known = state.value_model(db);
-        if known.is_some() || state.feature_level() < feature::BSON {
-            return known;
-        }
-        // It may just have been created through another node. The operation itself reports a failure to find out.
-        let consistency = context.read_options.clone().unwrap_or_default().consistency();
-        Box::pin(self.cluster.ready_to_read(&context.call, consistency, None)).await.ok()?;
-        self.cluster.state().ok()?.value_model(db)
-    }
-
-    /// Like [`Self::model`], for a write to the documents that the client names by `ids`. It waits at most one election
-    /// timeout, so that a node that is far behind still forwards writes. `apply` rejects a write in the wrong model.
-    pub async fn model_for_write<'a>(
-        &self,
-        context: &Context,
-        db: &DatabaseName,
-        mut ids: impl Iterator<Item = &'a str>,
-    ) -> Option<ValueModel> {
-        if let Some(known) = self.cluster.state().ok()?.value_model(db) {
-            return Some(known);
-        }
-        // Neither a transaction nor an id that looks like a key of a `bson` database would reveal the wrong model.
-        let must_know = context.transaction.is_some() || ids.any(id::is_key);
-        let left = context.call.left();
-        let limit = if must_know { left } else { self.config.election_min.min(left / 2) };
-        Box::pin(tokio::time::timeout(limit, self.model(context, db))).await.ok()?
+        let index = self.cluster.ready_to_read(&context.call, options.consistency(), options.min_index).await?;
+        self.check_models(context)?;
+        Ok(index)
     }
 
     /// Reads the state on a blocking thread, because the read may go to disk.
@@ -131,10 +99,14 @@ impl Service {
     /// # Errors
     /// The error of that attempt, if it failed.
     pub(super) async fn was_applied(&self, context: &Context) -> Result<bool> {
-        let Some(key) = context.key()? else { return Ok(false) };
+        self.earlier_outcome(context).await?.map_or(Ok(false), |outcome| outcome.result.map(|_| true))
+    }
+
+    /// The outcome of the request, if this node has applied an earlier attempt or its session has acknowledged it.
+    pub(super) async fn earlier_outcome(&self, context: &Context) -> Result<Option<Outcome>> {
+        let Some(key) = context.key()? else { return Ok(None) };
         let now_ms = self.cluster.time_ms();
-        let outcome = self.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
-        outcome.map_or(Ok(false), |outcome| outcome.result.map(|_| true))
+        self.read_state(move |state| state.outcome_of(&key, now_ms)).await
     }
 
     /// Waits for permission to scan a collection.

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use super::context::{Context, ReadLevel};
 use super::relay::{Operation, Owner};
 use super::shared::{Service, blocking};
-use crate::cluster::Consistency;
+use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::planted::{self, Bug};
-use crate::state::{CHANGED, Command, Op};
+use crate::state::{CHANGED, Command, KeyRejection, Models, Op};
 use crate::transaction::{self, Commit, Entered, key};
 
 /// The interval between two checks for expired transactions.
@@ -77,7 +77,9 @@ pub(super) async fn enter(service: &Service, context: &Context) -> Result<Option
             "transaction is too old: the changes since it began have been compacted; retry in a new transaction",
         ));
     }
-    tokio::time::timeout(context.call.left(), transaction.enter()).await.map(Some).map_err(|_| in_use())
+    let entered = tokio::time::timeout(context.call.left(), transaction.enter()).await.map_err(|_| in_use())?;
+    service.cluster.state()?.check_models(&context.call.models.get(), Some(&entered.pin))?;
+    Ok(Some(entered))
 }
 
 fn in_use() -> Error {
@@ -131,8 +133,11 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
             command
         }
     };
+    let of = tokio::time::timeout(context.call.left(), transaction.written_models()).await.map_err(|_| in_use())?;
+    let call =
+        Call { models: Models { default: context.call.models.default_model(), of }.into(), ..context.call.clone() };
     // If the outcome is unknown, the transaction stays open so that the commit can be retried.
-    let committed = service.cluster.write(&context.call, &command).await?;
+    let committed = service.cluster.write(&call, &command).await?;
     match committed.outcome.result {
         Ok(_) => {
             service.transactions.end_written(id, committed.outcome.rev);
@@ -140,6 +145,11 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
         }
         // The caller's credentials were revoked, or are newer than the state that checked them.
         Err(error) if error.detail(CHANGED).is_some() => Err(error),
+        Err(error) if KeyRejection::of(&error) == Some(KeyRejection::Reused) => {
+            let reason = "another node aborted it because this node did not respond";
+            service.transactions.end_undone(id, reason);
+            Err(transaction::not_found(id, reason))
+        }
         Err(error) => {
             service.transactions.end_undone(id, format!("it was not committed: {}", error.message()));
             Err(error)
@@ -154,15 +164,20 @@ pub async fn resolve_relayed_commit(
     owner: &Owner,
     error: Error,
 ) -> Result<CommitResult> {
-    // While the owner runs, a commit that is not in the log yet may still arrive.
-    let has_exited = owner.has_exited(&error).await;
-    match outcome(service, context, &owner.transaction, has_exited).await.and_then(Option::transpose) {
+    // The log orders the fence and the commit, so fencing is safe even if the owner is only slow.
+    let fences = is_undecided(&error);
+    match outcome(service, context, &owner.transaction, fences).await.and_then(Option::transpose) {
         Ok(Some(rev)) => Ok(CommitResult::at(rev)),
-        Ok(None) if has_exited => Err(owner.transaction_lost()),
+        Ok(None) if fences => Err(owner.transaction_lost()),
         Ok(None) => Err(error),
-        Err(e) if matches!(e.code(), ErrorCode::NoLeader | ErrorCode::Unavailable | ErrorCode::Timeout) => Err(error),
+        Err(e) if is_undecided(&e) => Err(error),
         Err(e) => Err(e),
     }
+}
+
+/// Whether `error` is a failure to reach a node or a majority, which says nothing about the transaction.
+fn is_undecided(error: &Error) -> bool {
+    matches!(error.code(), ErrorCode::NoLeader | ErrorCode::Unavailable | ErrorCode::Timeout)
 }
 
 /// Rolls a transaction back. Rolling back one that has ended without a commit succeeds.
@@ -200,7 +215,7 @@ pub async fn abandon(service: &Service, context: &Context, id: &str) {
 
 /// Determines the result of a rollback after relaying it to the transaction's owner failed with `error`.
 pub async fn resolve_relayed_rollback(service: &Service, context: &Context, owner: &Owner, error: Error) -> Result<()> {
-    if !owner.has_exited(&error).await {
+    if !is_undecided(&error) {
         return Err(error);
     }
     check_not_committed(service, context, &owner.transaction).await

@@ -24,15 +24,16 @@ use super::update_one;
 use crate::dialect::Modification;
 use crate::document::ValueModel;
 use crate::document::projection::QueryProjection;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId};
+use crate::document::update::UpdateTime;
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort, value};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::query::Cursor;
-use crate::query::source::Source;
+use crate::query::source::{Found, Source};
 use crate::query::{Budget, Find, Pinned, Sources, exists, find};
 use crate::state::Image;
-use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, RequestKey, Search, State, Write};
+use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, Search, State, Write};
 
 /// Between two attempts at documents that somebody else has changed.
 const RETRY_DELAY: Duration = Duration::from_millis(5);
@@ -73,12 +74,10 @@ pub struct UpdateResult {
     /// The rows of `RETURNING`; `None` if the result is that of an earlier attempt.
     #[serde(skip)]
     pub rows: Option<Vec<Bytes>>,
-    /// The version of the document that was asked for.
+    /// The version of the document that was asked for, or the position at which a split update continues, as a JSON string.
+    /// A retry gets it from the stored result.
     #[serde(skip)]
     pub document: Option<Bytes>,
-    /// Where an update that was split continues.
-    #[serde(skip)]
-    next: Option<Cursor>,
 }
 
 impl UpdateResult {
@@ -93,7 +92,6 @@ impl UpdateResult {
             index,
             rows: None,
             document: None,
-            next: None,
         }
     }
 
@@ -157,22 +155,28 @@ pub async fn find_and_modify(
     Ok(result)
 }
 
-/// Like [`run`], in as many commands as the matching documents need. Only the first uses the idempotency key.
+/// Like [`run`], in as many commands as the matching documents need. `applied` gets the result of each command, which
+/// stays applied if a later one fails.
 pub(super) async fn run_in_parts(
     service: &Service,
     context: &Context,
     namespace: Namespace,
     spec: UpdateSpec,
-) -> Result<UpdateResult> {
+    mut applied: impl FnMut(UpdateResult),
+) -> Result<()> {
     let mut spec = UpdateSpec { may_split: context.transaction.is_none(), ..spec };
-    let mut total = run(service, context, namespace.clone(), spec.clone()).await?;
-    while let Some(after) = total.next.take() {
+    let (mut step, mut parts) = (context.clone(), 0_u64);
+    loop {
+        let mut part = run(service, &step, namespace.clone(), spec.clone()).await?;
+        let continuation = part.document.take();
+        applied(part);
+        let Some(token) = continuation else { return Ok(()) };
+        let after =
+            spec.model.scope(|| Cursor::parse(&value::text(&token), &Filter::all(), &spec.modification.sort))?;
         (spec.after, spec.modification.is_upsert) = (Some(after), false);
-        let context = Context { idempotency_key: Ok(None), ..context.renewed(service) };
-        let part = run(service, &context, namespace.clone(), spec.clone()).await?;
-        total = UpdateResult { matched: total.matched + part.matched, written: total.written + part.written, ..part };
+        parts += 1;
+        step = context.step(service, &format!("part {parts}"));
     }
-    Ok(total)
 }
 
 /// Updates or deletes the documents that `spec` selects, atomically.
@@ -205,7 +209,8 @@ async fn read_and_propose(
             let source = |name: &str| Ok(session.source(&(place.0.clone(), CollectionName::parse(name)?)));
             let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
-                let gathered = task.gather(&Sources(source), &rev_of, &place, now_ms, until, limit)?;
+                let gathered =
+                    task.gather(&Sources(source), &rev_of, &place, session.update_time(now_ms), until, limit)?;
                 (rows, document) = (Some(gathered.rows), gathered.document);
                 Ok((gathered.matched, session.write(&gathered.writes)?))
             })?;
@@ -266,7 +271,7 @@ async fn attempt(
             &Sources(|_: &str| Ok(Rc::clone(&source) as Rc<dyn Source>)),
             &rev_of,
             &place,
-            now_ms,
+            UpdateTime::at(now_ms, pin.rev(), state.feature_level()),
             until,
             limit,
         )?;
@@ -277,15 +282,15 @@ async fn attempt(
         Ok((gathered, search))
     });
     let key = context.key()?;
-    let (Gathered { matched, writes, rows, document, next, .. }, search) = match gathered.await {
+    let (Gathered { matched, writes, rows, document, .. }, search) = match gathered.await {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.
-        Err(error) => return earlier_result(service, key).await?.ok_or(error),
+        Err(error) => return earlier_result(service, context).await?.ok_or(error),
     };
     // With a key it is the log that says whether this was done before, and found something then.
     if writes.is_empty() && key.is_none() {
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
-        return Ok(UpdateResult { rows: Some(rows), document, next, ..UpdateResult::new(matched, &[], index) });
+        return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });
     }
     rules::prepare_new(service, &context.call, &writes).await?;
     let is_stored = key.is_some() && service.cluster.state()?.feature_level() >= feature::MODIFY;
@@ -293,7 +298,7 @@ async fn attempt(
     let done = service.cluster.write(&context.call, &Command { request: key, op }).await?;
     let is_retry = done.outcome.replayed;
     let result = UpdateResult::of_outcome(done.outcome, done.index)?;
-    Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, next, ..result } })
+    Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, ..result } })
 }
 
 #[derive(Default)]
@@ -306,13 +311,18 @@ struct Gathered {
     unchanged: Vec<(Write, u64)>,
     /// The rows of `RETURNING`.
     rows: Vec<Bytes>,
-    /// The version of a single document that is returned.
+    /// See [`UpdateResult::document`].
     document: Option<Bytes>,
-    /// The last document, if the update was split after it.
-    next: Option<Cursor>,
+    /// Whether further documents match, and are left to the next command.
+    has_more: bool,
 }
 
 impl Gathered {
+    fn split_after(self, last: &Found, sort: &Sort) -> Self {
+        let token = Cursor::of(last, sort).token(&Filter::all(), sort);
+        Gathered { document: Some(format!("\"{token}\"").into()), has_more: true, ..self }
+    }
+
     /// Makes the writes conditional on the unchanged documents too, as far as one command may read them: they are counted
     /// in the response. Without writes there is nothing to add, because the update takes effect at the revision it read.
     fn add_checks(&mut self) {
@@ -335,7 +345,7 @@ impl UpdateSpec {
         sources: &Sources<impl Fn(&str) -> Result<Rc<dyn Source>>>,
         rev_of: &dyn Fn(&str) -> Result<u64>,
         (db, col): &(DatabaseName, CollectionName),
-        now_ms: u64,
+        time: UpdateTime,
         until: Instant,
         max_bytes: usize,
     ) -> Result<Gathered> {
@@ -361,16 +371,23 @@ impl UpdateSpec {
         // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
         let limit = (!sort.0.is_empty() && !self.modification.is_many && condition.is_plain()).then_some(1);
         let query = Find { limit, after: self.after.as_ref(), ..Find::of(condition.filter(), sort) };
+        // The previous match, if the update may be split after it.
+        let mut last: Option<Found> = None;
         for found in find(Rc::clone(&source), &query, &budget)? {
             let found = found?;
             if !condition.holds(&found.body)? {
                 continue;
             }
-            gathered.matched += 1;
-            check_count(gathered.matched as usize)?;
+            let is_full = gathered.matched as usize == limits::BULK_DOCUMENTS
+                || bytes.max(gathered.stored_bytes as usize) > max_bytes / 2;
+            if let Some(last) = last.as_ref().filter(|_| is_full) {
+                return Ok(gathered.split_after(last, sort));
+            }
+            check_count(gathered.matched as usize + 1)?;
             let id = DocumentId::parse(&found.id)?;
             let rev = rev_of(&found.id)?;
-            let changed = editor.as_ref().map(|editor| editor.apply(&found.body, condition.filter(), now_ms));
+            let time = time.after(gathered.matched + 1);
+            let changed = editor.as_ref().map(|editor| editor.apply(&found.body, condition.filter(), time));
             let changed = changed.transpose()?.map(Bytes::from);
             if let Some(returning) = &self.returning {
                 gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), &budget)?);
@@ -392,6 +409,9 @@ impl UpdateSpec {
             } else {
                 bytes += write.action.document().map_or(64, Bytes::len);
                 if bytes > max_bytes {
+                    if let Some(last) = &last {
+                        return Ok(gathered.split_after(last, sort));
+                    }
                     let message = format!(
                         "the changed documents exceed {max_bytes} bytes, the limit of one atomic write: split the statement, for example by ranges of _id"
                     );
@@ -400,21 +420,17 @@ impl UpdateSpec {
                 gathered.stored_bytes += found.body.len() as u64;
                 gathered.writes.push(write);
             }
+            gathered.matched += 1;
             if !self.modification.is_many {
                 break;
             }
-            let is_full = gathered.matched as usize == limits::BULK_DOCUMENTS
-                || bytes.max(gathered.stored_bytes as usize) > max_bytes / 2;
-            if self.may_split && is_full {
-                gathered.next = Some(Cursor::of(&found, sort));
-                break;
-            }
+            last = self.may_split.then_some(found);
         }
         if gathered.matched == 0
             && self.modification.is_upsert
             && let Some(editor) = &editor
         {
-            let body = editor.upserted(condition.filter(), now_ms)?;
+            let body = editor.upserted(condition.filter(), time.after(1))?;
             let document = Document::parse(&body.into(), max_bytes)?.with_own_id(fresh_id)?;
             if source.document(document.id.as_str())?.is_some() {
                 return Err(state::upsert_conflict(&document));
@@ -435,7 +451,7 @@ impl UpdateSpec {
         gathered: &Gathered,
         rev: u64,
     ) -> Result<Option<Search>> {
-        let is_split = self.after.is_some() || gathered.next.is_some();
+        let is_split = self.after.is_some() || gathered.has_more;
         let is_for_all = (self.modification.is_many && !is_split) || gathered.matched == 0;
         // With a sort, a document that was written meanwhile may come before the one that was found.
         if (!is_for_all && self.modification.sort.0.is_empty())
@@ -468,10 +484,8 @@ impl UpdateSpec {
 }
 
 /// The result of an earlier attempt of the same request, if one was applied.
-async fn earlier_result(service: &Service, key: Option<RequestKey>) -> Result<Option<UpdateResult>> {
-    let Some(key) = key else { return Ok(None) };
-    let now_ms = service.cluster.time_ms();
-    let outcome = service.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
+async fn earlier_result(service: &Service, context: &Context) -> Result<Option<UpdateResult>> {
+    let outcome = service.earlier_outcome(context).await?;
     let state = service.cluster.state()?;
     outcome
         .map(|outcome| (state.index_of(outcome.rev), outcome))

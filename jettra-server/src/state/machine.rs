@@ -114,6 +114,13 @@ impl State {
         at.view().core.catalog.model(db.as_str())
     }
 
+    /// Compares `models` with the pinned catalog, and with the newest one for databases that the pinned one lacks.
+    pub(crate) fn check_models(&self, models: &super::Models, at: Option<&Pin>) -> crate::error::Result<()> {
+        models.check(|db| {
+            at.and_then(|at| at.view().core.catalog.model(db)).or_else(|| self.0.view.read().core.catalog.model(db))
+        })
+    }
+
     /// Applies all the entries.
     #[cfg(test)]
     pub fn apply(&self, entries: &[LogEntry<'_>]) -> Result<Vec<Outcome>, Halt> {

@@ -20,7 +20,7 @@ mod tests;
 mod work;
 mod writes;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -32,6 +32,7 @@ pub use self::id::{begun_ms, is_on};
 use self::work::Work;
 pub use self::work::{READS, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{By, Command, Pin, State};
 
@@ -278,6 +279,16 @@ impl Transaction {
     /// The revision that it reads at.
     pub fn rev(&self) -> u64 {
         self.pin.rev()
+    }
+
+    /// The value model of a database in its snapshot.
+    pub fn value_model(&self, db: &DatabaseName) -> Option<ValueModel> {
+        self.state.value_model_at(db, &self.pin)
+    }
+
+    /// The value model of each database that it has written to.
+    pub async fn written_models(&self) -> BTreeMap<String, ValueModel> {
+        self.work.lock().await.models.clone()
     }
 
     fn is_of(&self, by: Option<&By>) -> bool {

@@ -12,9 +12,10 @@ use super::writes::Place;
 use crate::document::extended::id::for_client;
 use crate::document::model::is_bson;
 use crate::document::names::shown;
+use crate::document::update::UpdateTime;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{Action, Halt, Pin, RequestKey, State, Write, WriteResult};
+use crate::state::{Action, Halt, KeyRejection, Pin, RequestKey, State, Write, WriteResult};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
@@ -65,14 +66,11 @@ impl Session {
             // What else was answered meanwhile changes with each try.
             Some(RequestKey::Session { session, sequence, .. }) => (format!("{sequence} {session}"), ""),
             Some(RequestKey::Key { key, hash, .. }) => (format!("- {key}"), &hash[..]),
+            Some(RequestKey::Step { key, .. }) => (format!("- {key}"), ""),
         };
         match self.work.borrow().answer(&key) {
             Some((before, answer)) if before == hash => return Ok(answer),
-            Some(_) => {
-                return Err(Error::conflict(
-                    "this Idempotency-Key was already used for a different request: use a new key for each request",
-                ));
-            }
+            Some(_) => return Err(KeyRejection::reused()),
             None => {}
         }
         let answer = work()?;
@@ -91,10 +89,23 @@ impl Session {
             done.map_err(|error| if writes.len() > 1 { error.with("operation", n as u64) } else { error })
         });
         let written = written.collect::<Result<Vec<_>>>();
+        let mut work = self.work.borrow_mut();
         if written.is_err() {
-            self.work.borrow_mut().take_back(before);
+            work.take_back(before);
+            return written;
+        }
+        for write in writes.iter().filter(|write| !matches!(write.action, Action::Check { .. })) {
+            if !work.models.contains_key(write.db.as_str()) {
+                work.models.insert(write.db.to_string(), self.model(&write.db));
+            }
         }
         written
+    }
+
+    /// The time of an update. Its timestamps follow those of the transaction's earlier writes.
+    pub fn update_time(&self, now_ms: u64) -> UpdateTime {
+        let written = self.work.borrow().writes.count() as u64;
+        UpdateTime::at(now_ms, self.pin.rev(), self.state.feature_level()).after(written)
     }
 
     /// A database that was created after the transaction began counts too, since the commit will write to it.

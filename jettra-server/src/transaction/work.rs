@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 
 use super::writes::{Entries, Place, Writes};
-use crate::document::{DocumentId, IdentifiedDocument};
+use crate::document::{DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::source::Index;
 use crate::state::{Action, By, Command, Op, Range, Reads, RequestKey, Seen, Write, WriteResult};
@@ -31,6 +31,8 @@ type Answered = (u64, Vec<WriteResult>);
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub writes: Writes,
+    /// The value model of the first write to each database.
+    pub models: BTreeMap<String, ValueModel>,
     read: BTreeMap<Place, Known>,
     /// How many things were read, and their bytes.
     reads: (usize, usize),

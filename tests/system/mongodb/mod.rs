@@ -3,7 +3,8 @@
 //! - `framing`: valid and invalid messages
 //! - `login`: SCRAM, throttling and password changes
 //! - `access`: each command without a login, with each role, and on another user's database
-//! - `sessions`: retryable writes and transactions
+//! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
+//! - `update_many`: updates in several steps
 //! - `cursors`: snapshots and ownership
 
 #[path = "../../common/mongo/mod.rs"]
@@ -12,8 +13,10 @@ pub mod wire;
 mod access;
 mod cursors;
 mod framing;
+mod late_copies;
 mod login;
 mod sessions;
+mod update_many;
 
 use bson::{Document, doc};
 use serde_json::json;
@@ -46,6 +49,23 @@ async fn node_with_password() -> Node {
     .await;
     node.authorize(token);
     node
+}
+
+/// A node at the feature level of release 0.2.0, and an administrator's connection to it.
+async fn node_at_level_8(root: &std::path::Path) -> (Node, Connection) {
+    let mut node = crate::compatibility::levels::node_at_level(root, 8).await;
+    node.configure("MongoPort", crate::common::free_ports(1));
+    node.restart().await;
+    node.catch_up().await;
+    add_user(&node, "driver", "admin", "*").await;
+    let connection = eventually(LIMIT, "the user can log in with SCRAM", async || {
+        node.post("/api/login", json!({ "username": "driver", "password": PASSWORD })).await.success()?;
+        let mut connection = connect(&node).await;
+        let reply = connection.login("driver", PASSWORD).await.unwrap();
+        if reply.is_ok() { Ok(connection) } else { Err(reply.to_string()) }
+    })
+    .await;
+    (node, connection)
 }
 
 async fn add_user(node: &Node, name: &str, role: &str, database: &str) {

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use super::assumed_models::AssumedModels;
 use crate::state::By;
 
 /// The principal of what nodes do by themselves. No user has this name.
@@ -25,6 +26,8 @@ pub struct Call {
     pub address: Option<IpAddr>,
     /// Whether it is a step of something larger, which is told of as a whole.
     pub is_step: bool,
+    /// The value models in which the request was parsed.
+    pub models: AssumedModels,
 }
 
 impl Call {
@@ -39,6 +42,7 @@ impl Call {
             id: String::new(),
             address: None,
             is_step: false,
+            models: AssumedModels::default(),
         }
     }
 

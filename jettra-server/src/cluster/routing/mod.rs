@@ -1,12 +1,14 @@
 //! How reads and writes reach the leader.
 //!
 //! - `call`: a request's principal and deadline; `permission`: checks that the principal is still authorized
+//! - `assumed_models`: the value models in which a request was parsed
 //! - `messages`, `cluster_call`: the work that a node sends to the leader
 //! - `forward`: runs work here if this node leads, and otherwise on the leader; `forward_batch`: lets concurrent writes share a call
 //! - `consistency`: waits until a read is as fresh as requested
 //! - `write_fence`: delays other writes to a collection during a multi-document update
 //! - `write`: checks and proposes commands
 
+pub mod assumed_models;
 pub mod call;
 pub mod cluster_call;
 pub mod consistency;

@@ -22,7 +22,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
-use crate::state::{Answer, Command, Op, RequestKey, stamp};
+use crate::state::{Answer, Command, Models, Op, RequestKey, stamp};
 
 /// Commands whose size limits are checked concurrently. Each check may hold several large documents.
 const MAX_PREFLIGHTS: usize = 4;
@@ -70,7 +70,19 @@ impl Writer {
     /// Proposes a command, and returns the recorded outcome if it is a retry that is rejected before it reaches the log.
     pub async fn submit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         self.protect_restores(call, command)?;
-        match self.commit(call, command).await {
+        let done = match &command.request {
+            Some(RequestKey::Step { principal, key, .. })
+                if self.local.state()?.feature_level() < feature::SESSION_STEPS =>
+            {
+                let key = RequestKey::Key { principal: principal.clone(), key: key.clone(), hash: String::new() };
+                Box::pin(self.commit_step_as(key, call, command)).await
+            }
+            _ => self.commit(call, command).await,
+        };
+        if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.result.is_ok()) {
+            call.models.make_final();
+        }
+        match done {
             // These errors say that the request was not applied, which is untrue if an earlier attempt was.
             Err(error)
                 if command.request.is_some() && matches!(error.code(), ErrorCode::StorageFull | ErrorCode::Busy) =>
@@ -78,6 +90,15 @@ impl Writer {
                 Box::pin(self.recorded(call, command, &error)).await.ok_or(error)
             }
             done => done,
+        }
+    }
+
+    /// Below [`feature::SESSION_STEPS`], this node checks the session's number, and the log gets only the step's `key`.
+    async fn commit_step_as(self: &Arc<Self>, key: RequestKey, call: &Call, command: &Command) -> Result<Committed> {
+        self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
+        match self.local_outcome(command).await {
+            Some(decided) => Ok(decided),
+            None => self.commit(call, &Command { request: Some(key), op: command.op.clone() }).await,
         }
     }
 
@@ -100,6 +121,10 @@ impl Writer {
         if rejection.code() == ErrorCode::StorageFull {
             self.reads.ready_to_read(call, Consistency::Linearizable, None).await.ok();
         }
+        self.local_outcome(command).await
+    }
+
+    async fn local_outcome(&self, command: &Command) -> Option<Committed> {
         let (state, key, now_ms) = (self.local.state().ok()?, command.request.clone()?, self.clock.time_ms());
         let read = tokio::task::spawn_blocking(move || {
             let outcome = state.outcome_of(&key, now_ms).ok()??;
@@ -111,9 +136,12 @@ impl Writer {
     /// Proposes `command` on the leader and waits until it is applied there, without an audit entry.
     pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         self.check_feature_level(call, &command.op).await?;
+        let level = self.local.state()?.feature_level();
+        let has_models = level >= feature::CARRIED_MODELS && command.op.depends_on_model();
+        let models = if has_models { call.models.get() } else { Models::default() };
         // A version of a lower level would not look at it; there only the leader does.
-        let in_entry = self.local.state()?.feature_level() >= feature::RIGHTS;
-        let unstamped = command.encode_unstamped(call.by.as_ref().filter(|_| in_entry));
+        let by = call.by.as_ref().filter(|_| level >= feature::RIGHTS);
+        let unstamped = command.encode_with_models(by, &models);
         command.check_readable(&unstamped)?;
         if call.principal != NODE_PRINCIPAL {
             self.split_brain.check_writable()?;
@@ -230,7 +258,7 @@ impl Writer {
 fn anew(command: &Command, attempt: u64) -> Result<String> {
     let mut command = command.clone();
     match &mut command.request {
-        Some(RequestKey::Key { key, .. }) => key.push_str(&format!("+{attempt}")),
+        Some(RequestKey::Key { key, .. } | RequestKey::Step { key, .. }) => key.push_str(&format!("+{attempt}")),
         Some(RequestKey::Session { sequence, .. }) => *sequence += attempt,
         None => {}
     }

@@ -5,10 +5,9 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use super::BitOperation;
-use super::{Action, Change, Changes, Outcome, Update, arrays};
+use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays};
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
-use crate::document::extended::Typed;
 use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
 use crate::document::model::{CAUSE, caused_by, is_bson};
@@ -29,7 +28,7 @@ pub(super) struct Context<'a> {
     pub document: &'a [u8],
     /// The filter that selected the document.
     pub filter: &'a Filter,
-    pub now_ms: u64,
+    pub time: UpdateTime,
     pub is_insert: bool,
     /// Elements that were put before new ones, in all arrays.
     pub padding: &'a Cell<usize>,
@@ -254,7 +253,7 @@ impl Action {
             (Action::Least(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_lt()), &limit.value),
             (Action::Greatest(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_gt()), &limit.value),
             (Action::MovedFrom(path), _) => path.value(context.document).map_or(Ok(Outcome::Kept), set),
-            (Action::Now { in_ms }, _) => now(context.now_ms, *in_ms).map(Cow::Owned).map(Outcome::Set),
+            (Action::Now { in_ms }, _) => now(context.time, *in_ms).map(Cow::Owned).map(Outcome::Set),
             (Action::Push(push), old) => push.outcome(array(old)?),
             (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old)?)),
             (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old))?),
@@ -306,14 +305,14 @@ fn with_bits<'a>(old: &[u8], operations: &[(BitOperation, Numeric)]) -> Result<O
     Ok(Outcome::Set(Cow::Owned(new.to_json())))
 }
 
-fn now(ms: u64, in_ms: bool) -> Result<Vec<u8>> {
+fn now(time: UpdateTime, in_ms: bool) -> Result<Vec<u8>> {
     if in_ms && is_bson() {
-        return Ok(Typed::Timestamp { seconds: (ms / 1_000) as u32, increment: (ms % 1_000) as u32 + 1 }.to_json());
+        return Ok(time.timestamp().to_json());
     }
     if in_ms {
-        return Ok(ms.to_string().into_bytes());
+        return Ok(time.ms.to_string().into_bytes());
     }
-    let moment = i64::try_from(ms).ok().and_then(Moment::of_ms);
+    let moment = i64::try_from(time.ms).ok().and_then(Moment::of_ms);
     let moment = moment.ok_or_else(|| Error::bad_request("the clock is beyond the year 9999"))?;
     Ok(moment.to_json())
 }

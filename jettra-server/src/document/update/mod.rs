@@ -5,7 +5,7 @@
 //!
 //! - `parse`: from JSON to what happens at which place
 //! - `apply`: from a document to the next one
-//! - `arrays`: the operators on arrays
+//! - `arrays`: the operators on arrays; `time`: the value of `$currentDate`
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
 
 mod apply;
@@ -16,6 +16,7 @@ mod positional;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+mod time;
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -27,6 +28,7 @@ pub(crate) use parse::reference;
 use apply::Context;
 use arrays::{Addition, Push, Removal};
 use positional::ArrayFilters;
+pub use time::UpdateTime;
 
 use super::body::with_id_first;
 use super::filter::{Condition, DateCondition, Filter, Test, quoted};
@@ -148,15 +150,15 @@ impl Update {
     /// # Errors
     /// `bad_request` where the update does not fit the document, or changes its `_id`.
     pub fn apply(&self, document: &[u8], now_ms: u64) -> Result<Vec<u8>> {
-        self.apply_matched(document, &Filter::all(), now_ms)
+        self.apply_matched(document, &Filter::all(), UpdateTime::of_ms(now_ms))
     }
 
     /// The same for a document that `filter` selected, which determines the element for the positional operator `$`.
     ///
     /// # Errors
     /// As [`Update::apply`].
-    pub fn apply_matched(&self, document: &[u8], filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
-        self.applied(document, filter, now_ms, false)
+    pub fn apply_matched(&self, document: &[u8], filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
+        self.applied(document, filter, time, false)
     }
 
     /// Whether it is a whole new document.
@@ -189,7 +191,7 @@ impl Update {
     /// # Errors
     /// `bad_request` if two equalities contradict each other.
     pub fn seed(filter: &Filter) -> Result<Vec<u8>> {
-        Update::of(Form::Changes(Changes::default())).upserted(filter, 0)
+        Update::of(Form::Changes(Changes::default())).upserted(filter, UpdateTime::of_ms(0))
     }
 
     /// The new document where nothing passed `filter`: made of the filter's equalities and the update. It has an `_id`
@@ -197,7 +199,7 @@ impl Update {
     ///
     /// # Errors
     /// As [`Update::apply`], and where two equalities contradict each other.
-    pub fn upserted(&self, filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
+    pub fn upserted(&self, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
         let mut fixed = Vec::new();
         equalities(&filter.0, &mut fixed);
         // The id comes first.
@@ -209,11 +211,11 @@ impl Update {
         for (path, value) in fixed {
             changes.insert(path.text(), "filter", Action::Set(value))?;
         }
-        let start = Update::of(Form::Changes(changes)).applied(b"{}", &Filter::all(), now_ms, true)?;
-        self.applied(&start, &Filter::all(), now_ms, true)
+        let start = Update::of(Form::Changes(changes)).applied(b"{}", &Filter::all(), time, true)?;
+        self.applied(&start, &Filter::all(), time, true)
     }
 
-    fn applied(&self, document: &[u8], filter: &Filter, now_ms: u64, is_insert: bool) -> Result<Vec<u8>> {
+    fn applied(&self, document: &[u8], filter: &Filter, time: UpdateTime, is_insert: bool) -> Result<Vec<u8>> {
         let id = value::member(document, "_id");
         let after = match &self.form {
             Form::Replacement(json) => match id {
@@ -222,7 +224,7 @@ impl Update {
             },
             Form::Changes(changes) => {
                 let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
-                let context = Context { update: self, document, filter, now_ms, is_insert, padding, work, growth };
+                let context = Context { update: self, document, filter, time, is_insert, padding, work, growth };
                 changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec())
             }
         };

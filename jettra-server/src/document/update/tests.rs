@@ -131,7 +131,9 @@ fn whatever_is_wrong_is_named_with_its_place() {
 fn an_upsert_is_made_of_the_equalities_and_the_update() {
     let upserted = |filter: &str, update: &str| {
         let filter = Filter::parse(filter.as_bytes()).unwrap();
-        Update::parse(update.as_bytes())?.upserted(&filter, 0).map(|document| String::from_utf8(document).unwrap())
+        Update::parse(update.as_bytes())?
+            .upserted(&filter, super::UpdateTime::of_ms(0))
+            .map(|document| String::from_utf8(document).unwrap())
     };
     for (filter, update, want) in [
         (

@@ -29,7 +29,8 @@ pub fn transaction_owner(service: &Service, request: &Request) -> Option<Box<Own
 /// `not_found` if the owner has exited; `unavailable` or `timeout` if it does not respond.
 pub async fn to_owner(service: &Service, owner: &Owner, request: &Request) -> Result<Response> {
     let context = &request.context;
-    let error = match send(service, &owner.member, request, None, context.call.left()).await {
+    let timeout = Owner::timeout(context, matches!(request.path.as_str(), "/api/tx/commit" | "/api/tx/rollback"));
+    let error = match send(service, &owner.member, request, None, timeout).await {
         Ok(response) => return Ok(response),
         Err(error) => error,
     };

@@ -8,8 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 
-use crate::auth::Principal;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch, ValueModel};
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -17,9 +16,9 @@ use crate::http::request::not_one_of;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::limits;
-use crate::service::access;
 use crate::service::access::WRITE;
 use crate::service::documents::{self, fresh_id};
+use crate::service::{Context, access};
 use crate::state::{Action, Condition, Write};
 
 pub(super) const ROUTES: &[Route] = &[route!(POST "/api/batch" of "db", Access::Role(WRITE), Write, ["tx?"], batch)];
@@ -53,12 +52,12 @@ async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
         return Err(Error::too_large(message).with("limit", limit as u64));
     }
     // One lookup of an unknown database brings this node up to date for all of them.
-    if let Some(db) = unknown_database(app, &batch.operations) {
+    if let Some(db) = unknown_database(app, &request.context, &batch.operations) {
         let ids: Vec<&str> = batch.operations.iter().filter_map(|operation| operation.id.as_deref()).collect();
         app.service.model_for_write(&request.context, &db, ids.into_iter()).await;
     }
     let writes = batch.operations.into_iter().enumerate().map(|(n, operation)| {
-        let write = operation.write(app, &request.context.principal);
+        let write = operation.write(app, &request.context);
         write.map_err(|e| Error::new(e.code(), format!("operation {n}: {}", e.message())).with("operation", n as u64))
     });
     let writes = writes.collect::<Result<Vec<_>>>()?;
@@ -80,20 +79,16 @@ async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(response.written(&written))
 }
 
-fn known_model(app: &App, db: &DatabaseName) -> Option<ValueModel> {
-    app.service.cluster.state().ok()?.value_model(db)
-}
-
-fn unknown_database(app: &App, operations: &[Operation]) -> Option<DatabaseName> {
+fn unknown_database(app: &App, context: &Context, operations: &[Operation]) -> Option<DatabaseName> {
     let runs = operations.chunk_by(|a, b| a.db == b.db);
-    runs.filter_map(|run| DatabaseName::parse(&run[0].db).ok()).find(|db| known_model(app, db).is_none())
+    runs.filter_map(|run| DatabaseName::parse(&run[0].db).ok()).find(|db| app.service.needs_barrier(context, db, true))
 }
 
 impl Operation {
-    fn write(self, app: &App, principal: &Principal) -> Result<Write> {
+    fn write(self, app: &App, context: &Context) -> Result<Write> {
         let (db, col) = (DatabaseName::parse(&self.db)?, CollectionName::parse(&self.col)?);
-        access::check_write(principal, &db, &col)?;
-        let _model = known_model(app, &db).unwrap_or_default().enter();
+        access::check_write(&context.principal, &db, &col)?;
+        let _model = app.service.local_model(context, &db).unwrap_or_default().enter();
         let max_bytes = app.service.config.max_body_bytes;
         let condition = match (self.if_rev, self.if_absent) {
             (Some(_), Some(true)) => return Err(Error::bad_request("give if_rev or if_absent, not both")),

@@ -513,14 +513,15 @@ impl Loader {
 
     /// Has the documents of a batch wait, with the error for the one for which it was refused. Says how many stand before that.
     fn pass_over(&mut self, batch: Vec<Lined>, error: Error, waiting: &mut Waiting) -> Result<usize> {
-        let is_of_one = matches!(
-            error.code(),
-            ErrorCode::Conflict
-                | ErrorCode::ValidationFailed
-                | ErrorCode::BadRequest
-                | ErrorCode::NotFound
-                | ErrorCode::TooLarge
-        );
+        let is_of_one = !crate::document::ValueModel::is_mismatch(&error)
+            && matches!(
+                error.code(),
+                ErrorCode::Conflict
+                    | ErrorCode::ValidationFailed
+                    | ErrorCode::BadRequest
+                    | ErrorCode::NotFound
+                    | ErrorCode::TooLarge
+            );
         let place = error.detail("operation").and_then(Value::as_u64).map(|place| place as usize);
         // Of two with the same unique key the first is written first, whichever of them is named.
         let other = error.detail("id").and_then(Value::as_str).filter(|_| error.detail("index").is_some());

@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::service::context::{Context, ReadOptions};
 use crate::service::query::spec::{CountSpec, FindSpec};
 use crate::service::shared::internal;
-use crate::state::{Command, Op, RequestKey, stamp};
+use crate::state::{Command, Models, Op, RequestKey, stamp};
 
 /// The maximum time that a node works on a relayed request.
 const MAX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -40,18 +40,30 @@ pub struct Caller {
     databases: Option<Vec<String>>,
     limit_ms: u64,
     id: String,
+    /// Earlier releases neither send nor read this field.
+    #[serde(default)]
+    models: Models,
 }
 
 impl Caller {
     pub fn new(context: &Context, timeout: Duration) -> Self {
         let Principal { name: user, role, rev, token, databases } = context.principal.clone();
         let limit_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
-        Caller { user, role, rev, token, databases, limit_ms, id: context.call.id.clone() }
+        Caller {
+            user,
+            role,
+            rev,
+            token,
+            databases,
+            limit_ms,
+            id: context.call.id.clone(),
+            models: context.call.models.get(),
+        }
     }
 
     /// The principal and the call on the receiving node.
     pub(super) fn into_parts(self) -> (Principal, Call) {
-        let Caller { user: name, role, rev, token, databases, limit_ms, id } = self;
+        let Caller { user: name, role, rev, token, databases, limit_ms, id, models } = self;
         let principal = Principal { name, role, rev, token, databases };
         let call = Call {
             principal: principal.name.clone(),
@@ -61,6 +73,7 @@ impl Caller {
             id,
             address: None,
             is_step: false,
+            models: models.into(),
         };
         (principal, call)
     }
@@ -78,6 +91,7 @@ impl From<RequestKey> for IdempotencyKey {
     fn from(key: RequestKey) -> Self {
         match key {
             RequestKey::Key { principal, key, hash } => Self::Key { principal, key, hash },
+            RequestKey::Step { principal, key, .. } => Self::Key { principal, key, hash: String::new() },
             RequestKey::Session { principal, session, sequence, acked } => {
                 Self::Session { principal, session, sequence, acked }
             }

@@ -66,7 +66,8 @@ impl Owner {
         context: &Context,
         operation: Operation,
     ) -> Result<T> {
-        let (timeout, may_write) = (context.call.left(), operation.may_write());
+        let is_end = matches!(operation, Operation::Commit | Operation::Rollback);
+        let (timeout, may_write) = (Self::timeout(context, is_end), operation.may_write());
         let request = Request {
             transaction: self.transaction.clone(),
             caller: Caller::new(context, timeout),
@@ -78,18 +79,26 @@ impl Owner {
         call_member(service, &self.member, ("/raft/rpc/transaction", request), timeout, may_write).await
     }
 
+    /// How long to wait for the owner. A commit or a rollback (`is_end`) keeps half of its time to decide through the log.
+    pub fn timeout(context: &Context, is_end: bool) -> Duration {
+        context.call.left() / if is_end { 2 } else { 1 }
+    }
+
     /// Replaces the error of a relayed operation with `not_found` if the transaction was lost with its owner.
     pub async fn explain(&self, error: Error) -> Error {
         if self.has_exited(&error).await { self.transaction_lost() } else { error }
     }
 
     /// Whether `error` occurred because the owner's process is no longer running.
-    pub(in crate::service) async fn has_exited(&self, error: &Error) -> bool {
+    async fn has_exited(&self, error: &Error) -> bool {
         matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Timeout) && refuses(&self.member.url).await
     }
 
     pub(in crate::service) fn transaction_lost(&self) -> Error {
-        transaction::not_found(&self.transaction, &format!("it ended with {}", self.member.id))
+        transaction::not_found(
+            &self.transaction,
+            &format!("it ended with {}, which has stopped or does not respond", self.member.id),
+        )
     }
 }
 

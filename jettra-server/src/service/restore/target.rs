@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use super::cleanup;
 use super::expected::Expected;
 use super::options::RestoreOptions;
-use crate::cluster::{Call, Consistency};
+use crate::cluster::{AssumedModels, Call, Consistency};
 use crate::document::rule::{Needed, Rules};
 use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
@@ -83,6 +83,7 @@ impl Target {
         model: ValueModel,
         is_cancelled: Arc<AtomicBool>,
     ) -> Result<Target> {
+        let call = Call { models: AssumedModels::with_default(model), ..call };
         let name = cleanup::new_staging_name(service.cluster.consensus()?.id());
         let expires = service.cluster.state()?.feature_level() < feature::VERIFIED_RESTORES;
         let staging = match &options.collection {
@@ -367,7 +368,7 @@ impl Target {
 
 /// Checks that a database can take a collection of the value model `model`.
 fn prepare_database(service: &Service, call: &Call, db: &DatabaseName, model: ValueModel) -> Result<()> {
-    // A database that is created along with its first collection would be `json`.
+    // Below `CARRIED_MODELS`, a database that is created along with its first collection would be `json`.
     if !model.is_json() {
         run(service, call, Op::CreateDatabase { name: db.clone(), engine: None, model }, None)?;
     }

@@ -109,7 +109,7 @@ fn one(
     if write.db.is_system() {
         return Err(Error::forbidden("the documents of _system are changed by cluster commands only").into());
     }
-    let model = stage.core.catalog.model(write.db.as_str()).unwrap_or_default();
+    let model = stage.core.catalog.model(write.db.as_str()).unwrap_or(stage.default_model);
     let _model = model.enter();
     check_model(stage, write, model)?;
     let collection = match &write.action {

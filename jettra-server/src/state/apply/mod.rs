@@ -24,7 +24,7 @@ mod users;
 use bytes::Bytes;
 
 use super::command::DECLINED;
-use super::command::{By, Command, Op};
+use super::command::{Command, Head, Op};
 use super::model::{Answer, AnswerOrHalt, Envelope, Halt, Issued, Outcome, Payload, system};
 use super::stage::Stage;
 use crate::error::Error;
@@ -67,8 +67,8 @@ fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, 
     }
     stage.meta.time_ms = stage.meta.time_ms.max(time_ms);
     match request {
-        Some(request) => requests::once(stage, &request, head.by.as_ref(), &op),
-        None => run_for(stage, head.by.as_ref(), &op).map(|(outcome, _)| outcome),
+        Some(request) => requests::once(stage, &request, &head, &op),
+        None => run_for(stage, &head, &op).map(|(outcome, _)| outcome),
     }
 }
 
@@ -88,12 +88,18 @@ fn charge_read(stage: &Stage<'_>, document: Option<&Envelope>) -> Result<(), Err
 }
 
 /// Carries out an operation where the right that it was asked by still holds; and says whether that decides the request.
-fn run_for(stage: &mut Stage<'_>, by: Option<&By>, op: &Op) -> Result<(Outcome, bool), Halt> {
+fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool), Halt> {
+    let by = head.by.as_ref();
     if let Some(by) = by
         && let Err(error) = users::may(&stage.core.users, by, |token| stage.live(system::TOKENS, token))?
     {
         return Ok((Outcome::of(stage.rev, Err(error)), false));
     }
+    if let Err(mismatch) = head.models.check(|db| stage.core.catalog.model(db)) {
+        // The node prepares the request again under the same key. A transaction cannot be prepared again.
+        return Ok((Outcome::of(stage.rev, Err(mismatch)), matches!(op, Op::Commit { .. })));
+    }
+    stage.default_model = head.models.default;
     stage.makes_databases = users::makes_databases(stage, by);
     let outcome = run(stage, op)?;
     // What was read has changed: the request was not decided yet, and may come again.

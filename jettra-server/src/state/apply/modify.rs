@@ -10,7 +10,7 @@ use crate::document::index::duplicate_id;
 use crate::document::index_key::KEPT;
 use crate::document::names::shown;
 use crate::document::steps::{Shape, StepBudget};
-use crate::document::update::Update;
+use crate::document::update::{Update, UpdateTime};
 use crate::document::{Document, DocumentId, Filter, IdentifiedDocument};
 use crate::error::Error;
 use crate::state::command::{Access, Action, DECLINED, Image, Modify, Range, Write};
@@ -64,7 +64,7 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
         (Some((id, _)), None, _) => Some(Action::Delete { id: id.clone() }),
         (Some((id, old)), Some(update), _) => {
             search.charge(stage, update.steps(Shape::of(old)))?;
-            let json = Bytes::from(update.apply_matched(old, &search.filter, stage.now_ms())?);
+            let json = Bytes::from(update.apply_matched(old, &search.filter, time(stage))?);
             let action = if model.is_json() || update.is_replacement() { Action::Save } else { Action::Rewrite };
             (json != old).then(|| action(IdentifiedDocument { id: id.clone(), json }))
         }
@@ -93,6 +93,10 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
     }
 }
 
+fn time(stage: &Stage<'_>) -> UpdateTime {
+    UpdateTime::at(stage.now_ms(), stage.rev, stage.core.feature_level)
+}
+
 fn upserted(
     stage: &Stage<'_>,
     command: &Modify,
@@ -100,7 +104,7 @@ fn upserted(
     filter: &Filter,
     fresh: &DocumentId,
 ) -> Result<IdentifiedDocument> {
-    let json = update.upserted(filter, stage.now_ms())?;
+    let json = update.upserted(filter, time(stage))?;
     let document = Document::parse(&json.into(), usize::MAX)?.with_own_id(|| Ok(fresh.clone()))?;
     let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
     if collection.map(|collection| stage.live(collection, document.id.as_str())).transpose()?.flatten().is_some() {

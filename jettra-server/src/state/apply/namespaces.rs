@@ -31,7 +31,7 @@ pub(super) fn collection_for_writing(
             let message = format!("there is no database {db}, and administrators make them: POST /api/dbs");
             return Err(Error::not_found(message).into());
         }
-        None => new_database(stage, db, None, ValueModel::Json)?,
+        None => new_database(stage, db, None, stage.default_model)?,
     };
     match stage.core.catalog.collection(db.as_str(), name.as_str()) {
         // One of those that every new database has.

@@ -13,7 +13,7 @@ use super::run_for;
 use crate::document::names::shown;
 use crate::error::Error;
 use crate::feature;
-use crate::state::command::{By, Op, RequestKey};
+use crate::state::command::{Head, KeyRejection, Op, RequestKey};
 use crate::state::model::{Envelope, Halt, Outcome, Settings, User, system};
 use crate::state::stage::{Queue, Stage};
 use crate::storage::keys::CollectionId;
@@ -40,6 +40,9 @@ struct SessionDoc {
     acked: u64,
     /// By sequence, all above `acked`.
     outcomes: Vec<Numbered>,
+    /// Whether the session is not in the eviction queue yet.
+    #[serde(skip)]
+    is_new: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -49,48 +52,61 @@ struct Numbered {
 }
 
 /// Carries `op` out unless the request was carried out before, and keeps its outcome.
-pub(super) fn once(stage: &mut Stage<'_>, request: &RequestKey, by: Option<&By>, op: &Op) -> Result<Outcome, Halt> {
+pub(super) fn once(stage: &mut Stage<'_>, request: &RequestKey, head: &Head, op: &Op) -> Result<Outcome, Halt> {
     let users = &stage.core.users;
     match request {
         RequestKey::Key { principal, key, hash } => match record_id(users, principal, key) {
-            Ok(id) => by_key(stage, id, hash, by, op),
+            Ok(id) => by_key(stage, id, hash, head, op),
             Err(error) => Ok(Outcome::of(stage.rev, Err(error))),
         },
         RequestKey::Session { principal, session, sequence, acked } => match record_id(users, principal, session) {
-            Ok(id) => by_session(stage, id, (*sequence, *acked), by, op),
+            Ok(id) => by_session(stage, id, (*sequence, *acked), head, op),
             Err(error) => Ok(Outcome::of(stage.rev, Err(error))),
         },
+        RequestKey::Step { principal, session, sequence, acked, key } => {
+            match (record_id(users, principal, session), record_id(users, principal, key)) {
+                (Ok(session), Ok(id)) => by_step(stage, (session, id), (*sequence, *acked), head, op),
+                (Err(error), _) | (_, Err(error)) => Ok(Outcome::of(stage.rev, Err(error))),
+            }
+        }
     }
 }
 
-/// What a request came to that was carried out before, where that is still kept. `live` reads a record.
+/// The stored outcome of a request, or its rejection if its session has acknowledged it. `live` reads a record.
 pub(in crate::state) fn outcome_of(
     request: &RequestKey,
     (users, settings): (&Users, &Settings),
     now_ms: u64,
     live: impl Fn(CollectionId, &str) -> Result<Option<Envelope>, Halt>,
 ) -> Result<Option<Outcome>, Halt> {
-    let body_of = |collection, principal, key, ttl_ms| -> Result<Option<Bytes>, Halt> {
+    let read = |collection, principal: &str, key: &str, ttl_ms| -> Result<Option<(u64, Bytes)>, Halt> {
         let Ok(id) = record_id(users, principal, key) else { return Ok(None) };
         let record = live(collection, &id)?.filter(|record| !is_over(record, ttl_ms, now_ms));
-        Ok(record.and_then(|record| record.body().cloned()))
+        Ok(record.and_then(|record| Some((record.rev, record.body()?.clone()))))
     };
-    match request {
-        RequestKey::Key { principal, key, hash } => {
-            let body = body_of(system::REQUESTS, principal, key, settings.request_ms)?;
-            let doc = body.map(|body| system::parse::<RequestDoc>(&body, "a request's record")).transpose()?;
-            doc.filter(|doc| doc.hash == *hash).map(|doc| replay(&doc.outcome)).transpose()
+    let of_key = |principal: &str, key: &str, hash: &str| {
+        let record = read(system::REQUESTS, principal, key, settings.request_ms)?;
+        let doc = record.map(|(_, body)| system::parse::<RequestDoc>(&body, "a request's record")).transpose()?;
+        doc.filter(|doc| doc.hash == hash).map(|doc| replay(&doc.outcome)).transpose()
+    };
+    let (principal, session, sequence, step) = match request {
+        RequestKey::Key { principal, key, hash } => return of_key(principal, key, hash),
+        RequestKey::Session { principal, session, sequence, .. } => (principal, session, *sequence, None),
+        RequestKey::Step { principal, session, sequence, key, .. } => (principal, session, *sequence, Some(key)),
+    };
+    if let Some((rev, body)) = read(system::SESSIONS, principal, session, settings.session_ms)? {
+        let doc: SessionDoc = system::parse(&body, "a session's record")?;
+        if let Err(superseded) = doc.check(sequence, 0) {
+            return Ok(Some(Outcome::of(rev, Err(superseded))));
         }
-        RequestKey::Session { principal, session, sequence, .. } => {
-            let body = body_of(system::SESSIONS, principal, session, settings.session_ms)?;
-            let doc = body.map(|body| system::parse::<SessionDoc>(&body, "a session's record")).transpose()?;
-            let known = doc.iter().flat_map(|doc| &doc.outcomes).find(|known| known.sequence == *sequence);
-            known.map(|known| replay(&known.outcome)).transpose()
+        if let Some(known) = doc.outcomes.iter().find(|known| step.is_none() && known.sequence == sequence) {
+            return replay(&known.outcome).map(Some);
         }
     }
+    step.map_or(Ok(None), |key| of_key(principal, key, ""))
 }
 
-fn by_key(stage: &mut Stage<'_>, id: String, hash: &str, by: Option<&By>, op: &Op) -> Result<Outcome, Halt> {
+fn by_key(stage: &mut Stage<'_>, id: String, hash: &str, head: &Head, op: &Op) -> Result<Outcome, Halt> {
     let settings = &stage.core.settings;
     let ttl_ms = settings.request_ms;
     let queue = Queue {
@@ -112,11 +128,10 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: &str, by: Option<&By>, op: &O
         if doc.hash == hash {
             return replay(&doc.outcome);
         }
-        let message = "this Idempotency-Key came with another request before; use a fresh key for each request";
-        return Ok(Outcome::of(stage.rev, Err(Error::conflict(message))));
+        return Ok(Outcome::of(stage.rev, Err(KeyRejection::reused())));
     }
     // A repeat of what was done gets its answer, whatever became of the right to ask for it since.
-    let (outcome, was_run) = run_for(stage, by, op)?;
+    let (outcome, was_run) = run_for(stage, head, op)?;
     if !was_run {
         return Ok(outcome);
     }
@@ -133,49 +148,25 @@ fn by_session(
     stage: &mut Stage<'_>,
     id: String,
     (sequence, acked): (u64, u64),
-    by: Option<&By>,
+    head: &Head,
     op: &Op,
 ) -> Result<Outcome, Halt> {
-    let settings = &stage.core.settings;
-    let (ttl_ms, max_outcomes) = (settings.session_ms, settings.max_session_outcomes as usize);
-    let queue = Queue {
-        records: system::SESSIONS,
-        order: system::SESSION_ORDER,
-        at_least_ms: ttl_ms,
-        max_count: settings.max_sessions,
-        max_bytes: u64::MAX,
+    let mut doc = match SessionDoc::load(stage, id)? {
+        Ok(doc) => doc,
+        Err(deferred) => return Ok(Outcome::of(stage.rev, Err(deferred))),
     };
-    let known = stage.live(queue.records, &id)?;
-    let is_new = known.is_none();
-    // The record is parsed and written anew.
-    if let Err(deferred) =
-        stage.budget.charge(known.as_ref().and_then(Envelope::body).map_or(0, |body| 4 * body.len() as u64))
-    {
-        return Ok(Outcome::of(stage.rev, Err(deferred)));
+    if let Ok(at) = doc.outcomes.binary_search_by_key(&sequence, |known| known.sequence) {
+        return replay(&doc.outcomes[at].outcome);
     }
-    let mut doc = match known.filter(|record| !is_over(record, ttl_ms, stage.now_ms())) {
-        Some(record) => system::parse(record.body().map_or(&[], |body| body), "a session's record")?,
-        None => SessionDoc { id, acked: 0, outcomes: Vec::new() },
-    };
-    let at = match doc.outcomes.binary_search_by_key(&sequence, |known| known.sequence) {
-        Ok(at) => return replay(&doc.outcomes[at].outcome),
-        Err(at) => at,
-    };
-    let refuse = |message: String| Ok(Outcome::of(stage.rev, Err(Error::bad_request(message))));
-    if sequence <= doc.acked || acked >= sequence {
-        return refuse(format!(
-            "request {sequence} of the session was acknowledged (up to {}); number requests upwards from there",
-            doc.acked.max(acked)
-        ));
+    if let Err(superseded) = doc.check(sequence, acked) {
+        return Ok(Outcome::of(stage.rev, Err(superseded)));
     }
-    doc.acked = doc.acked.max(acked);
-    let given_up = doc.outcomes.partition_point(|known| known.sequence <= doc.acked);
-    if doc.outcomes.len() - given_up >= max_outcomes {
-        return refuse(format!(
-            "the session has {max_outcomes} answers that were not acknowledged; raise the acknowledged number"
-        ));
+    doc.acknowledge(acked);
+    let max_outcomes = stage.core.settings.max_session_outcomes as usize;
+    if doc.outcomes.len() >= max_outcomes {
+        return Ok(Outcome::of(stage.rev, Err(KeyRejection::session_full(max_outcomes))));
     }
-    let bytes: usize = doc.outcomes[given_up..].iter().map(|known| known.outcome.get().len()).sum();
+    let bytes: usize = doc.outcomes.iter().map(|known| known.outcome.get().len()).sum();
     if bytes > MAX_OUTCOMES && stage.core.feature_level >= feature::REQUESTS {
         let message = format!(
             "the session has answers of more than {} MiB that were not acknowledged: try again with a higher acknowledged number",
@@ -184,18 +175,79 @@ fn by_session(
         return Ok(Outcome::of(stage.rev, Err(Error::busy(message))));
     }
     // A repeat of what was done gets its answer, whatever became of the right to ask for it since.
-    let (outcome, was_run) = run_for(stage, by, op)?;
+    let (outcome, was_run) = run_for(stage, head, op)?;
     if !was_run {
         return Ok(outcome);
     }
+    let at = doc.outcomes.partition_point(|known| known.sequence < sequence);
     doc.outcomes.insert(at, Numbered { sequence, outcome: raw(&outcome)? });
-    doc.outcomes.drain(..given_up);
-    stage.save(queue.records, &doc.id, body(&doc)?)?;
-    if is_new {
-        stage.enqueue(&queue, &doc.id)?;
-    }
-    stage.sweep(&queue, |record, now_ms| is_over(record, ttl_ms, now_ms))?;
+    doc.save(stage)?;
     Ok(outcome)
+}
+
+fn by_step(
+    stage: &mut Stage<'_>,
+    (session, id): (String, String),
+    (sequence, acked): (u64, u64),
+    head: &Head,
+    op: &Op,
+) -> Result<Outcome, Halt> {
+    let mut doc = match SessionDoc::load(stage, session)?.and_then(|doc| doc.check(sequence, acked).map(|()| doc)) {
+        Ok(doc) => doc,
+        Err(error) => return Ok(Outcome::of(stage.rev, Err(error))),
+    };
+    let outcome = by_key(stage, id, "", head, op)?;
+    // The first operation of the request may have failed before it reached the log.
+    if acked > doc.acked {
+        doc.acknowledge(acked);
+        doc.save(stage)?;
+    }
+    Ok(outcome)
+}
+
+impl SessionDoc {
+    /// Reads the record of a session, or starts an empty one. The inner error is that of the step budget.
+    fn load(stage: &Stage<'_>, id: String) -> Result<Result<SessionDoc, Error>, Halt> {
+        let known = stage.live(system::SESSIONS, &id)?;
+        let is_new = known.is_none();
+        // The record is parsed and written again.
+        let steps = known.as_ref().and_then(Envelope::body).map_or(0, |body| 4 * body.len() as u64);
+        if let Err(deferred) = stage.budget.charge(steps) {
+            return Ok(Err(deferred));
+        }
+        Ok(Ok(match known.filter(|record| !is_over(record, stage.core.settings.session_ms, stage.now_ms())) {
+            Some(record) => system::parse(record.body().map_or(&[], |body| body), "a session's record")?,
+            None => SessionDoc { id, acked: 0, outcomes: Vec::new(), is_new },
+        }))
+    }
+
+    /// Rejects a number that the session, or the request itself, has acknowledged.
+    fn check(&self, sequence: u64, acked: u64) -> Result<(), Error> {
+        let acked = self.acked.max(acked);
+        if sequence <= acked { Err(KeyRejection::superseded(sequence, acked)) } else { Ok(()) }
+    }
+
+    fn acknowledge(&mut self, acked: u64) {
+        self.acked = self.acked.max(acked);
+        self.outcomes.retain(|known| known.sequence > self.acked);
+    }
+
+    fn save(&self, stage: &mut Stage<'_>) -> Result<(), Halt> {
+        let ttl_ms = stage.core.settings.session_ms;
+        let queue = Queue {
+            records: system::SESSIONS,
+            order: system::SESSION_ORDER,
+            at_least_ms: ttl_ms,
+            max_count: stage.core.settings.max_sessions,
+            max_bytes: u64::MAX,
+        };
+        stage.save(queue.records, &self.id, body(self)?)?;
+        if self.is_new {
+            stage.enqueue(&queue, &self.id)?;
+        }
+        stage.sweep(&queue, |record, now_ms| is_over(record, ttl_ms, now_ms))?;
+        Ok(())
+    }
 }
 
 fn is_over(record: &Envelope, ttl_ms: u64, now_ms: u64) -> bool {

@@ -54,7 +54,8 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
         Some(value) => Some(by(&Record::read(bytes, value)?)?),
         None => None,
     };
-    Ok((Command { request, op: op(&record)? }, Head { time_ms, by }))
+    let models = record.find("models").map(|_| record.value("models")).transpose()?.unwrap_or_default();
+    Ok((Command { request, op: op(&record)? }, Head { time_ms, by, models }))
 }
 
 fn index_by(text: &str) -> Result<IndexBy> {
@@ -220,12 +221,13 @@ fn modify(record: &Record<'_>) -> Result<Modify> {
 fn request_key(record: &Record<'_>) -> Result<RequestKey> {
     let principal = record.text("principal")?.into_owned();
     Ok(match record.optional_text("session")? {
-        Some(session) => RequestKey::Session {
-            principal,
-            session,
-            sequence: record.number("sequence")?,
-            acked: record.number("acked")?,
-        },
+        Some(session) => {
+            let (sequence, acked) = (record.number("sequence")?, record.number("acked")?);
+            match record.optional_text("key")? {
+                Some(key) => RequestKey::Step { principal, session, sequence, acked, key },
+                None => RequestKey::Session { principal, session, sequence, acked },
+            }
+        }
         None => RequestKey::Key {
             principal,
             key: record.text("key")?.into_owned(),

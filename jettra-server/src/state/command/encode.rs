@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::Modify;
 use super::{Action, By, Command, Condition, NodeChange, Op, RequestKey, Write};
+use super::{Models, Modify};
 use crate::document::ValueModel;
 use crate::document::json::push_string;
 use crate::error::{Error, Result};
@@ -36,7 +36,7 @@ fn push_head(out: &mut Vec<u8>, time_ms: Option<u64>) {
     }
 }
 
-pub(super) fn command(command: &Command, time_ms: Option<u64>, by: Option<&By>) -> Bytes {
+pub(super) fn command(command: &Command, time_ms: Option<u64>, by: Option<&By>, models: &Models) -> Bytes {
     let mut out = Vec::with_capacity(512 + documents_bytes(&command.op));
     push_head(&mut out, time_ms);
     // The head has opened the object and put its first fields.
@@ -51,6 +51,9 @@ pub(super) fn command(command: &Command, time_ms: Option<u64>, by: Option<&By>) 
     }
     if let Some(request) = &command.request {
         object.object("request", |object| request_key(request, object));
+    }
+    if *models != Models::default() {
+        object.value("models", models);
     }
     op_fields(&command.op, &mut object);
     out.push(b'}');
@@ -128,12 +131,16 @@ fn request_key(request: &RequestKey, object: &mut Object<'_>) {
             object.text("key", key);
             object.text("hash", hash);
         }
-        RequestKey::Session { principal, session, sequence, acked } => {
+        RequestKey::Session { principal, session, sequence, acked }
+        | RequestKey::Step { principal, session, sequence, acked, .. } => {
             object.text("principal", principal);
             object.text("session", session);
             object.number("sequence", *sequence);
             object.number("acked", *acked);
         }
+    }
+    if let RequestKey::Step { key, .. } = request {
+        object.text("key", key);
     }
 }
 

@@ -15,10 +15,12 @@
 
 mod decode;
 mod encode;
+mod models;
 mod modify;
 mod op;
 mod properties;
 mod reads;
+mod rejection;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
@@ -31,9 +33,11 @@ use crate::error::Error;
 
 pub use decode::CommandError;
 pub use encode::stamp;
+pub use models::Models;
 pub use modify::{Access, DECLINED, Image, Modify};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
 pub use reads::{Range, Ranges, Reads, Seen};
+pub use rejection::KeyRejection;
 pub use write::{Action, Condition, Version, Write};
 
 /// The format of commands that this version writes, and the only one it reads.
@@ -46,6 +50,8 @@ pub struct Head {
     pub time_ms: Option<u64>,
     /// Who asks for it; `None` for what nodes do by themselves.
     pub by: Option<By>,
+    /// The value models for which the command was prepared, from [`crate::feature::CARRIED_MODELS`] on.
+    pub models: Models,
 }
 
 /// By which right somebody asks: what the node that was asked knew of the user. It may know less than the others, so
@@ -93,6 +99,39 @@ pub enum RequestKey {
         /// The client has the answers of all requests up to this number.
         acked: u64,
     },
+    /// A further command of a session's request. Its result is stored under its own key, and it is rejected once the
+    /// session has acknowledged the request. In the log from [`crate::feature::SESSION_STEPS`] on.
+    Step {
+        /// The user of the session.
+        principal: String,
+        /// The client's id for the session.
+        session: String,
+        /// The number of the request.
+        sequence: u64,
+        /// The highest number that the request acknowledges.
+        acked: u64,
+        /// The key of this command.
+        key: String,
+    },
+}
+
+impl RequestKey {
+    /// The key of a further command of the same request. Every attempt must give that command the same `label`, and every
+    /// release must derive the same key from it.
+    #[must_use]
+    pub fn step(self, label: &str) -> RequestKey {
+        // No key of a client contains a control character.
+        let derived = |base: &str| format!("{}\u{1f}{label}", blake3::hash(base.as_bytes()));
+        match self {
+            Self::Key { principal, key, hash } => Self::Key { principal, key: derived(&key), hash },
+            Self::Session { principal, session, sequence, acked } => {
+                Self::Step { key: derived(&format!("{session}\u{1f}{sequence}")), principal, session, sequence, acked }
+            }
+            Self::Step { principal, session, sequence, acked, key } => {
+                Self::Step { key: derived(&key), principal, session, sequence, acked }
+            }
+        }
+    }
 }
 
 impl Command {
@@ -118,12 +157,17 @@ impl Command {
     /// The form in the log, with the leader's time.
     #[cfg(test)]
     pub fn encode(&self, time_ms: u64) -> Bytes {
-        encode::command(self, Some(time_ms), None)
+        encode::command(self, Some(time_ms), None, &Models::default())
     }
 
     /// The form in which a node passes it on, for whoever asks: the leader [`stamp`]s it.
     pub fn encode_unstamped(&self, by: Option<&By>) -> Bytes {
-        encode::command(self, None, by)
+        self.encode_with_models(by, &Models::default())
+    }
+
+    /// Like [`Self::encode_unstamped`], with the value models that `apply` must check.
+    pub fn encode_with_models(&self, by: Option<&By>, models: &Models) -> Bytes {
+        encode::command(self, None, by, models)
     }
 
     /// Reads a command and what stands beside it. Documents are slices of `bytes` and are taken to be checked.

@@ -53,6 +53,21 @@ impl Op {
         }
     }
 
+    /// Whether it contains ids or values in the value model of a database, or creates a database implicitly.
+    pub fn depends_on_model(&self) -> bool {
+        matches!(
+            self,
+            Op::Write(_)
+                | Op::Batch(_)
+                | Op::Amend { .. }
+                | Op::Modify(_)
+                | Op::Commit { .. }
+                | Op::Load { .. }
+                | Op::CreateCollection { .. }
+                | Op::CreateIndex { .. }
+        )
+    }
+
     /// Whether it modifies the staging area of a restore other than by dropping all of it.
     pub fn modifies_staging(&self) -> bool {
         let is_staging = |name: &str| staging_name(name).is_some();

@@ -252,7 +252,7 @@ fn the_stored_form_of_each_command_is_the_golden_one() {
 fn every_command_is_read_back_and_each_line_is_json() {
     for (line, command) in GOLDEN.lines().zip(commands()) {
         let bytes = Bytes::copy_from_slice(line.as_bytes());
-        let head = Head { time_ms: Some(TIME), by: None };
+        let head = Head { time_ms: Some(TIME), ..Head::default() };
         assert_eq!(Command::decode(&bytes).unwrap(), (command.clone(), head), "{line}");
         serde_json::from_str::<serde_json::Value>(line).unwrap();
         let unstamped = command.encode_unstamped(None);
@@ -260,6 +260,22 @@ fn every_command_is_read_back_and_each_line_is_json() {
         assert_eq!(stamp(&unstamped, TIME).unwrap(), bytes);
         assert!(stamp(&bytes, TIME).is_err(), "stamped twice");
     }
+}
+
+#[test]
+fn models_and_the_step_of_a_session_keep_their_encoding() {
+    let request =
+        RequestKey::Step { principal: "ann".into(), session: "s".into(), sequence: 2, acked: 1, key: "k".into() };
+    let op = Op::CreateCollection { db: "shop".parse().unwrap(), name: "c".parse().unwrap() };
+    let command = Command { request: Some(request), op };
+    let models = super::Models { default: ValueModel::Bson, of: [("shop".into(), ValueModel::Json)].into() };
+    let written = command.encode_with_models(None, &models);
+    let line = concat!(
+        r#"{"v":1,"op":"create_collection","request":{"principal":"ann","session":"s","sequence":2,"acked":1,"key":"k"},"#,
+        r#""models":{"default":"bson","of":{"shop":"json"}},"db":"shop","name":"c"}"#
+    );
+    assert_eq!(written, line);
+    assert_eq!(Command::decode(&written).unwrap(), (command, Head { models, ..Head::default() }));
 }
 
 #[test]
@@ -272,9 +288,12 @@ fn who_asks_stands_beside_the_command() {
         let by = By { user: "ann".into(), rev: 7, token: token.map(str::to_owned) };
         let written = drop().encode_unstamped(Some(&by));
         assert_eq!(written, line);
-        assert_eq!(Command::decode(&written).unwrap(), (drop(), Head { time_ms: None, by: Some(by.clone()) }));
+        assert_eq!(Command::decode(&written).unwrap(), (drop(), Head { by: Some(by.clone()), ..Head::default() }));
         let stamped = stamp(&written, TIME).unwrap();
-        assert_eq!(Command::decode(&stamped).unwrap(), (drop(), Head { time_ms: Some(TIME), by: Some(by) }));
+        assert_eq!(
+            Command::decode(&stamped).unwrap(),
+            (drop(), Head { time_ms: Some(TIME), by: Some(by), ..Head::default() })
+        );
     }
 }
 

@@ -16,6 +16,7 @@ use bytes::Bytes;
 
 use super::model::{DigestCheck, Envelope, Halt, META_APPLIED, Meta, Saves, Stats, StatsMap, Tracker};
 use super::view::{Core, View};
+use crate::document::ValueModel;
 use crate::document::steps::StepBudget;
 use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
@@ -55,6 +56,8 @@ pub struct Stage<'a> {
     pub rev: u64,
     /// Whether who asked for this entry may make databases.
     pub makes_databases: bool,
+    /// The value model of a database that this entry creates implicitly.
+    pub default_model: ValueModel,
     /// The steps that this entry has taken.
     pub budget: StepBudget,
     /// The oversized update descriptions of this entry.
@@ -120,6 +123,7 @@ impl<'a> Stage<'a> {
             meta: view.meta.clone(),
             rev: view.rev(),
             makes_databases: true,
+            default_model: ValueModel::Json,
             budget: StepBudget::new(u64::MAX),
             legacy_descriptions: LegacyDescriptions::default(),
             numbers: Numbers::default(),

@@ -5,6 +5,7 @@
 mod catching_up;
 mod elections;
 mod proxy;
+mod recreated_databases;
 mod stale_reads;
 
 use serde_json::{Value, json};
