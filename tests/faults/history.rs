@@ -268,10 +268,17 @@ pub enum ScenarioKind {
     Arrays,
     Restores,
     Backups,
+    LateCopies,
+    Recreations,
 }
 
 impl ScenarioKind {
-    pub const ALL: [ScenarioKind; 3] = [Self::Arrays, Self::Restores, Self::Backups];
+    pub const ALL: [ScenarioKind; 5] =
+        [Self::Arrays, Self::Restores, Self::Backups, Self::LateCopies, Self::Recreations];
+
+    pub fn needs_mongo_port(self) -> bool {
+        matches!(self, Self::LateCopies | Self::Recreations)
+    }
 }
 
 /// Everything that was remembered.

@@ -50,7 +50,7 @@ pub struct Report {
     /// Those of them whose clients never learned it.
     pub unanswered: usize,
     /// How often each kind of scenario was played to its end.
-    pub scenarios: [(ScenarioKind, usize); 3],
+    pub scenarios: Vec<(ScenarioKind, usize)>,
     /// Acknowledged operations of each workload that needs a recent server; empty if those were left out.
     pub acknowledged: Vec<(&'static str, usize)>,
 }
@@ -117,6 +117,8 @@ pub fn check(history: &History, end: &Final) -> Report {
             ("index ranges prevent write skew with arrays", scenarios::hold(history, ScenarioKind::Arrays)),
             ("a restore is all or nothing", scenarios::hold(history, ScenarioKind::Restores)),
             ("the last scheduled backup is intact", scenarios::hold(history, ScenarioKind::Backups)),
+            ("a late copy of a write has no effect", scenarios::hold(history, ScenarioKind::LateCopies)),
+            ("a recreated database keeps BSON types", scenarios::hold(history, ScenarioKind::Recreations)),
             ("each read is a state that there was", views::views(history, &timeline)),
             ("all nodes hold the same in the end", agreement::agreement(history, &timeline, end)),
         ],
@@ -128,7 +130,10 @@ pub fn check(history: &History, end: &Final) -> Report {
         committed: committed.clone().count(),
         unanswered: committed.filter(|done| done.outcome == End::Unknown).count(),
         scenarios: ScenarioKind::ALL
-            .map(|kind| (kind, history.scenarios.iter().filter(|one| one.kind == kind).count())),
+            .into_iter()
+            .filter(|kind| history.updates.is_some() || !kind.needs_mongo_port())
+            .map(|kind| (kind, history.scenarios.iter().filter(|one| one.kind == kind).count()))
+            .collect(),
         acknowledged: acknowledged(history),
     };
     if let Some(updates) = &history.updates {

@@ -9,11 +9,13 @@ mod counter;
 mod groups;
 pub mod indexed;
 mod keyed;
+mod late_copies;
 mod local;
 mod mongo;
 mod plain;
 mod queue;
 mod readers;
+mod recreations;
 mod restores;
 mod retry;
 mod scenario;
@@ -258,6 +260,10 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
         for database in [mongo::DATABASE, mongo::DATABASE, transactions::DATABASE] {
             tasks.push(spawn(work, seed, next(), transactions::MongoTransactions::new(database)));
         }
+    }
+    if work.options.scenarios && work.options.updates {
+        tasks.push(spawn(work, seed, next(), late_copies::LateCopies(mongo::Session::new())));
+        tasks.push(spawn(work, seed, next(), recreations::Recreations(mongo::Session::new())));
     }
     tasks.push(local::start(work, seed));
     tasks

@@ -94,6 +94,24 @@ impl Session {
         Ok(reply)
     }
 
+    /// Sends `command` once to a random node; `None` if there was no reply.
+    pub async fn run_anywhere(&mut self, desk: &mut Desk, db: &str, command: Document) -> Option<mongo::Reply> {
+        let target = desk.node()?;
+        self.run(&desk.work.directory, &target, db, command).await.ok()
+    }
+
+    /// The first batch of a linearizable query on a random node; `None` if it failed.
+    pub async fn find(
+        &mut self,
+        desk: &mut Desk,
+        db: &str,
+        collection: &str,
+        filter: Document,
+    ) -> Option<Vec<Document>> {
+        let reply = self.run_anywhere(desk, db, doc! { "find": collection, "filter": filter }).await?;
+        reply.is_ok().then(|| reply.batch().1)
+    }
+
     /// Makes `command` the session's next retryable write.
     pub fn write(&mut self, command: Document) -> Write<'_> {
         self.number += 1;
