@@ -1,7 +1,8 @@
 //! Keeps text from being run as a formula when a spreadsheet opens a CSV file.
 //!
 //! A cell that begins with `=`, `+`, `-`, `@`, a tab or a line end gets a leading apostrophe. So does a cell that has
-//! apostrophes before such a character, which makes the escaping reversible.
+//! apostrophes before such a character, which makes the escaping reversible. A cell of signs alone, such as `-`, is not a
+//! formula.
 //!
 //! ```
 //! use jettra_client::spreadsheet::{escape, unescape};
@@ -20,7 +21,8 @@ fn needs_escape(text: &str) -> bool {
 /// Returns the cell for a string. Do not apply it to numbers: `-1` would become text.
 pub fn escape<'t>(text: impl Into<Cow<'t, str>>) -> Cow<'t, str> {
     let text = text.into();
-    if needs_escape(&text) { Cow::Owned(format!("'{text}")) } else { text }
+    let is_only_signs = text.bytes().all(|byte| matches!(byte, b'+' | b'-'));
+    if needs_escape(&text) && !is_only_signs { Cow::Owned(format!("'{text}")) } else { text }
 }
 
 /// Returns the string of a cell; the inverse of [`escape`].

@@ -94,6 +94,8 @@ async fn csv_output_has_no_formulas_or_terminal_escapes() {
         .ok();
     let (_, out, _) = run(&node, dir.path(), "csv", "get c a").await;
     assert_eq!(out, "_id,'@f,n,esc,lines\na,'=1+1,-1,\\u{1b}[2J,\"x\ny\"\n");
+    let (_, out, _) = run(&node, dir.path(), "csv", "cluster events").await;
+    assert!(out.contains(",-") && !out.contains("'-"), "{out}");
     let (_, out, _) = run(&node, dir.path(), "csv-raw", "get c a").await;
     assert_eq!(out, "_id,@f,n,esc,lines\na,=1+1,-1,\u{1b}[2J,\"x\ny\"\n");
 }

@@ -9,7 +9,18 @@ use crate::document::names::shown;
 use crate::error::{Error, Result};
 
 /// The parameters that apply only to CSV.
-const CSV_ONLY: [&str; 9] = ["types", "delimiter", "decimal", "header", "key", "nest", "trim", "typed", "raw"];
+const CSV_ONLY: [&str; 10] =
+    ["types", "delimiter", "decimal", "header", "key", "nest", "trim", "typed", "raw", "detect"];
+/// The defaults with `detect=false`, which reads a file as release 0.1.0 did.
+const WITHOUT_DETECTION: [(&str, &str); 7] = [
+    ("delimiter", "comma"),
+    ("decimal", "point"),
+    ("header", "1"),
+    ("nest", "true"),
+    ("trim", "false"),
+    ("typed", "false"),
+    ("raw", "true"),
+];
 
 /// The position of the column names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +56,8 @@ pub struct ImportOptions {
     pub(super) typed: Option<bool>,
     /// Whether escaped formulas keep their apostrophe.
     pub(super) raw: bool,
+    /// If false, every row is a document, and a column without a declared type is [`Type::Any`].
+    pub(super) detect: bool,
 }
 
 impl ImportOptions {
@@ -58,6 +71,10 @@ impl ImportOptions {
         if let Some(name) = CSV_ONLY.iter().find(|name| format != Format::Csv && given(name).is_some()) {
             return Err(Error::bad_request(format!("{name}: this parameter applies only to format=csv")));
         }
+        let detect =
+            parsed("detect", given("detect"), "true or false", |value| value.parse::<bool>().ok())?.unwrap_or(true);
+        let defaults: &[(&str, &'p str)] = if detect { &[] } else { &WITHOUT_DETECTION };
+        let given = |name: &str| given(name).or_else(|| Some(defaults.iter().find(|(known, _)| *known == name)?.1));
         let flag = |name: &'static str| parsed(name, given(name), "true or false", |value| value.parse().ok());
         Ok(ImportOptions {
             format,
@@ -86,6 +103,7 @@ impl ImportOptions {
             trim: flag("trim")?,
             typed: flag("typed")?,
             raw: flag("raw")?.unwrap_or(false),
+            detect,
         })
     }
 }

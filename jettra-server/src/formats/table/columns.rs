@@ -73,6 +73,8 @@ pub(super) struct Column {
     /// A cell that contradicts a declared type is an error. One that contradicts a detected type is read as [`Type::Any`].
     pub is_declared: bool,
     pub notation: Notation,
+    /// Whether a cell such as `1,2` or `100,200` may be a list, and so is not a number.
+    pub may_have_lists: bool,
     /// Whether escaped formulas keep their apostrophe.
     pub is_raw: bool,
     /// The cells that contradicted the detected type: their number, and the line and text of the first.
@@ -103,13 +105,18 @@ impl Column {
         Ok(())
     }
 
+    /// The string that a cell stands for.
+    pub fn text<'c>(&self, cell: &'c str) -> &'c str {
+        if self.is_raw { cell } else { spreadsheet::unescape(cell) }
+    }
+
     /// Returns `None`, and appends nothing, if the cell is not of this type.
     fn push_as(&self, kind: Type, cell: &str, out: &mut Vec<u8>) -> Option<()> {
         match kind {
             Type::Any if matches!(cell, "true" | "false") || cell::is_json_number(cell) => {
                 out.extend_from_slice(cell.as_bytes());
             }
-            Type::String | Type::Any => push_string(out, if self.is_raw { cell } else { spreadsheet::unescape(cell) }),
+            Type::String | Type::Any => push_string(out, self.text(cell)),
             Type::Number => return self.push_number(cell.trim_ascii(), out),
             Type::Boolean => out.extend_from_slice(if cell::boolean(cell.trim_ascii())? { b"true" } else { b"false" }),
             Type::Json => out.extend_from_slice(&compact(cell.as_bytes()).ok()?),
@@ -129,6 +136,7 @@ impl Column {
             return Some(());
         }
         let decimal = match self.notation {
+            _ if self.may_have_lists && cell.contains(',') && !cell.contains('.') => return None,
             Notation::Known(decimal) => decimal,
             Notation::Json => return None,
             Notation::Unambiguous => match Shape::of(cell) {

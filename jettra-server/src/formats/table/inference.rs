@@ -20,6 +20,8 @@ const PLAIN_NUMBERS: &[Shape] = &[Integer, PointFraction, CommaFraction, Ambiguo
 const GROUPED: &[Shape] = &[PointGroups, CommaGroups];
 const NEEDS_POINT: &[Shape] = &[PointFraction, PointGroups];
 const NEEDS_COMMA: &[Shape] = &[CommaFraction, CommaGroups];
+/// Shapes that can also be a list of integers.
+const LISTS: &[Shape] = &[CommaFraction, AmbiguousComma, PointGroups];
 const NOT_VALUES: &[Shape] = &[Text, Date, Amount];
 
 /// The shapes that occur in one column of the sample.
@@ -29,6 +31,8 @@ struct Evidence<'s> {
     examples: [Option<(u64, &'s str)>; Shape::COUNT],
     /// Whether a number or boolean has no spaces around it.
     has_bare_value: bool,
+    /// Whether a number has both separators, as `1,234.5` does.
+    has_both_separators: bool,
 }
 
 impl<'s> Evidence<'s> {
@@ -36,6 +40,7 @@ impl<'s> Evidence<'s> {
         let shape = Shape::of(cell);
         self.examples[shape as usize].get_or_insert((line, cell));
         self.has_bare_value |= (shape.is_number() || shape == Boolean) && cell.trim_ascii().len() == cell.len();
+        self.has_both_separators |= shape.is_number() && cell.contains(',') && cell.contains('.');
     }
 
     fn has(&self, shapes: &[Shape]) -> bool {
@@ -46,6 +51,15 @@ impl<'s> Evidence<'s> {
     fn example(&self, shapes: &[Shape]) -> String {
         let example = shapes.iter().find_map(|shape| self.examples[*shape as usize]);
         example.map(|(line, cell)| format!("{} in line {line}", shown(cell))).unwrap_or_default()
+    }
+
+    fn list_remark(&self) -> String {
+        let option = match (self.has(NEEDS_COMMA), self.has(NEEDS_POINT)) {
+            (true, _) => "decimal=comma",
+            (_, true) => "decimal=point",
+            _ => "decimal=point or decimal=comma",
+        };
+        format!("{} can be a list or a number, which needs {option}", self.example(LISTS))
     }
 
     /// The type that all cells share, and a remark if the column becomes text although it has other values.
@@ -121,7 +135,7 @@ impl Context {
         let is_comma_separated = self.delimiter == b',';
         // Between commas, a quoted cell such as "1,5" can also be a list.
         let read = |decimal: Decimal, meaning: &str| {
-            let example = evidence.example(&[CommaFraction, AmbiguousComma, PointGroups]);
+            let example = evidence.example(LISTS);
             let remark = format!("the comma of {example} was read as a {meaning}; decimal= or types= changes that");
             Numbers::Read(Notation::Known(decimal), (is_comma_separated && !example.is_empty()).then_some(remark))
         };
@@ -193,7 +207,19 @@ pub(super) fn infer<'s>(
         };
         (evidence, kind, remark)
     };
-    let examined: Vec<_> = (0..header.names.len()).map(examine).collect();
+    let mut examined: Vec<_> = (0..header.names.len()).map(examine).collect();
+    let is_comma_unexplained = delimiter == b','
+        && options.decimal.is_none()
+        && !examined.iter().any(|(evidence, kind, _)| *kind == Some(Type::Number) && evidence.has_both_separators);
+    let allows_lists = |evidence: &Evidence<'_>, declared: &Option<Type>| {
+        is_comma_unexplained && declared.is_none() && !evidence.has(&[PointFraction])
+    };
+    // Such columns are set aside first, because they are no evidence of the file's decimal separator.
+    for ((evidence, kind, remark), declared) in examined.iter_mut().zip(&header.types) {
+        if *kind == Some(Type::Number) && evidence.has(LISTS) && allows_lists(evidence, declared) {
+            (*kind, *remark) = (Some(Type::String), Some(evidence.list_remark()));
+        }
+    }
     let occurs =
         |shape: Shape| examined.iter().any(|(evidence, kind, _)| *kind == Some(Type::Number) && evidence.has(&[shape]));
     let context = Context {
@@ -227,7 +253,15 @@ pub(super) fn infer<'s>(
                 evidence.example(NOT_VALUES)
             ));
         }
-        columns.push(Column { name: name.clone(), kind, is_declared, notation, is_raw: options.raw, mismatches: None });
+        columns.push(Column {
+            name: name.clone(),
+            kind,
+            is_declared,
+            notation,
+            may_have_lists: allows_lists(&evidence, declared),
+            is_raw: options.raw,
+            mismatches: None,
+        });
     }
     Ok(Inferred { columns, decimal: context.decimal().unwrap_or(Decimal::Point) })
 }

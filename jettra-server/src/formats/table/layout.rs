@@ -46,7 +46,7 @@ pub(super) fn detect(text: &Text<'_>, options: &ImportOptions, warnings: &mut Ve
     if options.header.is_none() && (is_object || is_array_of_objects(prefix)) {
         return Err(Error::bad_request("the file looks like JSON: use format=json, or header=1 if it is CSV"));
     }
-    let declared = declared_delimiter(prefix);
+    let declared = declared_delimiter(prefix).filter(|_| options.detect);
     let first_line = match options.header {
         Some(Header::Line(line)) => line,
         _ => 1,
@@ -105,19 +105,24 @@ fn choose(trials: [Trial; 4]) -> Result<Trial> {
     const SEMICOLON: usize = 1;
     const PIPE: usize = 3;
     let scores = trials.each_ref().map(Trial::score);
+    // Of equal maxima the last one is returned, so the candidates are reversed.
+    let best = (0..trials.len()).rev().max_by_key(|index| scores[*index]).unwrap_or(COMMA);
     let typed_width =
         |index: usize| trials[index].rows.first().filter(|first| header::is_typed(first)).map_or(0, Record::width);
-    // Of equal maxima the last one is returned, so the candidates are reversed.
-    let typed = (0..trials.len()).rev().max_by_key(|index| typed_width(*index)).filter(|index| typed_width(*index) > 0);
-    let best = (0..trials.len()).rev().max_by_key(|index| scores[*index]).unwrap_or(COMMA);
+    // With a wrong delimiter, the header `_id,t:string` is one name that ends with a type. An export always has commas.
+    let is_plausible = |index: &usize| match (*index, typed_width(*index)) {
+        (COMMA, 2..) => true,
+        (COMMA, 1) | (_, 2..) => !scores[best].1 || scores[best].0 <= scores[*index].0.max(1),
+        _ => false,
+    };
+    let typed = (0..trials.len()).rev().filter(is_plausible).max_by_key(|index| typed_width(*index));
+    let ties_with_comma = scores[COMMA].0 > 0 && (scores[COMMA].0, scores[COMMA].1) == (scores[best].0, scores[best].1);
+    let names_key = |index: usize| trials[index].rows.first().is_some_and(has_key);
     let chosen = if let Some(typed) = typed {
         typed
     } else if best == COMMA && trials[COMMA].width == 2 && trials[SEMICOLON].is_one_column_of_decimal_commas() {
         SEMICOLON
-    } else if best == PIPE
-        && (scores[COMMA].0, scores[COMMA].1) == (scores[PIPE].0, scores[PIPE].1)
-        && scores[COMMA].0 > 0
-    {
+    } else if ties_with_comma && (best == PIPE || (names_key(COMMA) && !(SEMICOLON..PIPE).any(names_key))) {
         COMMA
     } else if best == COMMA && scores[COMMA].0 > 1 && scores[COMMA] == scores[SEMICOLON] {
         return Err(Error::bad_request(
@@ -168,8 +173,6 @@ impl Trial {
     /// anything else confirms that.
     fn header_below_title(&self) -> Option<(u64, bool)> {
         let filled = |row: &Record| row.cells().filter(|cell| !cell.trim().is_empty()).count();
-        let has_key =
-            |row: &Record| row.cells().any(|cell| cell.trim() == "_id" || cell.trim().eq_ignore_ascii_case("id"));
         let full = self.rows.iter().filter(|row| row.width() == self.width).map(filled).max()?;
         let position = self.rows.iter().position(|row| row.width() == self.width && filled(row) == full)?;
         let (above, [candidate, below @ ..]) = self.rows.split_at(position) else { return None };
@@ -193,6 +196,10 @@ impl Trial {
         let is_confirmed = has_key(candidate) || is_set_apart || (0..self.width).any(names_values);
         (is_confirmed || is_sparse).then_some((candidate.line, is_confirmed))
     }
+}
+
+fn has_key(row: &Record) -> bool {
+    row.cells().any(|cell| cell.trim() == "_id" || cell.trim().eq_ignore_ascii_case("id"))
 }
 
 /// Whether the cell could be a year, which is a common column name.

@@ -66,7 +66,7 @@ enum IdSource {
 struct Rows<'r> {
     records: Records<'r>,
     first_line: u64,
-    /// A typed file has no stray rows: a row of empty cells is an empty document.
+    /// In a typed file, and without detection, a row of empty cells is an empty document.
     keeps_empty: bool,
     empty: u64,
 }
@@ -126,10 +126,10 @@ impl<'r> TableReader<'r> {
         let is_one_line = !text.prefix().iter().any(|byte| matches!(byte, b'\r' | b'\n'));
         let Layout { delimiter, first_line, has_header } = layout::detect(&text, options, &mut warnings)?;
         let mut rows =
-            Rows { records: Records::new(text, delimiter, limits), first_line, keeps_empty: false, empty: 0 };
+            Rows { records: Records::new(text, delimiter, limits), first_line, keeps_empty: !options.detect, empty: 0 };
         let header = if has_header { rows.next_row()? } else { None };
         let mut names = header.as_ref().map(|header| Names::parse(header, options)).transpose()?.unwrap_or_default();
-        rows.keeps_empty = names.is_typed;
+        rows.keeps_empty |= names.is_typed;
         let sample = rows.sample();
         if sample.is_empty() && is_one_line {
             warnings
@@ -156,6 +156,9 @@ impl<'r> TableReader<'r> {
             |index: &usize| is_bson() && usable.iter().all(|row| is_plain_integer(cell_of(row, *index, trims)));
         if let Some(index) = names.position("_id").filter(|index| !stays_numeric(index)) {
             names.types[index].get_or_insert(Type::String);
+        }
+        if !options.detect {
+            names.types.iter_mut().for_each(|kind| *kind = kind.or(Some(Type::Any)));
         }
         let cell = |row, index| cell_of(row, index, trims);
         let Inferred { columns, decimal } = infer(&names, &usable, cell, (options, delimiter), &mut warnings)?;
@@ -396,7 +399,7 @@ impl DocumentBuilder<'_> {
                 column.mismatches = mismatches;
                 return pushed.map_err(RowError::Invalid);
             }
-            push_string(&mut self.out, jettra_client::spreadsheet::unescape(id));
+            push_string(&mut self.out, self.columns[column].text(id));
         }
         Ok(())
     }

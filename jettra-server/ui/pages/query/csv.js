@@ -5,7 +5,7 @@ import { itemsOf, plain } from "../../json.js";
 
 const DEEPEST = 20;
 const quoted = (text) => (/[",\r\n]|^\s|\s$/.test(text) || text === "" ? `"${text.replaceAll("\"", "\"\"")}"` : text);
-const FORMULA = /^'*[=+\-@\t\r\n]/;
+const FORMULA = /^(?![+-]+$)'*[=+\-@\t\r\n]/;
 
 export function csvOf(rows, isRaw = false) {
   const textCell = (text) => quoted(!isRaw && FORMULA.test(text) ? `'${text}` : text);
