@@ -35,11 +35,12 @@ use base64::Engine as _;
 
 use self::often::Often;
 use self::password::{Verifier, check_fitness, hash};
+use self::scram_login::VerifierChecks;
 use self::token::Renewals;
 use crate::cluster::{Call, Cluster, Consistency};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::state::{By, Command, NewUser, Op, State, User};
+use crate::state::{By, CHANGED, Command, NewUser, Op, State, User};
 use jettra_client::wire::{ErrorCode, LoginAnswer};
 
 /// The administrator's name.
@@ -98,6 +99,11 @@ impl Principal {
     }
 }
 
+/// Whether a request failed because its user or token changed after authentication.
+pub fn is_user_changed(error: &Error) -> bool {
+    error.detail(CHANGED).is_some()
+}
+
 /// What a request is answered from: so much must be known of who asks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Basis {
@@ -114,6 +120,7 @@ pub struct Auth {
     configured: Option<String>,
     verifier: Verifier,
     renewals: Renewals,
+    verifier_checks: VerifierChecks,
     /// Each login is kept for as long as it may be used, and there is room for so many.
     logins: Often,
     /// Ends of all of one's logins: each is in the audit log.
@@ -135,7 +142,15 @@ impl Auth {
             10.0,
         );
         let ends = Often::new("this user has revoked all tokens too often: try again later", 20.0, 0.2);
-        Arc::new(Auth { cluster, configured, verifier, renewals: Renewals::default(), logins, ends })
+        Arc::new(Auth {
+            cluster,
+            configured,
+            verifier,
+            renewals: Renewals::default(),
+            verifier_checks: VerifierChecks::default(),
+            logins,
+            ends,
+        })
     }
 
     fn state(&self) -> Option<State> {
@@ -193,7 +208,7 @@ impl Auth {
     ///
     /// # Errors
     /// `unauthorized`, `forbidden` (protected mode), `busy` (too many wrong passwords), `no_leader` where the cluster
-    /// must be asked whether there is a password.
+    /// must be asked whether there is a password, `unavailable` while a member's state is not open.
     pub async fn principal(
         self: &Arc<Self>,
         authorization: Option<&str>,
@@ -201,6 +216,7 @@ impl Auth {
         basis: Basis,
     ) -> Result<Principal> {
         if self.is_protected_mode() {
+            self.check_mode_is_known()?;
             let is_member = self.cluster.identity().membership.is_some();
             match &self.configured {
                 Some(_) if is_member && basis == Basis::Cluster => self.wait_until_set().await?,
@@ -231,6 +247,23 @@ impl Auth {
             return self.in_protected_mode(parse_credentials(authorization).ok(), origin, basis).await;
         }
         self.authenticate(&parse_credentials(authorization)?, origin, basis).await
+    }
+
+    /// The error to report for a request that was `refused` because [its user changed](is_user_changed). It is retryable if
+    /// `authenticate` succeeds once this node has caught up, which may take `limit`.
+    pub async fn error_for_changed_user(
+        &self,
+        refused: &Error,
+        limit: Duration,
+        authenticate: impl Future<Output = Result<Principal>>,
+    ) -> Error {
+        if self.cluster.ready_to_read(&Call::internal(limit), Consistency::Linearizable, None).await.is_err() {
+            return Error::unauthorized(refused.message());
+        }
+        authenticate
+            .await
+            .err()
+            .unwrap_or_else(|| Error::unavailable("the user was changed during the request: try again"))
     }
 
     /// The caller of a public route, if they would be authorized. A request without credentials never waits for the
@@ -284,7 +317,11 @@ impl Auth {
     ) -> Result<Principal> {
         match credentials {
             Credentials::Token(text) => self.by_token(text, basis).await,
-            Credentials::Password { name, password } => self.by_password(name, password, origin, basis).await,
+            Credentials::Password { name, password } => {
+                let principal = self.by_password(name, password, origin, basis).await?;
+                self.ensure_verifier(&principal, password).await;
+                Ok(principal)
+            }
         }
     }
 

@@ -23,8 +23,8 @@ use crate::sys::window_counter::WindowCounter;
 const REMEMBERED: Duration = Duration::from_secs(300);
 /// And how long it is not held up by wrong ones.
 const LATELY: Duration = Duration::from_secs(24 * 3600);
-/// Right passwords remembered.
-const REMEMBERED_MOST: usize = 4096;
+/// Entries for correct passwords: one for each password, and one for each network that it came from.
+const REMEMBERED_MOST: usize = 8192;
 /// How long anybody waits for a place.
 const PLACE: Duration = Duration::from_secs(5);
 /// Between two lines of the log about wrong passwords.
@@ -187,12 +187,11 @@ impl Verifier {
             .await
             .map_err(|e| Error::internal(e.to_string()))?
         };
-        if !matches || user.is_none() {
-            return Err(self.refuse(from));
-        }
+        let Some(user) = user.filter(|_| matches) else { return Err(self.refuse(from)) };
         give_back();
         count("right");
         self.remember(*keyed);
+        self.remember(self.keyed_by_network(name, &user.password_hash, from));
         Ok(())
     }
 
@@ -223,16 +222,28 @@ impl Verifier {
         Err(self.refuse(from))
     }
 
-    /// Runs another check of a password under the same limits on guessing.
+    /// Checks a proof of the password whose hash is `stored_hash`, under the same limits on guessing. The limits do not stop
+    /// a correct proof from a network where that password was recently correct.
     ///
     /// # Errors
     /// `unauthorized` if `check` gives nothing, or `busy` after too many wrong passwords.
-    pub fn throttled<T>(&self, name: &str, address: IpAddr, check: impl FnOnce() -> Option<T>) -> Result<T> {
+    pub fn throttled<T>(
+        &self,
+        name: &str,
+        stored_hash: &str,
+        address: IpAddr,
+        check: impl FnOnce() -> Option<T>,
+    ) -> Result<T> {
         let from = Network::of(address);
-        self.attempt(name, from)?;
-        let proved = check().ok_or_else(|| self.refuse(from))?;
-        self.attempts.give_back(name, from);
-        Ok(proved)
+        let keyed = self.keyed_by_network(name, stored_hash, from);
+        let proved = check();
+        if proved.is_none() || !self.was_right(&keyed, LATELY) {
+            self.attempt(name, from)?;
+            if proved.is_some() {
+                self.attempts.give_back(name, from);
+            }
+        }
+        proved.inspect(|_| self.remember(keyed)).ok_or_else(|| self.refuse(from))
     }
 
     fn attempt(&self, name: &str, from: Network) -> Result<()> {
@@ -275,8 +286,17 @@ impl Verifier {
     /// The key depends on the stored hash and not on the user's revision, so a password stays remembered when the
     /// user's role, databases or tokens change.
     fn keyed(&self, name: &str, password: &str, stored_hash: &str) -> Keyed {
+        self.digest(&[name, password, stored_hash])
+    }
+
+    /// The key for proofs, which do not reveal the password. It has four parts, so no password gives the same key.
+    fn keyed_by_network(&self, name: &str, stored_hash: &str, from: Network) -> Keyed {
+        self.digest(&["proof", name, stored_hash, &from.to_string()])
+    }
+
+    fn digest(&self, parts: &[&str]) -> Keyed {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
-        for part in [name, password, stored_hash] {
+        for part in parts {
             hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
         }
         hasher.finalize().into()

@@ -1,9 +1,13 @@
 //! Logins by SCRAM, and the verifiers that they need.
 //!
 //! An Argon2 hash cannot serve SCRAM. While the setting `scramVerifiers` is on, the cluster therefore stores a verifier
-//! whenever it learns a password: when it is set, and at a login over HTTP.
+//! whenever it learns a password: when it is set, and when a request over HTTP presents it.
 
-use std::time::Duration;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::scram::{self, Challenge, ClientFirst};
 use super::users::databases_of;
@@ -11,11 +15,32 @@ use super::{ADMIN, Auth, LEARN, Origin, Principal};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::feature;
-use crate::state::{Op, SCRAM_VERIFIERS, ScramVerifier, User};
+use crate::state::{Op, SCRAM_VERIFIERS, ScramVerifier, Settings, User};
 use crate::sys::random;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// How often requests with Basic credentials look for their user's verifier.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The password hashes whose verifier was looked for within [`CHECK_INTERVAL`]. The lookup is too slow for every request.
+#[derive(Default)]
+pub(super) struct VerifierChecks(Mutex<HashMap<String, (Instant, Arc<Settings>)>>);
+
+impl VerifierChecks {
+    /// Whether a lookup is due. A change of the settings may have deleted the verifiers.
+    fn begin(&self, password_hash: &str, settings: Arc<Settings>) -> bool {
+        let is_current =
+            |(at, then): &(Instant, Arc<Settings>)| at.elapsed() < CHECK_INTERVAL && Arc::ptr_eq(then, &settings);
+        let mut checks = self.0.lock();
+        if checks.get(password_hash).is_some_and(is_current) {
+            return false;
+        }
+        checks.retain(|_, check| is_current(check));
+        checks.insert(password_hash.to_owned(), (Instant::now(), settings));
+        true
+    }
+}
 
 /// A login that waits for the client's proof.
 pub struct ScramExchange {
@@ -61,7 +86,8 @@ impl Auth {
         origin: &Origin,
     ) -> Result<(ScramLogin, String)> {
         let ScramExchange { challenge, password_hash } = exchange;
-        let signature = self.verifier.throttled(challenge.user(), origin.address, || challenge.verify(message))?;
+        let signature =
+            self.verifier.throttled(challenge.user(), &password_hash, origin.address, || challenge.verify(message))?;
         Ok((ScramLogin { name: challenge.user().to_owned(), password_hash }, signature))
     }
 
@@ -97,8 +123,22 @@ impl Auth {
         }
     }
 
+    /// Stores the verifier for the `password` that authenticated `principal`, if it is missing. The wait is short, because the
+    /// request itself may not need a leader.
+    pub(super) async fn ensure_verifier(self: &Arc<Self>, principal: &Principal, password: &str) {
+        let Some(state) = self.state().filter(|state| state.settings().scram_verifiers != 0) else { return };
+        let Some(user) = state.user(&principal.name).filter(|user| user.rev == principal.rev) else { return };
+        let (_, leader) = self.cluster.standing();
+        if leader.is_none() || !self.verifier_checks.begin(&user.password_hash, state.settings()) {
+            return;
+        }
+        let (auth, name, password) = (self.clone(), principal.name.clone(), password.to_owned());
+        let stored = tokio::spawn(async move { auth.store_verifier(&name, &password, user.password_hash).await });
+        tokio::time::timeout(LEARN, stored).await.ok();
+    }
+
     /// Stores the verifier of a password whose Argon2 hash is `password_hash`, if the cluster wants one and has none. A failure
-    /// is only logged, because the next login over HTTP tries again.
+    /// is only logged, because a later request over HTTP tries again.
     pub(super) async fn store_verifier(&self, name: &str, password: &str, password_hash: String) {
         if self.state().is_none_or(|state| state.settings().scram_verifiers == 0) {
             return;

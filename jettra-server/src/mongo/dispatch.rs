@@ -12,7 +12,7 @@ use super::frame::Message;
 use super::request::{Reply, Request};
 use super::server::Server;
 use super::sessions::Session;
-use crate::auth::Principal;
+use crate::auth::{Principal, is_user_changed};
 use crate::cluster::{AssumedModels, Call};
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
@@ -70,7 +70,13 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
             body.scalar("ok", Typed::Double(1.0));
             (body, index, "ok")
         }
-        Err(error) => {
+        Err(mut error) => {
+            if is_user_changed(&error) {
+                let (service, limit) = (&server.service, server.service.config.request_timeout);
+                let explained =
+                    Box::pin(service.auth.error_for_changed_user(&error, limit, client.principal(service))).await;
+                error = explained;
+            }
             let text = |value: Option<RawBsonRef<'_>>| cut(value.and_then(RawBsonRef::as_str).unwrap_or_default());
             let namespace = format!("{}.{}", text(fields.get("$db")), text(fields.first().map(|(_, value)| value)));
             (failure::reply(&error, &namespace, progress.recovery), 0, Cause::of(&error).name())

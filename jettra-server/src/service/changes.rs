@@ -27,7 +27,7 @@ pub async fn now(service: &Service, context: &Context, db: &DatabaseName) -> Res
 /// until `until`.
 ///
 /// # Errors
-/// `compacted` if the changes after `after` are no longer kept.
+/// `compacted` if the changes after `after` are no longer kept; `unauthorized` if the user changes during the wait.
 pub async fn poll(
     service: &Service,
     context: &Context,
@@ -57,6 +57,8 @@ pub async fn poll(
                 "the changes after this position are no longer kept: read the documents again, and watch from then on",
             ));
         };
+        // After the read, so that no change that follows a revocation is returned.
+        access::Grant::of(&context.principal).check(&service.cluster.state()?)?;
         // A collection that gets the watched name is not a change of the watched one.
         changes.retain(|changed| !matches!(changed.change, Change::Renamed { .. }) || is_watched(changed));
         after = through;

@@ -35,6 +35,44 @@ async fn wrong_passwords_are_rejected_and_throttled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn wrong_scram_logins_do_not_lock_out_a_recently_correct_password() {
+    let node = node_with_password().await;
+    for user in ["driver", "browser"] {
+        add_user(&node, user, "reader", "*").await;
+    }
+    connect_as(&node, "driver").await;
+    node.post("/api/login", json!({ "username": "browser", "password": PASSWORD })).await.ok();
+    for user in ["driver", "browser"] {
+        eventually(LIMIT, "wrong passwords are throttled", async || {
+            let message =
+                connect(&node).await.login(user, "outdated").await.unwrap().error(code::AUTHENTICATION_FAILED);
+            if message.contains("too many") { Ok(()) } else { Err(message) }
+        })
+        .await;
+        assert!(can_read(&mut connect_as(&node, user).await).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_with_basic_credentials_stores_a_missing_verifier() {
+    let node = node_with_password().await;
+    add_user(&node, "eva", "reader", "*").await;
+    // In the second round, the password is cached.
+    for path in ["/api/whoami", "/api/dbs"] {
+        for setting in [0, 1] {
+            node.put("/api/cluster/settings", json!({ "scramVerifiers": setting })).await.ok();
+        }
+        connect(&node).await.login("eva", PASSWORD).await.unwrap().error(code::AUTHENTICATION_FAILED);
+        node.send(node.anonymous("GET", path).basic_auth("eva", Some(PASSWORD))).await.ok();
+        eventually(LIMIT, "the user can log in with SCRAM", async || {
+            let reply = connect(&node).await.login("eva", PASSWORD).await.unwrap();
+            if reply.is_ok() { Ok(()) } else { Err(reply.to_string()) }
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_password_change_revokes_the_old_password_and_its_connections() {
     let node = node_with_password().await;
     add_user(&node, "eva", "reader", "*").await;

@@ -2,6 +2,7 @@
 //!
 //! - `framing`: valid and invalid messages
 //! - `login`: SCRAM, throttling and password changes
+//! - `user_changes`: running requests of a user who is changed or deleted
 //! - `access`: each command without a login, with each role, and on another user's database
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps
@@ -17,6 +18,7 @@ mod late_copies;
 mod login;
 mod sessions;
 mod update_many;
+mod user_changes;
 
 use bson::{Document, doc};
 use serde_json::json;

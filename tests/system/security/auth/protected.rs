@@ -99,6 +99,29 @@ async fn the_first_password_comes_from_configuration_or_environment_and_only_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_starting_node_accepts_neither_a_replaced_password_nor_none() {
+    let mut node = Node::standalone(json!({})).await;
+    set_password(std::slice::from_mut(&mut node)).await;
+    // The start never completes, because it reads this file and nothing writes to the pipe.
+    node.kill();
+    let pipe = node.dir().join("pipe");
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    std::fs::rename(pipe, node.dir().join("data/members.json")).unwrap();
+    node.configure("RequestTimeoutMs", 100);
+    for configured in [None, Some("the replaced password")] {
+        if let Some(password) = configured {
+            node.configure("AdminPassword", password);
+        }
+        node.start().await;
+        let header = configured.map(|password| basic("admin", password));
+        for path in ["/api/backups?here=true", "/api/config", "/api/whoami"] {
+            ask(&node, "GET", path, header.as_deref()).await.error("unavailable");
+        }
+        node.kill();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_starting_node_does_not_take_itself_to_be_in_protected_mode() {
     let mut node = Node::standalone(json!({})).await;
     set_password(std::slice::from_mut(&mut node)).await;

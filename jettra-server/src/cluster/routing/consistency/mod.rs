@@ -95,7 +95,7 @@ impl ReadBarrier {
                 }
             }
         }
-        if !matches!(consistency, Consistency::Local { .. }) {
+        if min_index.is_some() || !matches!(consistency, Consistency::Local { max_lag: None }) {
             // Who asks was looked at before this node had caught up.
             check_permission(&self.local, call.by.as_ref())?;
         }
