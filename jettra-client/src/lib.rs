@@ -82,7 +82,7 @@ mod nearest;
 pub mod syntax;
 
 #[doc(hidden)]
-pub use nearest::nearest;
+pub use nearest::{edit_distance, nearest};
 
 #[cfg(feature = "http")]
 mod api;

@@ -9,7 +9,7 @@ pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&
     if word.chars().count() > LONGEST {
         return None;
     }
-    let near = |known: &'a str| (edits(&word.to_lowercase(), known), known);
+    let near = |known: &'a str| (edit_distance(&word.to_lowercase(), known), known);
     known
         .map(near)
         .min_by_key(|(edits, _)| *edits)
@@ -19,7 +19,7 @@ pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&
 
 /// How many characters to insert, delete or replace, or neighbours to swap (optimal string
 /// alignment; Damerau 1964).
-fn edits(from: &str, to: &str) -> usize {
+pub fn edit_distance(from: &str, to: &str) -> usize {
     let from: Vec<char> = from.chars().collect();
     let to: Vec<char> = to.chars().collect();
     let mut rows = vec![(0..=to.len()).collect::<Vec<_>>()];

@@ -9,8 +9,8 @@ use axum::http::{HeaderValue, Method, Response};
 use jettra_client::wire::ErrorCode;
 use tracing::Instrument as _;
 
-use crate::auth::{Basis, Origin, Principal, check_host, check_one_host, check_page};
-use crate::cluster::{Call, Consistency};
+use crate::auth::{Basis, Origin, Principal, check_host, check_one_host, check_page, is_user_changed};
+use crate::cluster::Call;
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body;
@@ -26,7 +26,6 @@ use crate::http::span;
 use crate::limits;
 use crate::net::connection::Connection;
 use crate::service::access::ADMINISTER;
-use crate::state::CHANGED;
 
 /// Answers a request to a route.
 pub(super) async fn serve(
@@ -85,12 +84,15 @@ async fn enter(
             come_in(app, connection, &principal, authorization.is_some())?;
         }
         known = route.access != Access::Public || !principal.is_nobody();
-        let query = query?;
+        let mut query = query?;
         route.check(&query, &parts.headers)?;
         let path = percent_encoding::percent_decode_str(parts.uri.path()).decode_utf8();
         let path = path.map_err(|_| Error::bad_request("the path is not UTF-8"))?.into_owned();
-        let call = call(&query, &parts.headers, &principal, id, app.service.config.request_timeout)?;
-        let call = Call { address: Some(origin.address), ..call };
+        let call_of = |query: &Query| {
+            call(query, &parts.headers, &principal, id, app.service.config.request_timeout)
+                .map(|call| Call { address: Some(origin.address), ..call })
+        };
+        let mut call = call_of(&query)?;
         // A stranger may name a user and a password.
         let limit = match (route.access, &route.method) {
             (_, &Method::GET) => 0,
@@ -120,7 +122,10 @@ async fn enter(
                 _ => e,
             })?);
         }
-        let bytes = whole.as_ref().map(|b| body::without_mark(&b.bytes)).unwrap_or_default();
+        let mut bytes = whole.as_ref().map(|b| body::without_mark(&b.bytes)).unwrap_or_default();
+        if route.body.move_parameters(route.parameter_names(), &mut bytes, &mut query)? {
+            call = call_of(&query)?;
+        }
         // A HEAD request is served as a GET, and the HTTP library drops the body.
         let head = RequestHead { method: route.method.clone(), path, query, headers: parts.headers };
         let deadline = call.deadline;
@@ -136,9 +141,11 @@ async fn enter(
             }
         };
         let answer = match answered {
-            Err(e) if e.detail(CHANGED).is_some() => {
-                let again = look_again(app, route.access, authorization.as_ref(), &origin, deadline, &e);
-                return Err(Box::pin(again).await);
+            Err(e) if is_user_changed(&e) => {
+                let again =
+                    Box::pin(self::principal(app, route.access, authorization.as_ref(), &origin, Basis::Cluster));
+                let limit = deadline.saturating_duration_since(Instant::now());
+                return Err(Box::pin(app.service.auth.error_for_changed_user(&e, limit, again)).await);
             }
             answered => answered?,
         };
@@ -200,26 +207,6 @@ fn basis(route: &Route, query: &Query) -> Basis {
             _ => route.kind != Kind::Read || route.path == health::EVENTS,
         };
     if is_own { Basis::ThisNode } else { Basis::Cluster }
-}
-
-/// What is answered to a request that was let in by a right that had ended, or ended meanwhile: this node has learned
-/// so from the leader, or by catching up.
-async fn look_again(
-    app: &App,
-    access: Access,
-    authorization: Option<&HeaderValue>,
-    origin: &Origin,
-    deadline: Instant,
-    refused: &Error,
-) -> Error {
-    let call = Call::internal(deadline.saturating_duration_since(Instant::now()));
-    if app.service.cluster.ready_to_read(&call, Consistency::Linearizable, None).await.is_err() {
-        return Error::unauthorized(refused.message());
-    }
-    match principal(app, access, authorization, origin, Basis::Cluster).await {
-        Err(e) => e,
-        Ok(_) => Error::unavailable("the user was changed during the request, and nothing was done: try again"),
-    }
 }
 
 async fn principal(

@@ -3,7 +3,7 @@
 //! - `conn`: the listener, connections and TLS
 //! - `router`, `middleware`: find a request's route; check its origin, authenticate it and read its body
 //! - `route`, `routes`: the route table, with one file of handlers per area
-//! - `request`, `body`, `upload`, `response`, `sse`: parsing and rendering
+//! - `request`, `body`, `body_fields`, `upload`, `response`, `sse`: parsing and rendering
 //! - `proxy`: requests that another node must serve
 //! - `rpc`: calls from other nodes
 //! - `span`, `meter`: logging and metrics
@@ -12,6 +12,7 @@
 
 mod app;
 mod body;
+mod body_fields;
 mod cluster_feed;
 mod conn;
 mod meter;

@@ -81,6 +81,11 @@ impl Query {
         Query { values: values.into_iter().collect() }
     }
 
+    /// Adds or replaces a parameter.
+    pub fn set(&mut self, name: String, value: String) {
+        self.values.insert(name, value);
+    }
+
     /// The parameters, decoded.
     pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.values.iter().map(|(name, value)| (name.as_str(), value.as_str()))

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, Method};
 use jettra_client::nearest;
 
 use super::app::App;
+use super::body_fields::BodyKind;
 use super::request::{Query, Request};
 use super::response::Response;
 use crate::auth::Role;
@@ -69,6 +70,7 @@ pub struct Route {
     pub own_parameters: &'static [&'static str],
     /// The member of its body that names the database that it touches; empty where none does.
     pub body_database: &'static str,
+    pub body: BodyKind,
     pub handler: Handler,
 }
 
@@ -84,6 +86,11 @@ impl Route {
     /// All query parameters that it takes; a trailing `?` marks an optional one.
     pub fn parameters(&self) -> impl Iterator<Item = &'static str> {
         self.own_parameters.iter().chain(self.kind.parameters()).copied()
+    }
+
+    /// The names of [`Route::parameters`].
+    pub fn parameter_names(&self) -> impl Iterator<Item = &'static str> {
+        self.parameters().map(|name| name.trim_end_matches('?'))
     }
 
     /// Where it is said which database a request touches: for that one its user needs the right.
@@ -150,7 +157,7 @@ impl Route {
     }
 
     fn check_parameters(&self, query: &Query) -> Result<()> {
-        let known = || self.parameters().map(|name| name.trim_end_matches('?'));
+        let known = || self.parameter_names();
         let is_unknown = |name: &&str| known().all(|known| known != *name) && !self.tolerates(name);
         let unknown = query.names().filter(is_unknown).min();
         let Some(unknown) = unknown else { return Ok(()) };
@@ -174,9 +181,9 @@ fn is_unencoded(encoding: &[u8]) -> bool {
 }
 
 /// A row: `route!(GET "/api/count", Access::Role(READ), Read, ["db", "col"], count)`. Where the body names the database:
-/// `route!(POST "/api/cols" of "database", …)`.
+/// `route!(POST "/api/cols" of "database", …)`. If the handler reads a body, its [`BodyKind`] follows the handler.
 macro_rules! route {
-    ($method:ident $path:literal $(of $field:literal)?, $access:expr, $kind:ident, [$($parameter:literal),*], $handler:path) => {
+    ($method:ident $path:literal $(of $field:literal)?, $access:expr, $kind:ident, [$($parameter:literal),*], $handler:path $(, $body:expr)?) => {
         crate::http::route::Route {
             method: axum::http::Method::$method,
             path: $path,
@@ -184,6 +191,7 @@ macro_rules! route {
             kind: crate::http::route::Kind::$kind,
             own_parameters: &[$($parameter),*],
             body_database: [$($field,)? ""][0],
+            body: [$($body,)? crate::http::body_fields::BodyKind::NONE][0],
             handler: |app, request| Box::pin(async move { $handler(&app, request).await }),
         }
     };

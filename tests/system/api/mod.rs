@@ -1,5 +1,6 @@
 //! The HTTP API on healthy nodes.
 
+mod body_fields;
 mod bson;
 mod budget;
 mod commands;

@@ -11,6 +11,7 @@ use serde_json::value::RawValue;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch};
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::not_one_of;
 use crate::http::response::Response;
@@ -21,7 +22,8 @@ use crate::service::documents::{self, fresh_id};
 use crate::service::{Context, access};
 use crate::state::{Action, Condition, Write};
 
-pub(super) const ROUTES: &[Route] = &[route!(POST "/api/batch" of "db", Access::Role(WRITE), Write, ["tx?"], batch)];
+pub(super) const ROUTES: &[Route] =
+    &[route!(POST "/api/batch" of "db", Access::Role(WRITE), Write, ["tx?"], batch, BodyKind::strict::<Batch>())];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

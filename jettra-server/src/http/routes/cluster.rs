@@ -7,6 +7,7 @@ use serde::Deserialize;
 use crate::cluster::ClusterCall;
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
@@ -15,19 +16,22 @@ use crate::service::admin;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/cluster", Access::Role(READ), Plain, [], show),
-    route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], register),
-    route!(POST "/api/cluster/promote", Access::Role(ADMINISTER), Membership, [], promote),
-    route!(POST "/api/cluster/demote", Access::Role(ADMINISTER), Membership, [], demote),
-    route!(POST "/api/cluster/deregister", Access::Role(ADMINISTER), Membership, [], deregister),
-    route!(POST "/api/cluster/stop", Access::Role(ADMINISTER), Membership, [], stop),
-    route!(POST "/api/cluster/pause", Access::Role(ADMINISTER), Membership, [], pause),
-    route!(POST "/api/cluster/resume", Access::Role(ADMINISTER), Membership, [], resume),
-    route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], upgrade),
+    route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], register, REGISTER),
+    route!(POST "/api/cluster/promote", Access::Role(ADMINISTER), Membership, [], promote, NODE),
+    route!(POST "/api/cluster/demote", Access::Role(ADMINISTER), Membership, [], demote, NODE),
+    route!(POST "/api/cluster/deregister", Access::Role(ADMINISTER), Membership, [], deregister, NODE),
+    route!(POST "/api/cluster/stop", Access::Role(ADMINISTER), Membership, [], stop, NODE),
+    route!(POST "/api/cluster/pause", Access::Role(ADMINISTER), Membership, [], pause, NODE),
+    route!(POST "/api/cluster/resume", Access::Role(ADMINISTER), Membership, [], resume, NODE),
+    route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], upgrade, BodyKind::lenient::<Upgrade>()),
     route!(GET "/api/cluster/settings", Access::Role(ADMINISTER), Read, [], settings),
-    route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], change_settings),
-    route!(POST "/api/cluster/transfer", Access::Role(ADMINISTER), Membership, [], transfer),
+    route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], change_settings, BodyKind::strict::<serde_json::Value>()),
+    route!(POST "/api/cluster/transfer", Access::Role(ADMINISTER), Membership, [], transfer, NODE),
     route!(GET "/api/cluster/safe-to-stop", Access::Role(ADMINISTER), Plain, ["node"], safe_to_stop),
 ];
+
+pub(super) const REGISTER: BodyKind = BodyKind::lenient::<Register>();
+pub(super) const NODE: BodyKind = BodyKind::lenient::<Node>();
 
 async fn show(app: &Arc<App>, _: Request) -> Result<Response> {
     Response::json(&app.service.cluster.view().await?)

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::dialect;
 use crate::error::Result;
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::required;
 use crate::http::response::Response;
@@ -21,7 +22,8 @@ use crate::service::statements::{self, StatementResult, WriteSummary};
 use crate::service::update_many::UpdateResult;
 use crate::sys::plural::count_of;
 
-pub(super) const ROUTES: &[Route] = &[route!(POST "/api/command", Access::Role(READ), Read, ["db", "tx?"], command)];
+pub(super) const ROUTES: &[Route] =
+    &[route!(POST "/api/command", Access::Role(READ), Read, ["db", "tx?"], command, BodyKind::lenient::<Body>())];
 
 #[derive(Deserialize)]
 struct Body {

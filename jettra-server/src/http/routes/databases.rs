@@ -9,6 +9,7 @@ use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::required;
 use crate::http::response::Response;
@@ -18,13 +19,13 @@ use crate::service::catalog;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/dbs", Access::Role(READ), Read, [], list),
-    route!(POST "/api/dbs", Access::Role(ADMINISTER), Write, [], create),
+    route!(POST "/api/dbs", Access::Role(ADMINISTER), Write, [], create, BodyKind::lenient::<NewDatabase>()),
     route!(DELETE "/api/dbs", Access::Role(ADMINISTER), Write, ["name"], delete),
-    route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], rename),
+    route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], rename, BodyKind::lenient::<Rename>()),
     route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], collections),
-    route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection),
+    route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection, BodyKind::lenient::<NewCollection>()),
     route!(DELETE "/api/cols", Access::Role(CHANGE_SCHEMA), Write, ["database", "collection"], delete_collection),
-    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection),
+    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection, BodyKind::lenient::<Rename>()),
 ];
 
 #[derive(Serialize)]

@@ -10,6 +10,7 @@ use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::required;
 use crate::http::response::Response;
@@ -21,15 +22,15 @@ use crate::service::documents::{self, Lookup, Written, fresh_id};
 use crate::state::{Action, Version, Write};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "tx?"], save),
+    route!(POST "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "tx?"], save, BodyKind::Data),
     route!(GET "/api/doc", Access::Role(READ), Read, ["db", "col", "id", "tx?"], get),
-    route!(PUT "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], put),
-    route!(PATCH "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], patch),
+    route!(PUT "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], put, BodyKind::Data),
+    route!(PATCH "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], patch, BodyKind::Data),
     route!(DELETE "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "id", "tx?"], delete),
-    route!(POST "/api/docs", Access::Role(WRITE), Write, ["db", "col", "tx?"], bulk),
+    route!(POST "/api/docs", Access::Role(WRITE), Write, ["db", "col", "tx?"], bulk, BodyKind::Data),
     route!(GET "/api/versions", Access::Role(READ), Read, ["db", "col", "id"], versions),
     route!(GET "/api/version", Access::Role(READ), Read, ["db", "col", "id", "version"], version),
-    route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], restore),
+    route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], restore, BodyKind::lenient::<RestoreBody>()),
 ];
 
 /// The value model of the database `db`. An invalid name is reported when the request is executed.

@@ -18,14 +18,14 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/federated/config", Access::Role(READ), Plain, [], federated_config),
     route!(GET "/federated/status", Access::Role(READ), Plain, [], status),
     route!(GET "/federated/node-leader", Access::Role(READ), Plain, [], node_leader),
-    route!(POST "/federated/login", Access::Public, Plain, [], sessions::login),
-    route!(POST "/federated/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register),
-    route!(POST "/federated/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister),
-    route!(POST "/federated/stop", Access::Role(ADMINISTER), Membership, [], stop),
-    route!(POST "/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register),
-    route!(POST "/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister),
-    route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register),
-    route!(POST "/api/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister),
+    route!(POST "/federated/login", Access::Public, Plain, [], sessions::login, sessions::LOGIN),
+    route!(POST "/federated/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
+    route!(POST "/federated/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister, cluster::NODE),
+    route!(POST "/federated/stop", Access::Role(ADMINISTER), Membership, [], stop, cluster::NODE),
+    route!(POST "/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
+    route!(POST "/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister, cluster::NODE),
+    route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
+    route!(POST "/api/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister, cluster::NODE),
 ];
 
 /// JettraDBVM's Java programs read `raftPeerStates` of this route as Raft states, and the Rust client can decode only

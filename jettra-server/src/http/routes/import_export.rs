@@ -13,6 +13,7 @@ use crate::formats::documents::Detected;
 use crate::formats::options::ImportOptions;
 use crate::formats::table::ExportOptions;
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::not_one_of;
 use crate::http::response::Response;
@@ -25,7 +26,7 @@ use crate::service::import::{self, DryRun, ImportSpec, Mode, RowError};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/export", Access::Role(READ), Read, ["db", "col", "format?", "filter?", "sort?", "fields?", "typed?", "raw?"], export),
-    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "trim?", "typed?", "raw?"], import),
+    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "trim?", "typed?", "raw?", "detect?"], import, BodyKind::Data),
 ];
 
 async fn export(app: &Arc<App>, request: Request) -> Result<Response> {

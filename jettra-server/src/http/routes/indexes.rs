@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, value};
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::required;
 use crate::http::response::Response;
@@ -19,7 +20,7 @@ use crate::state::{Index, IndexBy, IndexState};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/index", Access::Role(READ), Read, ["db", "col"], list),
-    route!(POST "/api/index" of "database", Access::Role(CHANGE_SCHEMA), Write, ["dry_run?"], create),
+    route!(POST "/api/index" of "database", Access::Role(CHANGE_SCHEMA), Write, ["dry_run?"], create, BodyKind::strict::<Target>()),
     route!(DELETE "/api/index", Access::Role(CHANGE_SCHEMA), Write, ["db", "col", "field?", "name?"], delete),
 ];
 

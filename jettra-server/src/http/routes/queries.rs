@@ -9,6 +9,7 @@ use serde_json::value::RawValue;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Query;
 use crate::http::request::Request;
 use crate::http::response::Response;
@@ -19,11 +20,11 @@ use crate::service::{Namespace, violations};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], query),
-    route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], query_of_body),
+    route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], query_of_body, BodyKind::strict::<Body>()),
     route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], explained),
     route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "at?", "tx?"], counted),
-    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "tx?"], aggregate),
-    route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], check_rules),
+    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "tx?"], aggregate, BodyKind::Data),
+    route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], check_rules, BodyKind::Data),
 ];
 
 /// The body of `POST /api/query`.

@@ -6,6 +6,7 @@ use serde::Deserialize;
 
 use crate::error::Result;
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
@@ -13,12 +14,14 @@ use crate::service::access::{ADMINISTER, READ};
 use crate::service::users;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/login", Access::Public, Plain, [], login),
-    route!(POST "/api/logout", Access::Role(READ), Plain, [], logout),
+    route!(POST "/api/login", Access::Public, Plain, [], login, LOGIN),
+    route!(POST "/api/logout", Access::Role(READ), Plain, [], logout, BodyKind::lenient::<Logout>()),
     route!(GET "/api/tokens", Access::Role(ADMINISTER), Read, ["limit?"], logins),
     route!(DELETE "/api/tokens", Access::Role(ADMINISTER), Write, ["id"], end_login),
-    route!(POST "/api/change-password", Access::Role(READ), Plain, [], change_password),
+    route!(POST "/api/change-password", Access::Role(READ), Plain, [], change_password, BodyKind::lenient::<ChangePassword>()),
 ];
+
+pub(super) const LOGIN: BodyKind = BodyKind::lenient::<Login>();
 
 #[derive(Deserialize)]
 struct Login {

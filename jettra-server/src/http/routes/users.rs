@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::auth::UserChange;
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::required;
 use crate::http::response::Response;
@@ -17,8 +18,8 @@ use crate::service::users;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/users", Access::Role(ADMINISTER), Read, [], list),
-    route!(POST "/api/users", Access::Role(ADMINISTER), Write, [], create),
-    route!(PUT "/api/users", Access::Role(ADMINISTER), Write, ["id"], change),
+    route!(POST "/api/users", Access::Role(ADMINISTER), Write, [], create, BodyKind::strict::<Body>()),
+    route!(PUT "/api/users", Access::Role(ADMINISTER), Write, ["id"], change, BodyKind::strict::<Body>()),
     route!(DELETE "/api/users", Access::Role(ADMINISTER), Write, ["id"], delete),
     route!(GET "/api/whoami", Access::Role(READ), Plain, [], whoami),
 ];

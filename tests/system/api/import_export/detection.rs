@@ -80,7 +80,7 @@ async fn a_spreadsheet_gives_the_same_documents_however_it_is_saved() {
         "_id;name;price;qty;ok;zip\na;\"Müller; Söhne\";1.234,50;1.200;WAHR;01067\nb;Café, 5 €;-0,75;3;FALSCH;10115\n",
         "_id;name;price;qty;ok;zip\na;\"Müller; Söhne\";1\u{a0}234,50;1\u{a0}200;VRAI;01067\nb;Café, 5 €;-0,75;3;FAUX;10115\n",
         // A decimal comma between commas, and between tabs.
-        "_id,name,price,qty,ok,zip\na,Müller; Söhne,\"1234,50\",1200,WAHR,01067\nb,\"Café, 5 €\",\"-0,75\",3,FALSCH,10115\n",
+        "_id,name,price,qty,ok,zip\na,Müller; Söhne,\"1.234,50\",1200,WAHR,01067\nb,\"Café, 5 €\",\"-0,75\",3,FALSCH,10115\n",
         "_id\tname\tprice\tqty\tok\tzip\na\tMüller; Söhne\t1234,50\t1200\tVRAI\t01067\nb\tCafé, 5 €\t-0,75\t3\tFAUX\t10115\n",
         // Every cell quoted, with a declared delimiter, a title, empty rows and empty columns.
         "sep=;\nStock list;;;;;;;\n;;;;;;;\n\"_id\";\"name\";\"price\";\"qty\";\"ok\";\"zip\";;\n\
@@ -199,6 +199,24 @@ async fn the_layout_is_detected_or_set() {
             "{\"_id\":\"a\",\"price, net\":1.50}\n{\"_id\":\"b\",\"price, net\":2}",
             "",
         ),
+        ("", "_id,t:string\n1,x\n", r#"{"_id":"1","t:string":"x"}"#, ""),
+        ("", "_id;t:string\n1;x\n", r#"{"_id":"1","t:string":"x"}"#, ""),
+        ("", "_id:string;t:string\n1;2\n", r#"{"_id":"1","t":"2"}"#, ""),
+        ("", "_id:string\na;b\n", r#"{"_id":"a;b"}"#, ""),
+        ("", "_id,r;g;b\nx,1;2;3\n", r#"{"_id":"x","r;g;b":"1;2;3"}"#, ""),
+        ("", "_id,ids,n\na,\"100,200\",1.5\n", r#"{"_id":"a","ids":"100,200","n":1.5}"#, "decimal=point"),
+        ("&raw=true&key=k", "k\n'=a\n", r#"{"_id":"'=a","k":"'=a"}"#, ""),
+        (
+            "&detect=false",
+            "_id, v1.2, ok, f\na,5,TRUE,'=x\nb,five,true, 1\n",
+            concat!(
+                r#"{"_id":"a","v1":{"2":5},"ok":"TRUE","f":"'=x"}"#,
+                "\n",
+                r#"{"_id":"b","v1":{"2":"five"},"ok":true,"f":" 1"}"#
+            ),
+            "",
+        ),
+        ("&detect=false&delimiter=semicolon&types=z:string", "id;z\na;1\n", r#"{"_id":"a","id":"a","z":"1"}"#, ""),
         ("&key=price", "price\n1,50\n", r#"{"_id":"1,50","price":1.50}"#, ""),
         ("", ",_id,name\n0,a,Pen\n", r#"{"":0,"_id":"a","name":"Pen"}"#, "column 1 has no name"),
         ("&header=none&key=column1", "a,3\n", r#"{"_id":"a","column1":"a","column2":3}"#, ""),
@@ -261,6 +279,10 @@ async fn a_column_has_one_type() {
         ("", ',', ["1.234", "5"], ["1.234", "5"], "decimal=comma"),
         ("", ',', ["\"1,234\"", "5"], [r#""1,234""#, r#""5""#], "decimal="),
         ("", ',', ["\"1,2\"", "\"3,4,5\""], [r#""1,2""#, r#""3,4,5""#], "types="),
+        ("", ',', ["\"1,2\"", "\"3,10\""], [r#""1,2""#, r#""3,10""#], "decimal=comma"),
+        ("", ',', ["\"101,102,103\"", "5"], [r#""101,102,103""#, r#""5""#], "decimal=point"),
+        ("&decimal=comma", ',', ["\"1,2\"", "\"3,10\""], ["1.2", "3.10"], ""),
+        ("&types=v:number", ',', ["\"1,2\"", "\"3,10\""], ["1.2", "3.10"], "decimal separator"),
         ("&decimal=point", ',', ["\"1,2\"", "\"3,4\""], [r#""1,2""#, r#""3,4""#], ""),
         ("&decimal=point", ';', ["1.234", "1,234"], ["1.234", "1234"], ""),
         ("&decimal=comma", ';', ["1.234", "1,234"], ["1234", "1.234"], ""),
@@ -277,7 +299,7 @@ async fn a_column_has_one_type() {
     importer.check("format=csv&types=a,b:string", "_id,\"a,b\"\nx,1\n", r#"{"_id":"x","a,b":"1"}"#, "").await;
     importer.check("format=csv", "_id,ref\n1,2\n", r#"{"_id":"1","ref":2}"#, "the ids are numbers").await;
     importer.check_rejected("format=csv", "_id;v\na;1.234\n", "decimal=").await;
-    importer.check_rejected("format=csv", "_id,v,w\na,1.234,\"1,5\"\n", "decimal=").await;
+    importer.check_rejected("format=csv", "_id,v,w\na,1.234,\"1.000,5\"\n", "decimal=").await;
     importer.check_rejected("format=csv&types=v:number", "_id,v\na,x\n", "is not a number").await;
     importer.check_rejected("format=csv&types=v:dmy", "_id,v\na,30.02.2024\n", "is not a date").await;
     importer.check_rejected("format=csv&types=v:json", "_id,v\na,\"1,\"\"w\"\":2\"\n", "is not JSON").await;

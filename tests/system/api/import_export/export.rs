@@ -82,4 +82,8 @@ async fn text_is_not_written_as_a_formula() {
     assert_eq!(raw, "_id,=f,plus,minus,n,tab,quoted,word\n@a,=1+1,+1,-1,-1,\t=1,'=1,'tis\n");
     import(&node, "col=raw&format=csv&raw=true&types=minus:string", raw).await.ok();
     assert_eq!(stored(&node, "raw").await, document);
+
+    // A sign alone is not a formula, but 0.2.0 escaped it.
+    import(&node, "col=signs&format=csv", "_id,new,old,quoted\na,-,'-,''-\n").await.ok();
+    assert_eq!(csv(&node, "col=signs").await.body, "_id,new,old,quoted\na,-,-,''-\n");
 }

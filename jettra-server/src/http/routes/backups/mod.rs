@@ -16,6 +16,7 @@ use crate::backup::shelf::by_time;
 use crate::document::DatabaseName;
 use crate::error::Result;
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
@@ -31,10 +32,10 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/backup/verify", Access::Role(ADMINISTER), Plain, ["file", "here?"], verify),
     route!(DELETE "/api/backup", Access::Role(ADMINISTER), Plain, ["file", "here?"], delete),
     route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], schedule::get),
-    route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set),
-    route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore),
+    route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set, BodyKind::strict::<schedule::NewSchedule>()),
+    route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore, BodyKind::strict::<RestoreBody>()),
     route!(GET "/api/restore", Access::Role(ADMINISTER), Plain, [], restoring),
-    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], upload),
+    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], upload, BodyKind::Data),
 ];
 
 async fn create(app: &Arc<App>, request: Request) -> Result<Response> {

@@ -40,7 +40,7 @@ async fn current(app: &Arc<App>, request: &Request) -> Result<BackupSchedule> {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct NewSchedule {
+pub(super) struct NewSchedule {
     every: Option<String>,
     keep: Option<u64>,
     to: Option<String>,
