@@ -1,26 +1,32 @@
-//! The programs of the release that this version upgrades from, for the ignored tests that run them.
+//! The programs of the releases that this version upgrades from, for the ignored tests that run them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The commit of that release.
-pub const COMMIT: &str = "a7c10c3";
-
-/// The highest feature level that [`COMMIT`] supports.
-pub const LEVEL: u64 = 7;
-
-/// The released `jettra-server`: the binary that `JETTRA_RELEASED_SERVER` names, or else one built from git history
-/// and cached under `target/released/`.
-pub fn server() -> PathBuf {
-    static SERVER: OnceLock<PathBuf> = OnceLock::new();
-    let find = || std::env::var_os("JETTRA_RELEASED_SERVER").map_or_else(build, PathBuf::from);
-    let server = SERVER.get_or_init(find);
-    std::fs::canonicalize(server).unwrap_or_else(|e| panic!("the released server {}: {e}", server.display()))
+pub struct Release {
+    commit: &'static str,
+    /// The highest feature level that it supports.
+    pub level: u64,
+    server: OnceLock<PathBuf>,
 }
 
-fn build() -> PathBuf {
-    let cache = crate::common::program().ancestors().nth(2).unwrap().join("released").join(COMMIT);
+pub static V0_1: Release = Release { commit: "a7c10c3", level: 7, server: OnceLock::new() };
+pub static V0_2: Release = Release { commit: "d274d63", level: 8, server: OnceLock::new() };
+
+impl Release {
+    /// The release's `jettra-server`: the binary that `JETTRA_SERVER_<COMMIT>` names, or else one built from git history
+    /// and cached under `target/released/`.
+    pub async fn server(&'static self) -> PathBuf {
+        let named = std::env::var_os(format!("JETTRA_SERVER_{}", self.commit.to_uppercase()));
+        let find = move || named.map_or_else(|| build(self.commit), PathBuf::from);
+        let server = tokio::task::spawn_blocking(move || self.server.get_or_init(find)).await.unwrap();
+        std::fs::canonicalize(server).unwrap_or_else(|e| panic!("the released server {}: {e}", server.display()))
+    }
+}
+
+fn build(commit: &str) -> PathBuf {
+    let cache = crate::common::program().ancestors().nth(2).unwrap().join("released").join(commit);
     let server = cache.join("jettra-server");
     if server.exists() {
         return server;
@@ -28,7 +34,7 @@ fn build() -> PathBuf {
     let (source, archive) = (cache.join("source"), cache.join("source.tar"));
     std::fs::create_dir_all(&source).unwrap();
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    run(Command::new("git").current_dir(repository).args(["archive", COMMIT, "--output"]).arg(&archive));
+    run(Command::new("git").current_dir(repository).args(["archive", commit, "--output"]).arg(&archive));
     run(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(&source));
     run(Command::new(env!("CARGO"))
         .current_dir(&source)
@@ -46,5 +52,5 @@ fn build() -> PathBuf {
 
 fn run(command: &mut Command) {
     let status = command.status().unwrap_or_else(|e| panic!("cannot run {command:?}: {e}"));
-    assert!(status.success(), "{command:?} failed; building {COMMIT} needs the full git history");
+    assert!(status.success(), "{command:?} failed; building a release needs the full git history");
 }

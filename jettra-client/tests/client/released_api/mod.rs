@@ -1,6 +1,6 @@
-//! A program that uses the whole public API of the client at a7c10c3. It stops compiling if a change breaks that API.
+//! A program that uses the whole public API of the client at a7c10c3 and d274d63. It stops compiling if a change breaks it.
 //!
-//! It was generated from rustdoc's JSON output for that commit. It calls every function with its argument and return
+//! It was generated from the declarations of those commits. It calls every function with its argument and return
 //! types, destructures every struct, matches every enum exhaustively, and requires every trait implementation. If it
 //! fails, restore the API; do not edit the program.
 #![allow(dead_code, clippy::too_many_arguments, clippy::type_complexity, clippy::let_underscore_must_use)]
@@ -20,6 +20,7 @@ macro_rules! implements {
 }
 
 mod client_items;
+mod items_of_0_2;
 mod types_items;
 mod wire_items;
 

@@ -1,5 +1,5 @@
 //! Client load for a rolling upgrade. It covers the commands whose evaluation depends on the feature level: rules,
-//! indexes, transactions and restores.
+//! indexes, transactions, restores, and writes through the MongoDB port.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,6 +10,7 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
+use super::mongo::Ports;
 use crate::common::{Answer, Cluster, Http, SECOND, eventually, send};
 
 /// How long one operation may take, including its retries.
@@ -28,6 +29,7 @@ enum Workload {
     Indexes,
     Transactions,
     Restores,
+    Mongo,
 }
 
 struct Worker {
@@ -47,16 +49,17 @@ impl Load {
         let urls: Vec<String> = cluster.nodes.iter().map(|node| node.url()).collect();
         let builder = urls.iter().fold(JettraClient::builder(), |builder, url| builder.url(url));
         let client = builder.deadline(DEADLINE).build().unwrap();
-        let nodes = Nodes { http: Http::new(30 * SECOND), urls, client };
+        let nodes = Nodes { http: Http::new(30 * SECOND), urls, client, mongo: Ports::of(cluster) };
         nodes.create_schema().await;
         let stop = Arc::new(AtomicBool::new(false));
         let all = [Workload::Saves, Workload::Rules, Workload::Indexes, Workload::Transactions, Workload::Restores];
-        let workers = all.map(|workload| {
+        let mongo = (!nodes.mongo.is_empty()).then_some(Workload::Mongo);
+        let workers = all.into_iter().chain(mongo).map(|workload| {
             let iterations = Arc::new(AtomicU64::new(0));
             let task = tokio::spawn(nodes.clone().run(workload, iterations.clone(), stop.clone()));
             Worker { workload, iterations, task }
         });
-        Load { stop, workers: workers.into() }
+        Load { workers: workers.collect(), stop }
     }
 
     /// Waits until every workload has completed an iteration through each node.
@@ -89,6 +92,9 @@ impl Load {
             let total: i64 = accounts.as_array().unwrap().iter().map(|account| account["sum"].as_i64().unwrap()).sum();
             assert_eq!(total, 0, "{accounts}");
         }
+        if let Some(iterations) = iterations.get(Workload::Mongo as usize) {
+            Ports::of(cluster).verify(*iterations).await;
+        }
         cluster.digests_agree().await;
     }
 }
@@ -98,6 +104,7 @@ struct Nodes {
     http: Http,
     urls: Vec<String>,
     client: JettraClient,
+    mongo: Ports,
 }
 
 impl Nodes {
@@ -151,6 +158,7 @@ impl Nodes {
             let n = iterations.load(Ordering::Relaxed);
             match workload {
                 Workload::Saves => self.save(n).await,
+                Workload::Mongo => self.mongo.iteration(n).await,
                 Workload::Rules => self.rules(n).await,
                 Workload::Indexes => self.indexes(n).await,
                 Workload::Transactions | Workload::Restores => self.until_complete(workload, n).await,

@@ -1,22 +1,23 @@
-//! Clusters that mix the last release with this version. No timing is configured, so each runs with its own defaults.
+//! Clusters that mix a release with this version. No timing is configured, so each runs with its own defaults.
 
 mod load;
+mod mongo;
 mod network;
 
 use std::path::PathBuf;
 
 use futures_util::future::join_all;
-use jettra_server::feature::LEVEL;
+use jettra_server::feature::{BSON, LEVEL};
 use serde_json::{Value, json};
 
 use self::load::Load;
 use self::network::{Network, Partition};
-use super::released;
-use crate::common::{Cluster, LIMIT, SECOND, eventually, send};
+use super::released::{Release, V0_1, V0_2};
+use crate::common::{Cluster, LIMIT, SECOND, eventually, free_ports, send};
 
-/// Three nodes of the last release that are not started yet.
-async fn released_nodes() -> Cluster {
-    let server = tokio::task::spawn_blocking(released::server).await.unwrap();
+/// Three nodes of a release that are not started yet.
+async fn released_nodes(release: &'static Release) -> Cluster {
+    let server = release.server().await;
     let mut cluster = Cluster::unregistered(|number| {
         (number <= 3).then(|| {
             json!({
@@ -26,7 +27,12 @@ async fn released_nodes() -> Cluster {
         })
     })
     .await;
-    cluster.nodes.iter_mut().for_each(|node| node.run_program(Some(server.clone())));
+    for node in &mut cluster.nodes {
+        node.run_program(Some(server.clone()));
+        if release.level >= BSON {
+            node.configure("MongoPort", free_ports(1));
+        }
+    }
     cluster
 }
 
@@ -70,10 +76,8 @@ async fn views(cluster: &Cluster, field: &str) -> Vec<Value> {
     join_all(cluster.nodes.iter().map(async |node| node.get("/api/cluster").await.ok()[field].clone())).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the last release from git history, unless JETTRA_RELEASED_SERVER names its binary"]
-async fn soak_rolling_upgrade_under_load_with_a_rollback() {
-    let mut cluster = released_nodes().await;
+async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
+    let mut cluster = released_nodes(release).await;
     start(&mut cluster).await;
     let mut load = Load::start(&cluster).await;
     let mut verify_under = async |cluster: &Cluster, leader: usize| {
@@ -97,10 +101,10 @@ async fn soak_rolling_upgrade_under_load_with_a_rollback() {
 
     // Until the level is raised, the old binary opens what the new one wrote.
     for place in 0..3 {
-        replace(&mut cluster, place, Some(released::server())).await;
+        replace(&mut cluster, place, Some(release.server().await)).await;
     }
     verify_under(&cluster, 1).await;
-    assert_eq!(views(&cluster, "featureLevel").await, [released::LEVEL; 3]);
+    assert_eq!(views(&cluster, "featureLevel").await, [release.level; 3]);
 
     for place in 0..3 {
         replace(&mut cluster, place, None).await;
@@ -113,7 +117,7 @@ async fn soak_rolling_upgrade_under_load_with_a_rollback() {
     // After the raise, the old binary refuses the directory.
     let node = &mut cluster.nodes[0];
     node.stop_gracefully().await;
-    node.run_program(Some(released::server()));
+    node.run_program(Some(release.server().await));
     node.launch();
     assert_eq!(node.ended(LIMIT).await.code(), Some(2));
     assert!(node.log_tail(3).contains(&format!("feature level {LEVEL}")), "{}", node.log_tail(3));
@@ -146,10 +150,8 @@ async fn assert_lease_reads_are_fresh(cluster: &Cluster, counter: &mut u64) {
     assert!(served > 0, "no lease read was served");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the last release from git history, unless JETTRA_RELEASED_SERVER names its binary"]
-async fn soak_rolling_upgrade_new_leader_with_two_old_followers() {
-    let mut cluster = released_nodes().await;
+async fn new_leader_with_two_old_followers(release: &'static Release) {
+    let mut cluster = released_nodes(release).await;
     let network = Network::between(&mut cluster);
     start(&mut cluster).await;
     replace(&mut cluster, 0, None).await;
@@ -181,4 +183,28 @@ async fn soak_rolling_upgrade_new_leader_with_two_old_followers() {
         }
     }
     cluster.digests_agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_A7C10C3 names its binary"]
+async fn soak_released_a7c10c3_upgrade_under_load_with_a_rollback() {
+    upgrade_under_load_with_a_rollback(&V0_1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_A7C10C3 names its binary"]
+async fn soak_released_a7c10c3_new_leader_with_two_old_followers() {
+    new_leader_with_two_old_followers(&V0_1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_D274D63 names its binary"]
+async fn soak_released_d274d63_upgrade_under_load_with_a_rollback() {
+    upgrade_under_load_with_a_rollback(&V0_2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_D274D63 names its binary"]
+async fn soak_released_d274d63_new_leader_with_two_old_followers() {
+    new_leader_with_two_old_followers(&V0_2).await;
 }
