@@ -116,13 +116,18 @@ fn choose(trials: [Trial; 4]) -> Result<Trial> {
         _ => false,
     };
     let typed = (0..trials.len()).rev().filter(is_plausible).max_by_key(|index| typed_width(*index));
-    let ties_with_comma = scores[COMMA].0 > 0 && (scores[COMMA].0, scores[COMMA].1) == (scores[best].0, scores[best].1);
-    let names_key = |index: usize| trials[index].rows.first().is_some_and(has_key);
+    let ties =
+        |index: usize| scores[index].0 > 0 && (scores[index].0, scores[index].1) == (scores[best].0, scores[best].1);
+    // Among delimiters that split the rows equally well, a column `_id` or `id` shows the right one.
+    let with_key: Vec<usize> =
+        (0..trials.len()).filter(|index| ties(*index) && trials[*index].rows.first().is_some_and(has_key)).collect();
     let chosen = if let Some(typed) = typed {
         typed
     } else if best == COMMA && trials[COMMA].width == 2 && trials[SEMICOLON].is_one_column_of_decimal_commas() {
         SEMICOLON
-    } else if ties_with_comma && (best == PIPE || (names_key(COMMA) && !(SEMICOLON..PIPE).any(names_key))) {
+    } else if let [only] = with_key[..] {
+        only
+    } else if best == PIPE && ties(COMMA) {
         COMMA
     } else if best == COMMA && scores[COMMA].0 > 1 && scores[COMMA] == scores[SEMICOLON] {
         return Err(Error::bad_request(

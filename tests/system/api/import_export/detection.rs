@@ -203,6 +203,7 @@ async fn the_layout_is_detected_or_set() {
         ("", "_id;t:string\n1;x\n", r#"{"_id":"1","t:string":"x"}"#, ""),
         ("", "_id:string;t:string\n1;2\n", r#"{"_id":"1","t":"2"}"#, ""),
         ("", "_id:string\na;b\n", r#"{"_id":"a;b"}"#, ""),
+        ("", "_id\tprice, net\nx\t1,5\n", r#"{"_id":"x","price, net":1.5}"#, ""),
         ("", "_id,r;g;b\nx,1;2;3\n", r#"{"_id":"x","r;g;b":"1;2;3"}"#, ""),
         ("", "_id,ids,n\na,\"100,200\",1.5\n", r#"{"_id":"a","ids":"100,200","n":1.5}"#, "decimal=point"),
         ("&raw=true&key=k", "k\n'=a\n", r#"{"_id":"'=a","k":"'=a"}"#, ""),
