@@ -187,3 +187,71 @@ async fn a_restore_without_ttl_keeps_documents_that_have_expired_since_the_backu
         node.post(&format!("/api/doc?db={db}&col=unique"), &document).await.error("conflict");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_to_a_point_before_a_drop_fails_and_names_what_is_missing() {
+    let node = Node::standalone(json!({})).await;
+    let save = async |db: &str, col: &str| node.post(&format!("/api/doc?db={db}&col={col}"), "{}").await.ok();
+    let remove =
+        async |db: &str, col: &str| node.delete(&format!("/api/cols?database={db}&collection={col}")).await.ok();
+    let databases = ["intact", "dropped", "recreated", "renamed", "gone", "again"];
+    save("intact", "earlier").await;
+    remove("intact", "earlier").await;
+    // The dropped collections are newer than all documents that remain.
+    for col in ["users", "orders"] {
+        for db in databases {
+            save(db, col).await;
+        }
+    }
+    let rev = save("gone", "orders").await["rev"].take();
+    // No write shares the millisecond of the restore point.
+    let pause = std::time::Duration::from_millis(2);
+    tokio::time::sleep(pause).await;
+    let time = humantime::format_rfc3339_millis(std::time::SystemTime::now()).to_string();
+    tokio::time::sleep(pause).await;
+
+    save("intact", "later").await;
+    node.post("/api/cols/rename", json!({ "database": "renamed", "oldName": "orders", "newName": "old" })).await.ok();
+    for (db, col) in [("intact", "later"), ("dropped", "orders"), ("recreated", "orders"), ("renamed", "old")] {
+        remove(db, col).await;
+    }
+    for db in ["gone", "again"] {
+        node.delete(&format!("/api/dbs?name={db}")).await.ok();
+    }
+    save("recreated", "orders").await;
+    save("again", "orders").await;
+    let file = node.post("/api/backup", "").await.ok()["file"].take();
+
+    for (db, at) in [("by_rev", rev), ("by_time", time.into())] {
+        let restore = async |from: &str, col: Option<&str>| {
+            node.post("/api/restore", json!({ "file": file, "db": db, "from": from, "col": col, "at": at })).await
+        };
+        for (from, col, expected) in [
+            ("dropped", None, r#"collection "orders" was dropped"#),
+            ("recreated", None, r#"collection "orders" was dropped"#),
+            ("recreated", Some("orders"), r#"collection "orders" was dropped"#),
+            ("renamed", None, r#"collection "old" was dropped"#),
+            ("gone", None, r#"no database "gone""#),
+            ("again", None, r#"database "again" was created, recreated"#),
+        ] {
+            let error = restore(from, col).await.error("not_found");
+            assert!(error["message"].as_str().unwrap().contains(expected), "{error}");
+        }
+        assert_eq!(restore("dropped", Some("users")).await.ok()["documents"], 1);
+        let restored = restore("intact", None).await.ok();
+        assert_eq!((&restored["documents"], &restored["warning"]), (&json!(2), &Value::Null));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_to_a_point_before_drops_were_recorded_warns() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = node_at_level(dir.path(), 8).await;
+    node.post("/api/doc?db=live&col=orders", "{}").await.ok();
+    let rev = node.post("/api/doc?db=live&col=users", "{}").await.ok()["rev"].take();
+    node.delete("/api/cols?database=live&collection=orders").await.ok();
+    node.post("/api/cluster/upgrade", json!({ "featureLevel": 9 })).await.ok();
+    let file = node.post("/api/backup", "").await.ok()["file"].take();
+    let restored = node.post("/api/restore", json!({ "file": file, "db": "live", "at": rev })).await.ok();
+    assert!(restored["warning"].as_str().unwrap().contains("dropped"), "{restored}");
+}

@@ -67,7 +67,7 @@ pub(super) fn restore(
     let mut catalog = Found::default();
     let mut past = match options.at {
         Some(when) => {
-            let (past, rev) = earlier(&mut backup, when, options, &from).map_err(Error::bad_request)?;
+            let (past, rev) = earlier(&mut backup, when, options, &from)?;
             catalog = Found { rev: Some(rev), ..catalog };
             Some(past)
         }
@@ -109,6 +109,11 @@ pub(super) fn restore(
     let finished = target.finish()?;
     let mut restored =
         Restored { documents: finished.report.count, ttl_left_out: finished.ttl_left_out, ..Restored::default() };
+    if options.collection.is_none() && past.is_some_and(|past| !past.knows_all_drops()) {
+        restored.warning = Some(
+            "the backup does not record all drops since the restore point: any collection dropped since then is missing",
+        );
+    }
     for rules in finished.skipped_rules {
         restored.skip(&format!("{RULES}/{}", rules.id), &rules.why);
     }
@@ -116,10 +121,10 @@ pub(super) fn restore(
 }
 
 /// How the documents that are wished were `when`, and the revision then. Blocks.
-fn earlier(backup: &mut Backup, when: When, options: &RestoreOptions, from: &str) -> Result<(Past, u64), String> {
-    backup.reaches(when)?;
+fn earlier(backup: &mut Backup, when: When, options: &RestoreOptions, from: &str) -> Result<(Past, u64)> {
+    backup.reaches(when).map_err(Error::bad_request)?;
     let (mut past, mut catalog, mut wanted) = (Past::new(when), Found::default(), None);
-    backup.verify_and(|key, value| {
+    let verified = backup.verify_and(|key, value| {
         // The catalog stands before all documents.
         if wanted.is_none() && Past::is_of_users(key)? {
             wanted = Some(catalog.wanted(options));
@@ -131,9 +136,31 @@ fn earlier(backup: &mut Backup, when: When, options: &RestoreOptions, from: &str
                 past.note(key, value, &Wanted::default())
             }
         }
-    })?;
-    let rev = backup.reached(when, &mut past)?;
+    });
+    let rev = verified.and_then(|()| backup.reached(when, &mut past)).map_err(Error::bad_request)?;
+    if let Some((database, ..)) = catalog.database {
+        check_nothing_dropped(&past, database, options, from)?;
+    }
     Ok((past, rev))
+}
+
+/// Fails if a requested collection was dropped after the restore point, whether or not its name is in use again.
+fn check_nothing_dropped(past: &Past, database: u64, options: &RestoreOptions, from: &str) -> Result<()> {
+    const MAX_NAMES: usize = 10;
+    let mut dropped = past.dropped(database);
+    dropped.retain(|name| options.collection.as_ref().is_none_or(|(only, _)| only.as_str() == *name));
+    let names = dropped.iter().take(MAX_NAMES).copied().map(shown).collect::<Vec<_>>().join(", ");
+    let subject = match dropped.len() {
+        0 => return Ok(()),
+        1 => format!("the collection {names} was"),
+        2..=MAX_NAMES => format!("the collections {names} were"),
+        count => format!("the collections {names} and {} more were", count - MAX_NAMES),
+    };
+    Err(Error::not_found(format!(
+        "at: {subject} dropped from {} after that point: use a backup from before the drop, or restore the other \
+         collections one by one with col",
+        shown(from)
+    )))
 }
 
 fn save(target: &mut Target, col: &CollectionName, id: &str, body: Bytes) -> Result<()> {
@@ -213,14 +240,16 @@ impl Found {
     ) -> Result<Target> {
         let Some((number, named_at, engine, model)) = self.database.clone() else {
             let others = self.others.join(", ");
-            let message = format!("the backup contains no database {}; it contains {others}", shown(from));
+            let hint =
+                self.rev.map_or("", |_| "; if it was dropped or renamed after that point, use an earlier backup");
+            let message = format!("the backup contains no database {}; it contains {others}{hint}", shown(from));
             return Err(Error::not_found(message));
         };
         // What was made later was not there; and what was being restored then, under another name, was not whole.
         let rev = self.rev.unwrap_or(u64::MAX);
         let later = |what: &str, name: &str| {
             let message = format!(
-                "at: the {what} {} was created, renamed or restored after that point: use an earlier backup",
+                "at: the {what} {} was created, recreated, renamed or restored after that point: use an earlier backup",
                 shown(name)
             );
             Err(Error::not_found(message))

@@ -16,6 +16,8 @@ pub struct Restored {
     pub errors: Vec<String>,
     /// The TTL indexes that were left out on request, as `collection.index`.
     pub ttl_left_out: Vec<String>,
+    /// Why the result may be incomplete.
+    pub warning: Option<&'static str>,
 }
 
 /// The maximum number of errors that are reported.

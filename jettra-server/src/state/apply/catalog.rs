@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use super::namespaces::{collection_doc, collection_for_writing, database_doc, new_database, save_doc};
-use super::{indexes, rules, users};
+use super::{indexes, journal, rules, users};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
-use crate::state::model::{Answer, AnswerOrHalt, Change, Note, RULES, Staging, Stats, id_text, system};
+use crate::state::model::{
+    Answer, AnswerOrHalt, Change, DropDoc, Note, RULES, Staging, Stats, id_text, made_at, staging_name, system,
+};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -115,6 +117,7 @@ pub(super) fn delete_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: 
     rules::check_drop(stage, db.as_str(), name.as_str(), None)?;
     match Arc::make_mut(&mut stage.core.catalog).remove_collection(db.as_str(), name.as_str()) {
         Some(collection) => {
+            record_drop(stage, db, name, collection)?;
             drop_collection(stage, db, name, collection)?;
             Ok(CHANGED)
         }
@@ -155,6 +158,30 @@ pub(super) fn rename_collection(
     let change = Change::Renamed { db: db.to_string(), col: to.to_string() };
     stage.note_change(collection, db.as_str(), from.as_str(), &change);
     Ok(CHANGED)
+}
+
+/// Records a drop for point-in-time restores. A dropped database needs no record: a restore finds it missing or too new.
+fn record_drop(
+    stage: &mut Stage<'_>,
+    db: &DatabaseName,
+    name: &CollectionName,
+    collection: CollectionId,
+) -> Result<()> {
+    if stage.core.feature_level < feature::DROP_RECORDS || staging_name(name.as_str()).is_some() {
+        return Ok(());
+    }
+    let database = stage.core.catalog.database(db.as_str()).map(|database| database.id);
+    let Some((database, entry)) = database.zip(stage.live(system::CATALOG, &id_text(collection.0))?) else {
+        return Ok(());
+    };
+    let record = DropDoc {
+        database,
+        name: name.to_string(),
+        created_rev: made_at(collection.0),
+        named_rev: entry.rev,
+        named_ms: entry.time_ms,
+    };
+    journal::dropped(stage, &record)
 }
 
 /// Forgets a collection: its documents are deleted in the background.

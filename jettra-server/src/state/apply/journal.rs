@@ -7,7 +7,8 @@ use serde_json::{Map, Value};
 use super::json;
 use crate::error::Error;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Audit, AuditDoc, Envelope, Halt, MemberDoc, NewEvent, Settings, audit, event_id, system,
+    Answer, AnswerOrHalt, Audit, AuditDoc, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NewEvent, Settings, audit,
+    event_id, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::Order;
@@ -55,6 +56,13 @@ pub(super) fn audit(stage: &mut Stage<'_>, entry: &Audit) -> Result<Answer, Answ
     stage.save(system::AUDIT, &id, json(&document)?)?;
     trim(stage, system::AUDIT, &Bounds { count: audit::MOST, bytes: audit::MOST_BYTES, ms: u64::MAX })?;
     Ok(Answer::Done { changed: true })
+}
+
+/// Stores the record of a dropped collection.
+pub(super) fn dropped(stage: &mut Stage<'_>, record: &DropDoc) -> Result<(), AnswerOrHalt> {
+    let id = event_id(stage.rev, stage.next_event());
+    stage.save(system::DROPS, &id, json(record)?)?;
+    Ok(trim(stage, system::DROPS, &Bounds { count: MAX_DROPS, bytes: u64::MAX, ms: u64::MAX })?)
 }
 
 /// What is kept of events.

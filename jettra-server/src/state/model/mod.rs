@@ -10,7 +10,7 @@
 //! - `rules`: the compiled validation rules
 //! - `stats`, `digest`: what a collection holds, and whether replicas agree on it
 //! - [`system`]: the system's own collections. Their documents: `catalog`, `member`, `user` with its `role`, `event`, `audit`,
-//!   and `cluster` with the `settings`
+//!   `drops`, and `cluster` with the `settings`
 //! - `progress`: how far the upkeep is, in memory only
 
 pub mod audit;
@@ -18,6 +18,7 @@ mod catalog;
 mod change;
 mod cluster;
 mod digest;
+mod drops;
 mod entry;
 mod envelope;
 mod event;
@@ -41,6 +42,7 @@ pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_a
 pub use change::{Change, Changed, Saves, position_of};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
 pub use digest::{CheckedCollection, DigestCheck};
+pub use drops::{DropDoc, MAX_DROPS};
 pub use entry::{Applied, LogEntry, MemberInfo, Payload};
 pub use envelope::{Content, Envelope, Kept};
 pub use event::{NewEvent, event_id};

@@ -34,9 +34,11 @@ pub const AUDIT: CollectionId = CollectionId(12);
 
 /// The SCRAM verifier of each user who has one.
 pub const VERIFIERS: CollectionId = CollectionId(13);
+/// The records of dropped collections, oldest first.
+pub const DROPS: CollectionId = CollectionId(14);
 
 /// Every collection of the system.
-pub const ALL: [CollectionId; 13] = [
+pub const ALL: [CollectionId; 14] = [
     CLUSTERNODES,
     CATALOG,
     USERS,
@@ -50,6 +52,7 @@ pub const ALL: [CollectionId; 13] = [
     EVENTS,
     AUDIT,
     VERIFIERS,
+    DROPS,
 ];
 
 /// The name of the one that holds the members.
@@ -82,6 +85,7 @@ pub fn name_of(collection: CollectionId) -> &'static str {
         EVENTS => "_events",
         AUDIT => AUDIT_NAME,
         VERIFIERS => "_verifiers",
+        DROPS => "_drops",
         _ => "_unknown",
     }
 }

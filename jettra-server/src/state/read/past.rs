@@ -8,7 +8,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use bytes::Bytes;
 
 use crate::document::extended::id::for_report;
-use crate::state::model::{Envelope, Halt, Note, system};
+use crate::feature;
+use crate::state::model::{DropDoc, Envelope, FEATURE_DOC, FeatureDoc, Halt, MAX_DROPS, Note, system};
 use crate::storage::Pair;
 use crate::storage::keys::{self, CollectionId};
 
@@ -47,6 +48,10 @@ pub struct Past {
     oldest: Option<(CollectionId, String, Envelope)>,
     /// The document that began first of those whose states of then are gone, and when it did.
     missing: Option<(u64, String)>,
+    /// The collections that were dropped since, at most [`MAX_DROPS`].
+    drops: Vec<DropDoc>,
+    /// Whether the cluster already recorded drops then.
+    recorded_drops: bool,
 }
 
 fn hash(collection: CollectionId, id: &str) -> [u8; 16] {
@@ -65,6 +70,8 @@ impl Past {
             next: u64::MAX,
             oldest: None,
             missing: None,
+            drops: Vec::new(),
+            recorded_drops: false,
         }
     }
 
@@ -108,6 +115,9 @@ impl Past {
         } else {
             self.last = self.last.max((state.rev, state.time_ms));
         }
+        if key[0] == keys::CURRENT {
+            self.note_drops(collection, id, &state)?;
+        }
         if !wanted.collections.contains(&collection) {
             return Ok(());
         }
@@ -127,6 +137,33 @@ impl Past {
             }
         }
         Ok(())
+    }
+
+    fn note_drops(&mut self, collection: CollectionId, id: &str, state: &Envelope) -> Result<(), Halt> {
+        let Some(body) = state.body() else { return Ok(()) };
+        if collection == system::DROPS && self.is_later(state) && (self.drops.len() as u64) < MAX_DROPS {
+            self.drops.push(system::parse(body, "the record of a dropped collection")?);
+        } else if collection == system::SETTINGS && id == FEATURE_DOC && !self.is_later(state) {
+            self.recorded_drops =
+                system::parse::<FeatureDoc>(body, "the feature level")?.level >= feature::DROP_RECORDS;
+        }
+        Ok(())
+    }
+
+    /// Whether [`Self::dropped`] is complete: every drop since the restore point was recorded, and its record retained.
+    pub fn knows_all_drops(&self) -> bool {
+        self.recorded_drops && (self.drops.len() as u64) < MAX_DROPS
+    }
+
+    /// The last names of the collections of a database that existed at the restore point and were dropped since.
+    pub fn dropped(&self, database: u64) -> BTreeSet<&str> {
+        let existed = |record: &DropDoc| match self.when {
+            When::Rev(rev) => record.created_rev <= rev,
+            // A rename overwrites the time of creation, so the collection counts unless it is known to be newer.
+            When::Time(ms) => record.named_ms <= ms || record.created_rev < record.named_rev.min(self.next),
+        };
+        let records = self.drops.iter().filter(|record| record.database == database && existed(record));
+        records.map(|record| record.name.as_str()).collect()
     }
 
     fn end_document(&mut self) {

@@ -85,6 +85,8 @@ impl Export {
                 collections.insert(id);
                 stats.insert(id, view.stats.get(id));
             }
+            collections.insert(system::DROPS);
+            stats.insert(system::DROPS, view.stats.get(system::DROPS));
             // The settings without the cluster's key.
             let mut settings = view.stats.get(system::SETTINGS);
             let newest = store.get(&keys::current(system::SETTINGS, CLUSTER_DOC))?;

@@ -71,6 +71,8 @@ pub struct RestoreResponse {
     versions: String,
     /// The TTL indexes that were omitted on request, as `collection.index`.
     ttl_left_out: Vec<String>,
+    /// Present if a point-in-time restore cannot tell whether a collection was dropped after that point.
+    warning: String,
 }
 
 /// A restore in progress.

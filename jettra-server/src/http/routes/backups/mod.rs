@@ -146,6 +146,9 @@ fn restored(file: Option<String>, restored: Restored) -> Result<Response> {
     if !restored.ttl_left_out.is_empty() {
         body["ttlLeftOut"] = restored.ttl_left_out.into();
     }
+    if let Some(warning) = restored.warning {
+        body["warning"] = warning.into();
+    }
     if restored.failed > 0 {
         body["failed"] = restored.failed.into();
         body["errors"] = restored.errors.into();
