@@ -104,6 +104,9 @@ pub async fn update_gauges(service: &Service) {
         // A node that waits to be registered has neither yet.
         metrics::gauge!("jettra_data_bytes", "part" => part).set(bytes.unwrap_or(0) as f64);
     }
+    if let Some(ms) = service.cluster.tls.earliest_expiry() {
+        metrics::gauge!("jettra_tls_expiry_timestamp_seconds").set((ms / 1000) as f64);
+    }
     update_raft_gauges(service);
 }
 

@@ -99,6 +99,8 @@ pub const METRICS: &[Metric] = &[
         help: "Duration of the last completed scrub pass." },
     Metric { name: "jettra_doctor_findings", kind: Kind::Gauge,
         help: "On the leader, the number of problems that the doctor reports." },
+    Metric { name: "jettra_tls_expiry_timestamp_seconds", kind: Kind::Gauge,
+        help: "With TLS, the earliest expiry of this node's certificate, its intermediates and its CA, in seconds since 1970." },
     Metric { name: "jettra_clock_ahead_seconds", kind: Kind::Gauge,
         help: "Offset of this node's clock from the median of the voters' clocks; negative if it is behind." },
     Metric { name: "jettra_log_lines_dropped_total", kind: Kind::Counter,

@@ -34,7 +34,7 @@ pub(super) fn name(certificate: &CertificateDer<'_>, host: &str) -> Result<(), S
 }
 
 /// Verifies a chain as a client that trusts `roots` would.
-pub(super) fn verify(chain: &[CertificateDer<'_>], roots: RootCertStore, host: &str) -> Result<(), rustls::Error> {
+fn verify(chain: &[CertificateDer<'_>], roots: RootCertStore, host: &str) -> Result<(), rustls::Error> {
     let [certificate, intermediates @ ..] = chain else { return Ok(()) };
     let general = |error: &dyn std::fmt::Display| rustls::Error::General(error.to_string());
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -48,27 +48,18 @@ pub(super) fn verify(chain: &[CertificateDer<'_>], roots: RootCertStore, host: &
 
 /// Why clients or other nodes will reject a chain, and the remedy. The node still starts, because other TLS libraries accept
 /// some of these certificates, and clients may trust other authorities than `roots`.
-pub(super) fn warning(
-    chain: &[CertificateDer<'_>],
-    roots: &RootCertStore,
-    host: &str,
-    is_mutual: bool,
-) -> Option<String> {
+pub(super) fn warning(chain: &[CertificateDer<'_>], roots: &RootCertStore, host: &str) -> Option<String> {
     let mut trusted = roots.clone();
     if roots.is_empty() {
         // The issuer is unknown, but the certificate's own faults are found before its issuer is looked for.
         trusted.add(chain.last()?.clone()).ok()?;
     }
     match verify(chain, trusted, host) {
-        Err(rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer)) if roots.is_empty() => {}
-        Err(error) => return Some(explained(&error)),
-        Ok(()) => {}
+        Err(rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer)) if roots.is_empty() => None,
+        result => result.err().map(|error| format!("{} ({error})", explained(&error))),
     }
-    let (_, parsed) = x509_parser::parse_x509_certificate(chain.first()?).ok()?;
-    let usage = parsed.extended_key_usage().ok()??;
-    (is_mutual && !usage.value.client_auth).then(|| {
-        "TlsClientAuth is set, but the certificate does not allow client authentication, which a node needs to connect to other \
-         nodes; create it again with extendedKeyUsage=serverAuth,clientAuth"
-            .to_owned()
-    })
 }
+
+/// Why other nodes reject a certificate without `clientAuth`, and the remedy.
+pub(super) const NO_CLIENT_AUTH: &str = "TlsClientAuth is set, but the certificate or an intermediate does not allow client \
+    authentication, which a node needs to connect to other nodes; create it again with extendedKeyUsage=serverAuth,clientAuth";

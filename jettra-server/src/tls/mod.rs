@@ -2,13 +2,14 @@
 //!
 //! - [`Tls`]: what the files say now. They are read again when they change; one that cannot be used changes nothing and
 //!   is told by the doctor.
-//! - `check`: faults of the node's certificate that make others reject it
+//! - `check`: faults of the node's certificate that make others reject it; `chain`: its issuers and their expiry
 //! - `certs`: the small authority of `jettra-server certs`
 //!
 //! Between nodes TLS is no proof of who calls: each call is sealed within the cluster's secret all the same, so a
 //! certificate of the same authority makes nobody a node.
 
 pub mod certs;
+mod chain;
 mod check;
 
 use std::io;
@@ -24,6 +25,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::{Deserialize, Serialize};
 
+use self::chain::{MAX_NOTICE_MS, TrustPath};
 use crate::config::Config;
 
 /// How often the files are looked at.
@@ -45,6 +47,8 @@ struct Files {
     ca: Option<PathBuf>,
     /// Whether who connects must show a certificate of `ca`.
     client_auth: bool,
+    /// Whether the node connects to other nodes.
+    distributed: bool,
     /// The host under which the node is reached.
     host: String,
 }
@@ -55,7 +59,7 @@ struct Read {
     stamps: Stamps,
     server: Option<Arc<ServerConfig>>,
     client: Arc<ClientConfig>,
-    good_until: Option<u64>,
+    path: TrustPath,
     /// The certificate with those that lead to its authority, and the authorities of `TlsCa`.
     chain: Vec<CertificateDer<'static>>,
     roots: RootCertStore,
@@ -73,14 +77,30 @@ pub struct Tls {
 }
 
 /// What a node tells of its certificate.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Standing {
-    /// When it ends, in milliseconds since 1970.
+    /// When the certificate, or its issuer `authority`, expires, in milliseconds since 1970.
     pub good_until: u64,
+    /// From when that expiry is reported. Version 0.2 does not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warn_from: Option<u64>,
+    /// The subject of the CA or intermediate certificate, if its expiry is more urgent than that of the node's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub authority: Option<String>,
+    /// Why other nodes reject the certificate in use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejection: Option<String>,
     /// Why newer files are not used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
+}
+
+impl Standing {
+    /// Whether the expiry is close enough to be reported, or has passed.
+    pub fn needs_renewal(&self, now_ms: u64) -> bool {
+        now_ms >= self.warn_from.unwrap_or(self.good_until.saturating_sub(MAX_NOTICE_MS))
+    }
 }
 
 impl Tls {
@@ -98,6 +118,7 @@ impl Tls {
             own,
             ca: config.tls_ca.clone().or_else(|| beside(CA).filter(|path| path.is_file())),
             client_auth: config.tls_client_auth,
+            distributed: config.distributed,
             host: config.advertise_url.host().trim_matches(['[', ']']).to_owned(),
         };
         let now = files.read()?;
@@ -117,8 +138,20 @@ impl Tls {
 
     /// What there is to tell of the certificate; nothing where there is none.
     pub fn standing(&self) -> Option<Standing> {
-        let good_until = self.now.read().good_until?;
-        Some(Standing { good_until, problem: self.problem.lock().clone() })
+        let now = self.now.read();
+        let expiry = now.path.most_urgent(crate::sys::clock::now_ms())?;
+        Some(Standing {
+            good_until: expiry.at,
+            warn_from: Some(expiry.warn_from),
+            authority: expiry.authority.clone(),
+            problem: self.problem.lock().clone(),
+            rejection: self.files.client_fault(&now),
+        })
+    }
+
+    /// When the first of the node's certificate and its issuers expires, in milliseconds since 1970.
+    pub fn earliest_expiry(&self) -> Option<u64> {
+        self.now.read().path.expiries.iter().map(|expiry| expiry.at).min()
     }
 
     /// Reads the files again whenever they change, and says so by `changed`.
@@ -133,12 +166,7 @@ impl Tls {
                 *self.problem.lock() = None;
                 continue;
             };
-            let read = read.and_then(|read| {
-                // Where nobody was to believe the one before by `TlsCa`, nobody has to believe this one.
-                let believed = read.is_believed(&self.files.host);
-                let is_wrong = believed.is_err() && self.now.read().is_believed(&self.files.host).is_ok();
-                if is_wrong { believed.map(|()| read) } else { Ok(read) }
-            });
+            let read = read.and_then(|read| self.files.check_renewal(&self.now.read(), &read).map(|()| read));
             match read {
                 Ok(read) => {
                     self.files.warn_of_rejection(&read);
@@ -162,8 +190,30 @@ impl Tls {
 }
 
 impl Files {
+    /// Why clients and nodes that connect to this node reject its certificate.
+    fn server_fault(&self, read: &Read) -> Option<String> {
+        check::warning(&read.chain, &read.roots, &self.host)
+    }
+
+    /// Why the nodes that this node connects to reject its certificate.
+    fn client_fault(&self, read: &Read) -> Option<String> {
+        (self.client_auth && self.distributed && read.path.forbids_client_auth)
+            .then(|| check::NO_CLIENT_AUTH.to_owned())
+    }
+
+    /// Rejects new files that fail where those in use work. Open connections would hide the fault until a node fails.
+    fn check_renewal(&self, old: &Read, new: &Read) -> Result<(), String> {
+        match (self.server_fault(old), self.server_fault(new)) {
+            (None, Some(fault)) if new.roots.is_empty() => Err(format!("TlsCert failed verification: {fault}")),
+            (None, Some(fault)) => Err(format!("TlsCert failed verification against TlsCa: {fault}")),
+            // The certificate in use is worthless, for example because it has expired.
+            (Some(_), None) => Ok(()),
+            _ => self.client_fault(new).filter(|_| self.client_fault(old).is_none()).map_or(Ok(()), Err),
+        }
+    }
+
     fn warn_of_rejection(&self, read: &Read) {
-        if let Some(problem) = check::warning(&read.chain, &read.roots, &self.host, self.client_auth) {
+        if let Some(problem) = self.server_fault(read).or_else(|| self.client_fault(read)) {
             tracing::warn!(problem, "the shell, the Rust client or other nodes will reject TlsCert");
         }
     }
@@ -180,18 +230,19 @@ impl Files {
     fn read(&self) -> Result<Read, String> {
         let stamps = self.stamps();
         let mut tls = jettra_client::Tls::default();
-        let mut roots = RootCertStore::empty();
+        let (mut roots, mut authorities) = (RootCertStore::empty(), Vec::new());
         if let Some(path) = &self.ca {
             let (pem, wrong) = (content("TlsCa", path)?, unusable("TlsCa", path));
-            for certificate in certificates(&pem).map_err(|e| wrong(&e))? {
-                roots.add(certificate).map_err(|e| wrong(&check::explained(&e)))?;
+            authorities = certificates(&pem).map_err(|e| wrong(&e))?;
+            for certificate in &authorities {
+                roots.add(certificate.clone()).map_err(|e| wrong(&check::explained(&e)))?;
             }
             tls = tls.authority(&pem).map_err(|e| wrong(&e))?;
         }
         let Some((cert, key)) = &self.own else {
             let client = tls.client_config().map_err(|e| e.to_string())?;
             let client = Arc::new(client);
-            return Ok(Read { stamps, server: None, client, good_until: None, chain: Vec::new(), roots });
+            return Ok(Read { stamps, server: None, client, path: TrustPath::default(), chain: Vec::new(), roots });
         };
         let wrong = unusable("TlsCert", cert);
         let (cert_pem, key_pem) = (content("TlsCert", cert)?, content("TlsKey", key)?);
@@ -199,7 +250,7 @@ impl Files {
         let private = private_key(&key_pem).map_err(|e| unusable("TlsKey", key)(&e))?;
         warn_of_readers(key);
         check::name(&chain[0], &self.host).map_err(|e| wrong(&e))?;
-        let good_until = end_of(&chain[0]).map_err(|e| wrong(&e))?;
+        let path = TrustPath::of(&chain, &authorities).map_err(|e| wrong(&e))?;
 
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let builder = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
@@ -233,19 +284,7 @@ impl Files {
         server.alpn_protocols = vec![b"http/1.1".to_vec(), b"h2".to_vec()];
         let tls = tls.identity(&cert_pem, &key_pem).map_err(|e| wrong(&e))?;
         let client = tls.client_config().map_err(|e| wrong(&e))?;
-        let (server, client, good_until) = (Some(Arc::new(server)), Arc::new(client), Some(good_until));
-        Ok(Read { stamps, server, client, good_until, chain, roots })
-    }
-}
-
-impl Read {
-    /// Whether who believes the authorities of `TlsCa` believes the certificate now.
-    fn is_believed(&self, host: &str) -> Result<(), String> {
-        if self.roots.is_empty() {
-            return Ok(());
-        }
-        let verified = check::verify(&self.chain, self.roots.clone(), host);
-        verified.map_err(|e| format!("TlsCert failed verification against TlsCa: {} ({e})", check::explained(&e)))
+        Ok(Read { stamps, server: Some(Arc::new(server)), client: Arc::new(client), path, chain, roots })
     }
 }
 
@@ -281,10 +320,4 @@ fn warn_of_readers(key: &Path) {
             "every user of this machine can read the certificate's private key: restrict it with chmod 600"
         );
     }
-}
-
-/// When a certificate ends, in milliseconds since 1970.
-fn end_of(certificate: &CertificateDer<'_>) -> Result<u64, String> {
-    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|e| e.to_string())?;
-    Ok(u64::try_from(parsed.validity().not_after.timestamp()).unwrap_or_default().saturating_mul(1000))
 }

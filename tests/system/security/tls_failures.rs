@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use crate::common::{LIMIT, Node, SECOND, eventually, run_to_end};
+use crate::common::{LIMIT, Node, SECOND, eventually, member_config, run_to_end};
 use jettra_client::{Error, JettraClient, Tls};
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use serde_json::json;
@@ -20,11 +20,19 @@ struct Authority {
 
 impl Authority {
     fn new(name: &str) -> Authority {
+        Authority::with(name, None, |_| {})
+    }
+
+    /// A root, or an intermediate of `parent`.
+    fn with(name: &str, parent: Option<&Authority>, fault: Fault) -> Authority {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().unwrap();
-        Authority { pem: params.self_signed(&key).unwrap().pem(), issuer: Issuer::new(params, key) }
+        fault(&mut params);
+        let certificate =
+            parent.map_or_else(|| params.self_signed(&key), |parent| params.signed_by(&key, &parent.issuer));
+        Authority { pem: certificate.unwrap().pem(), issuer: Issuer::new(params, key) }
     }
 
     /// A certificate and its key.
@@ -138,5 +146,71 @@ async fn an_unusable_file_stops_the_node_with_the_remedy() {
         let ended = run_to_end(dir.path(), &["--port", "1", "--data-dir", "data", "--tls-cert", "cert.pem"]).await;
         let message = String::from_utf8(ended.stderr).unwrap();
         assert!(ended.status.code() == Some(2) && message.contains(expected), "{expected}: {message}");
+    }
+}
+
+#[tokio::test]
+async fn a_renewal_that_other_nodes_would_reject_is_not_loaded() {
+    let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new("authority"));
+    std::fs::write(dir.path().join("ca.pem"), &authority.pem).unwrap();
+    let (certificate, key) = authority.issue(|_| {});
+    let tls = authority.trusted().identity(certificate.as_bytes(), key.as_bytes()).unwrap();
+    write_identity(dir.path(), (certificate, key));
+    let mut node = Node::new(dir.path(), "node1", member_config("node1", true));
+    node.configure("TlsCert", dir.path().join("cert.pem").to_str().unwrap());
+    node.configure("AdvertiseUrl", node.url());
+    node.configure("TlsClientAuth", true);
+    node.launch();
+    let client = JettraClient::builder().url(node.url()).tls(tls).build().unwrap();
+    let findings_with = async |text: &str| {
+        eventually(LIMIT, text, async || {
+            let findings = format!("{:?}", client.get_doctor().await);
+            if findings.contains(text) { Ok(findings) } else { Err(findings) }
+        })
+        .await
+    };
+    eventually(LIMIT, "the node serves", async || client.list_databases().await.map_err(|e| e.to_string())).await;
+
+    let server_only: Fault = |params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    write_identity(dir.path(), authority.issue(server_only));
+    assert!(!findings_with("is not used: TlsClientAuth is set").await.contains("other nodes reject"));
+
+    // After a restart there is no previous certificate. This time the restriction is that of an intermediate.
+    node.kill();
+    let intermediate = Authority::with("intermediate", Some(&authority), server_only);
+    let (certificate, key) = intermediate.issue(|_| {});
+    write_identity(dir.path(), (certificate + &intermediate.pem, key));
+    node.launch();
+    findings_with("other nodes reject the certificate of node1").await;
+}
+
+#[tokio::test]
+async fn expiry_is_checked_along_the_chain_and_relative_to_the_lifetime() {
+    fn valid<const DAYS_AGO: u32, const DAYS_LEFT: u32>(params: &mut CertificateParams) {
+        params.not_before = (SystemTime::now() - DAYS_AGO * DAY).into();
+        params.not_after = (SystemTime::now() + DAYS_LEFT * DAY).into();
+    }
+    let long: Fault = valid::<1, 365>;
+    let cases: [([Fault; 3], u32, Option<&str>); 4] = [
+        ([long, long, valid::<0, 6>], 6, None),
+        ([long, long, valid::<5, 1>], 1, Some("the certificate of")),
+        ([long, valid::<0, 1>, long], 1, Some("CN=intermediate")),
+        ([valid::<365, 20>, long, valid::<0, 6>], 6, Some("CN=root")),
+    ];
+    for ([root, intermediate, own], days_left, expected) in cases {
+        let (dir, root) = (tempfile::tempdir().unwrap(), Authority::with("root", None, root));
+        let intermediate = Authority::with("intermediate", Some(&root), intermediate);
+        let unrelated = Authority::with("unrelated", None, valid::<365, 0>);
+        std::fs::write(dir.path().join("ca.pem"), unrelated.pem + &root.pem).unwrap();
+        let (certificate, key) = intermediate.issue(own);
+        write_identity(dir.path(), (certificate + &intermediate.pem, key));
+        let node = Node::standalone(json!({ "TlsCert": dir.path().join("cert.pem") })).await;
+        node.catch_up().await;
+
+        let findings = node.get("/api/cluster/doctor").await.ok()["findings"].to_string();
+        assert_eq!(findings.contains(expected.unwrap_or("certificate")), expected.is_some(), "{findings}");
+        let expiry: f64 = node.figure("jettra_tls_expiry_timestamp_seconds").await.unwrap();
+        let seconds_left = expiry - SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs_f64();
+        assert_eq!((seconds_left / DAY.as_secs_f64()).round() as u32, days_left);
     }
 }

@@ -17,8 +17,6 @@ const BUSY_US: u64 = 20_000_000;
 const SLOW_FSYNC_US: u64 = 100_000;
 /// Fewer fsyncs than this in a minute say nothing.
 const FSYNCS: u64 = 50;
-/// A certificate that ends within so many milliseconds is told: 30 days.
-const CERTIFICATE_MS: u64 = 30 * 86_400_000;
 /// Less free than so many times the reserve is almost full.
 const ALMOST: u64 = 4;
 /// More unmerged runs than this mean that compactions do not fit on the disk or cannot open their files.
@@ -236,18 +234,38 @@ pub(super) fn certificates(input: &HealthInput, found: &mut Vec<Found>) {
                 since: None,
                 what: format!("the new certificate of {} is not used: {problem}", member.id),
                 works: "everything, with the previous certificate".to_owned(),
-                at_risk: format!("{} cannot restart with these files", member.id),
-                next: renew,
+                at_risk: format!("{} cannot start or cannot connect if it is restarted with these files", member.id),
+                next: renew.clone(),
             });
-        } else if tls.good_until < input.now_ms + CERTIFICATE_MS {
+        }
+        if let Some(rejection) = &tls.rejection {
+            found.push(Found {
+                key: format!("rejected certificate {}", member.id),
+                since: None,
+                what: format!("other nodes reject the certificate of {}: {rejection}", member.id),
+                works: "existing connections, and connections to this node".to_owned(),
+                at_risk: format!("{} cannot forward requests or be elected", member.id),
+                next: renew.clone(),
+            });
+        }
+        if tls.needs_renewal(input.now_ms) {
             let is_over = tls.good_until <= input.now_ms;
-            let days = tls.good_until.saturating_sub(input.now_ms) / 86_400_000;
-            let what = match is_over {
-                true => format!("the certificate of {} has expired", member.id),
-                false => format!("the certificate of {} expires in {days} days", member.id),
+            let when = match tls.good_until.saturating_sub(input.now_ms) / 3_600_000 {
+                _ if is_over => "has expired".to_owned(),
+                hours @ ..48 => format!("expires within {} h", hours + 1),
+                hours => format!("expires in {} days", hours / 24),
+            };
+            let (what, renew) = match &tls.authority {
+                Some(subject) => (
+                    format!("the CA certificate {subject:?} in the chain of {} {when}", member.id),
+                    "renew that CA certificate, then replace it in TlsCa or TlsCert (no restart is needed) and on the \
+                     clients that trust it"
+                        .to_owned(),
+                ),
+                None => (format!("the certificate of {} {when}", member.id), renew),
             };
             found.push(Found {
-                key: format!("certificate {}", member.id),
+                key: format!("certificate expiry {}", member.id),
                 since: is_over.then_some(tls.good_until),
                 what,
                 works: if is_over { "existing connections" } else { "everything" }.to_owned(),

@@ -297,7 +297,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             "certificates",
             |s| {
                 let tls = |good_until, problem: Option<&str>| {
-                    Some(crate::tls::Standing { good_until, problem: problem.map(str::to_owned) })
+                    Some(crate::tls::Standing { good_until, problem: problem.map(str::to_owned), ..Default::default() })
                 };
                 s.members.iter_mut().for_each(|m| m.url = m.url.replace("http:", "https:"));
                 s.members[0].report.as_mut().unwrap().tls = tls(NOW + 12 * 86_400_000, None);
