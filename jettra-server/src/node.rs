@@ -60,7 +60,21 @@ impl StartError {
 ///
 /// # Errors
 /// See [`StartError`].
-pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Result<(), StartError> {
+pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(), StartError> {
+    run_until(config, futures_util::FutureExt::map(shutdown, |()| Shutdown::AfterDrain)).await
+}
+
+/// When a node that was asked to stop closes its ports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Shutdown {
+    /// After `DrainMs`.
+    AfterDrain,
+    /// Immediately. Requests in progress still finish.
+    Now,
+}
+
+/// Like [`run`], but `shutdown` decides whether the node drains.
+pub(crate) async fn run_until(mut config: Config, shutdown: impl Future<Output = Shutdown>) -> Result<(), StartError> {
     fit_connections(&mut config).map_err(StartError::Start)?;
     check_admin_password(&mut config).map_err(StartError::Start)?;
     let prepared = prepare(&config).await.map_err(StartError::Start)?;
@@ -96,7 +110,7 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
         let mut began = std::pin::pin!(begin(&cluster, &config));
         tokio::select! {
             began = &mut began => (began, false),
-            () = &mut shutdown => {
+            _ = &mut shutdown => {
                 // It may wait for others, and ends now.
                 cluster.request_stop();
                 (began.await, true)
@@ -111,8 +125,17 @@ pub async fn run(mut config: Config, shutdown: impl Future<Output = ()>) -> Resu
             cluster.keep("the setup of the configured password", auth.set_configured_password());
             let mut stopped = cluster.stopped();
             let stopped = async { stopped.wait_for(|s| *s != Stop::Running).await.map(|s| s.clone()) };
+            let drained = async {
+                let requested = tokio::select! {
+                    requested = &mut shutdown => requested,
+                    () = cluster.draining() => Shutdown::AfterDrain,
+                };
+                if requested == Shutdown::AfterDrain {
+                    cluster.drain().await;
+                }
+            };
             tokio::select! {
-                () = &mut shutdown => Ok(()),
+                () = drained => Ok(()),
                 stop = stopped => match stop {
                     Ok(Stop::Failed(why)) => Err(StartError::Halted(why)),
                     _ => Ok(()),
@@ -218,6 +241,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
         allowed_hosts: config.allowed_hosts.clone(),
         distributed: config.distributed,
         inactive_after: config.inactive_after,
+        drain: config.drain,
         raft: Settings {
             heartbeat: config.heartbeat,
             election_min: config.election_min,

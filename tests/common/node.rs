@@ -237,6 +237,10 @@ impl Node {
             }
             None => command(program, &self.dir),
         };
+        // Only the tests of draining wait for it.
+        if self.config["DrainMs"].is_null() {
+            command.env("JETTRA_DRAIN_MS", "0");
+        }
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command
             .args(&self.arguments)
@@ -393,6 +397,15 @@ impl Node {
         let answer = self.try_get("/metrics").await?;
         let line = answer.body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         line.and_then(|value| value.parse().ok()).ok_or_else(|| format!("no {name}"))
+    }
+
+    /// Waits until `/readyz` responds with `status`, and returns the body.
+    pub async fn wait_for_readiness(&self, status: u16) -> String {
+        eventually(30 * SECOND, &format!("/readyz of {} returns {status}", self.id), async || {
+            let response = self.try_get("/readyz").await?;
+            if response.status == status { Ok(response.body) } else { Err(response.body) }
+        })
+        .await
     }
 
     /// Waits until it has applied all that was acknowledged so far: a linearizable read does.

@@ -3,10 +3,11 @@
   pymongo        an application on pymongo
   mongoose       an application on mongoose
   mongosh        a script in mongosh
+  restarts       an application on pymongo during 30 graceful restarts (3 with --quick)
   tools          mongodump, mongorestore, mongoimport and mongoexport, including a migration from MongoDB
   differential   random operations on one node and on MongoDB, whose results must agree
 
-The first four run on three nodes: once without authentication, and once with authentication and TLS. The last two need
+The first five run on three nodes: once without authentication, and once with authentication and TLS. The last two need
 MongoDB 7.0 and its database tools on PATH, such as conda-forge's packages mongodb=7.0 and mongo-tools.
 """
 from __future__ import annotations
@@ -26,6 +27,7 @@ import time
 from pathlib import Path
 
 import deployments
+import restarts
 from deployments import Deployment
 from random_operations import differential
 
@@ -36,6 +38,7 @@ PROGRAMS = {
     "pymongo": [],
     "mongoose": ["node", "npm"],
     "mongosh": ["node", "npm"],
+    "restarts": [],
     "tools": ["mongod", "mongodump", "mongorestore", "mongoimport", "mongoexport"],
     "differential": ["mongod"],
 }
@@ -91,6 +94,12 @@ def run_clients(checks: list[str], variant: str, options: argparse.Namespace) ->
     return failed
 
 
+def run_restarts(variant: str, options: argparse.Namespace) -> list[str]:
+    print(f"== restarts, {variant}", flush=True)
+    passed = restarts.run(options.server, 3 if options.quick else 30, secure=variant == "secure")
+    return [] if passed else [f"restarts ({variant})"]
+
+
 def run_differential(options: argparse.Namespace) -> list[str]:
     print("== differential", flush=True)
     passed = differential.run(None if options.reference else options.server, options.seed, options.operations)
@@ -100,14 +109,14 @@ def run_differential(options: argparse.Namespace) -> list[str]:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser("tests/mongodb/run", None, __doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("checks", nargs="*", metavar="CHECK")
-    parser.add_argument("--quick", action="store_true", help="no authentication; by default only pymongo and mongoose")
+    parser.add_argument("--quick", action="store_true", help="no authentication; by default only the fast checks")
     parser.add_argument("--server", default=os.environ["JETTRA_SERVER"], help="the server binary (or JETTRA_SERVER)")
     parser.add_argument("--reference", action="store_true", help="run on MongoDB instead, to validate the checks")
     parser.add_argument("--operations", type=int, default=20_000, help="the length of the differential check")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="repeats a differential check")
     parser.add_argument("--tools", type=Path, required=True, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    options.checks = options.checks or (["pymongo", "mongoose"] if options.quick else list(PROGRAMS))
+    options.checks = options.checks or (["pymongo", "mongoose", "restarts"] if options.quick else list(PROGRAMS))
     options.server = str(Path(options.server).resolve())
     for check in options.checks:
         if check not in PROGRAMS:
@@ -122,9 +131,11 @@ def main() -> int:
     # An exception stops the servers, which the default action would leave running.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     options, start, failed = parse_options(), time.monotonic(), []
-    if clients := [check for check in options.checks if check != "differential"]:
-        for variant in ["reference"] if options.reference else ["plain"] if options.quick else ["plain", "secure"]:
+    for variant in ["reference"] if options.reference else ["plain"] if options.quick else ["plain", "secure"]:
+        if clients := [check for check in options.checks if check not in ("restarts", "differential")]:
             failed += run_clients(clients, variant, options)
+        if "restarts" in options.checks and not options.reference:
+            failed += run_restarts(variant, options)
     if "differential" in options.checks:
         failed += run_differential(options)
     verdict = "failed" if failed else "passed"

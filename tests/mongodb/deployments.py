@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import secrets
+import signal
 import ssl
 import subprocess
 import tempfile
@@ -93,6 +94,32 @@ def is_formed(deployment: Deployment) -> bool:
 @contextlib.contextmanager
 def jettra(program: str, size: int = 3, secure: bool = False) -> Iterator[Deployment]:
     """Runs a cluster until the block ends. If the block raises, prints the end of each node's log."""
+    with restartable_jettra(program, size, secure) as (deployment, _):
+        yield deployment
+
+
+@contextlib.contextmanager
+def restartable_jettra(
+    program: str, size: int = 3, secure: bool = False
+) -> Iterator[tuple[Deployment, Callable[[int], None]]]:
+    """Like `jettra`, and also yields a function that restarts one node as the manual's rolling restart does."""
+    pids: dict[int, int] = {}
+
+    def start(node: int) -> None:
+        pids[node] = nodes.enter_context(servers.serve([program], f"{root}/node{node}", deployment.http_ports[node]))
+
+    def restart(node: int) -> None:
+        def succeeds(path: str) -> bool:
+            return deployment.http("GET", path, node=node)[0] == 200
+
+        wait_until("the node is safe to stop", lambda: succeeds(f"/api/cluster/safe-to-stop?node=node{node}"))
+        os.kill(pids[node], signal.SIGTERM)
+        # `servers.serve` reaps the process.
+        flags = os.WEXITED | os.WNOHANG | os.WNOWAIT
+        wait_until("the node has exited", lambda: os.waitid(os.P_PID, pids[node], flags) is not None)
+        start(node)
+        wait_until("the node is ready", lambda: succeeds("/readyz"))
+
     with tempfile.TemporaryDirectory() as root, contextlib.ExitStack() as nodes:
         ports = free_ports(2 * size)
         deployment = Deployment(ports[:size], ports[size:])
@@ -111,9 +138,9 @@ def jettra(program: str, size: int = 3, secure: bool = False) -> Iterator[Deploy
                 directory.mkdir()
                 (directory / "config.json").write_text(json.dumps(config))
                 (directory / "config.json").chmod(0o600)
-                nodes.enter_context(servers.serve([program], str(directory), config["Port"]))
+                start(number)
             wait_until("the cluster has formed", lambda: is_formed(deployment))
-            yield deployment
+            yield deployment, restart
         except Exception:
             for log in sorted(Path(root).glob("*/server.log")):
                 print(f"-- {log.parent.name}", *log.read_text().splitlines()[-10:], sep="\n")

@@ -132,24 +132,30 @@ async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
         Err(error) => return refuse(&format!("cannot listen for signals: {error}")),
     };
     let stdin_ended = exit_with_stdin.then(stdin_ended);
-    let (stop, stopped) = oneshot::channel::<()>();
-    let node = node::run(config, async {
-        // Stopped by a message or by this function's end: both mean stop.
-        stopped.await.ok();
-    });
+    let exit_limit = config.drain + limits::EXIT;
+    let (stop, stopped) = oneshot::channel();
+    let node = node::run_until(config, async { stopped.await.unwrap_or(node::Shutdown::Now) });
     tokio::pin!(node);
 
-    tokio::select! {
+    let shutdown = tokio::select! {
         outcome = &mut node => return exit_code(outcome),
-        signal = signals.next() => tracing::info!(signal, "stopping; a second signal forces an immediate exit"),
-        () = forever_unless(stdin_ended) => tracing::info!("stopping: standard input was closed"),
-    }
-    drop(stop);
+        signal = signals.next() => {
+            tracing::info!(signal, "stopping; a second signal forces an immediate exit");
+            node::Shutdown::AfterDrain
+        }
+        () = forever_unless(stdin_ended) => {
+            // The parent process, such as the demo, is stopping all of its nodes, so clients have nowhere to go.
+            tracing::info!("stopping: standard input was closed");
+            node::Shutdown::Now
+        }
+    };
+    // The node may already be stopping for another reason.
+    stop.send(shutdown).ok();
     tokio::select! {
         outcome = &mut node => exit_code(outcome),
-        () = tokio::time::sleep(limits::EXIT) => {
+        () = tokio::time::sleep(exit_limit) => {
             // Acknowledged writes are on disk, so this end is as good as any; only answers are missing.
-            tracing::warn!(after = ?limits::EXIT, "stopped without finishing every request");
+            tracing::warn!(after = ?exit_limit, "stopped without finishing every request");
             exit_now(0)
         }
         signal = signals.next() => {

@@ -142,7 +142,22 @@ impl Cluster {
         self.local.lifecycle.stopped()
     }
 
-    /// Requests a graceful shutdown.
+    /// Requests a graceful shutdown that begins with a [drain](Cluster::drain).
+    pub fn request_drain(&self) {
+        self.local.lifecycle.request_drain();
+    }
+
+    /// Whether clients should move to other nodes because this one is about to stop.
+    pub fn is_draining(&self) -> bool {
+        self.local.lifecycle.is_draining()
+    }
+
+    /// Completes once [`Cluster::is_draining`] is true.
+    pub async fn draining(&self) {
+        self.local.lifecycle.draining().await;
+    }
+
+    /// Requests a graceful shutdown that rejects new requests immediately.
     pub fn request_stop(&self) {
         self.local.lifecycle.request_stop();
     }
@@ -197,6 +212,16 @@ impl Cluster {
         min_index: Option<u64>,
     ) -> Result<u64> {
         self.routing.reads.ready_to_read(call, consistency, min_index).await
+    }
+
+    /// Whether this node keeps up with the leader.
+    pub fn is_current(&self) -> bool {
+        self.routing.reads.is_current()
+    }
+
+    /// Like [`Cluster::is_current`], but gives the node `limit` to prove that it has just caught up.
+    pub async fn confirm_current(&self, consensus: &Consensus, limit: Duration) -> bool {
+        self.routing.reads.confirm_current(consensus, limit).await
     }
 
     /// Catches up with the leader once after startup. Until then the node may not know all users and settings.

@@ -197,6 +197,25 @@ impl Cluster {
         joining.await.map_err(|e| Error::internal(e.to_string()))?
     }
 
+    /// Sends clients to other nodes and transfers leadership, and keeps serving for `DrainMs`. A node that is not a
+    /// member, or is the only member of a cluster, does not wait.
+    pub async fn drain(&self) {
+        self.request_drain();
+        let Options { drain, distributed, .. } = *self.local.options();
+        if drain.is_zero() || !self.local.members().is_ok_and(|members| members.len() > 1 || !distributed) {
+            return;
+        }
+        tracing::info!(period = ?drain, "draining");
+        let transfer = async {
+            self.hand_over_before_stop().await;
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            () = transfer => {}
+            () = tokio::time::sleep(drain) => {}
+        }
+    }
+
     /// Hands over leadership where this node leads and someone can take it.
     pub async fn hand_over_before_stop(&self) {
         if let Some(consensus) = self.local.lifecycle.running() {

@@ -21,6 +21,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         port: 8080,
         allowed_hosts: Vec::new(),
         distributed: true,
+        drain: Duration::ZERO,
         inactive_after: Duration::from_secs(3),
         raft,
         storage: crate::storage::Options::default(),

@@ -15,6 +15,8 @@ use super::{Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
 use crate::storage::EngineKind;
 
 const DEFAULT_PORT: u16 = 8080;
+/// The default of `DrainMs` in a cluster: enough for a readiness probe that runs every second.
+const CLUSTER_DRAIN: Duration = Duration::from_secs(2);
 const MIB: usize = 1 << 20;
 /// What a key wants that names a certificate or its key.
 const PEM: &str = "a PEM file, such as certs/db1/cert.pem";
@@ -70,6 +72,7 @@ pub(super) fn defaults() -> Config {
         inactive_after: timings.inactive_after,
         request_timeout: Duration::from_secs(10),
         send_timeout: Duration::from_secs(30),
+        drain: Duration::ZERO,
         max_body_bytes: 16 * MIB,
         max_connections: 1_000,
         max_connections_per_address: 500,
@@ -95,6 +98,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
     let advertise_url = advertise_url(values, &host, port, tls_cert.is_some())?;
     let max_body_bytes = values.number(keys::MAX_BODY_BYTES, default.max_body_bytes)?;
     let max_connections = values.number(keys::MAX_CONNECTIONS, default.max_connections)?;
+    let default_drain = if values.switch(keys::DISTRIBUTED)? == Some(true) { CLUSTER_DRAIN } else { default.drain };
     Ok(Config {
         mongo_port: Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0),
         data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
@@ -121,6 +125,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         inactive_after: timings.inactive_after,
         request_timeout: milliseconds(values, keys::REQUEST_TIMEOUT_MS, default.request_timeout)?,
         send_timeout: milliseconds(values, keys::SEND_TIMEOUT_MS, default.send_timeout)?,
+        drain: milliseconds(values, keys::DRAIN_MS, default_drain)?,
         max_connections,
         max_connections_per_address: values.number(keys::MAX_CONNECTIONS_PER_ADDRESS, max_connections.div_ceil(2))?,
         max_in_flight_bytes: max_in_flight_bytes(values, max_body_bytes, default.max_in_flight_bytes)?,

@@ -104,6 +104,9 @@ pub struct Config {
     /// How long a client may take nothing of its answer before it is cut off.
     #[serde(rename = "SendTimeoutMs", serialize_with = "milliseconds")]
     pub send_timeout: Duration,
+    /// How long the node keeps serving after it was asked to stop, while it sends clients to other nodes.
+    #[serde(rename = "DrainMs", serialize_with = "milliseconds")]
+    pub drain: Duration,
     /// The longest request body, in bytes.
     pub max_body_bytes: usize,
     /// How many connections are served at once.

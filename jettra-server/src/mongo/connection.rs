@@ -2,18 +2,19 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use super::dispatch;
 use super::failure::{self, Recovery};
 use super::frame::{HEADER_BYTES, Header, Message};
 use super::server::Server;
+use super::{dispatch, monitoring};
 use crate::auth::{Basis, FarEnd, Origin, Principal, ScramExchange, ScramLogin};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -121,7 +122,7 @@ async fn converse(
             _ => break,
         }
         let header = Header::parse(&head).map_err(io::Error::other)?;
-        let _asking = client.connection.asks(None);
+        let asking = client.connection.asks(None);
         let memory = match reserve(server, client, head.len() + header.body_bytes).await {
             Ok(memory) => memory,
             Err(error) => return reject(&mut stream, &header, error).await,
@@ -132,6 +133,12 @@ async fn converse(
             Ok(message) => message,
             Err(error) => return reject(&mut stream, &header, error).await,
         };
+        // A monitor counts as idle, and holds no part of the memory budget.
+        if let Some(interval) = monitoring::reply_interval(server, &message).filter(|_| memory.is_none()) {
+            drop(asking);
+            serve_monitor(server, client, &mut stream, &header, &message, interval).await?;
+            continue;
+        }
         let reply = dispatch::execute(server, client, &message).await;
         if message.wants_reply {
             let frame = header.reply(&reply);
@@ -154,6 +161,32 @@ async fn converse(
         }
     }
     Ok(())
+}
+
+/// Replies to an awaitable `hello` after `interval` or when the node drains, and repeatedly if the client allows it.
+async fn serve_monitor(
+    server: &Server,
+    client: &Client,
+    stream: &mut (impl AsyncBufRead + AsyncWrite + Unpin),
+    header: &Header,
+    message: &Message<'_>,
+    interval: Duration,
+) -> io::Result<()> {
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(interval) => {}
+            () = server.service.cluster.draining() => {}
+            // The client has closed the connection.
+            Ok(true) = async { stream.fill_buf().await.map(<[u8]>::is_empty) } => return Ok(()),
+        }
+        let reply = dispatch::execute(server, client, message).await;
+        let continues = message.allows_stream && monitoring::is_success(&reply);
+        stream.write_all(&if continues { header.streamed_reply(&reply) } else { header.reply(&reply) }).await?;
+        stream.flush().await?;
+        if !continues {
+            return Ok(());
+        }
+    }
 }
 
 /// Reserves the memory for a message before it is read.
@@ -183,7 +216,7 @@ async fn reserve(
 
 /// Answers a message that was not executed, and ends the connection, since the next message cannot be found.
 async fn reject(stream: &mut (impl AsyncWrite + Unpin), header: &Header, error: Error) -> io::Result<()> {
-    stream.write_all(&header.reply(&failure::reply(&error, "", Recovery::None).finish())).await?;
+    stream.write_all(&header.reply(&failure::reply(&error, "", Recovery::RetryWrite).finish())).await?;
     stream.shutdown().await?;
     Err(io::Error::other(error))
 }

@@ -106,7 +106,7 @@ async fn run(
     let name = fields.first().map_or("", |(name, _)| name);
     let command = commands::find(name)
         .ok_or_else(|| fail(Cause::COMMAND_NOT_FOUND, format!("no such command: '{}'", cut(name))))?;
-    if message.is_legacy && !matches!(command.name, "hello" | "isMaster") {
+    if message.is_legacy && !commands::is_hello(name) {
         return Err(unsupported("OP_QUERY for a command other than isMaster"));
     }
     let session = Session::parse(fields)?;
@@ -117,6 +117,8 @@ async fn run(
         Kind::EndTransaction => Recovery::RetryWrite,
         _ if is_transaction => Recovery::RetryTransaction,
         Kind::Write if session.is_some() => Recovery::RetryWrite,
+        // The write that opened the connection fails with the error of the handshake, and drivers add no label to it.
+        Kind::Public => Recovery::RetryWrite,
         _ if command.name == "getMore" => Recovery::ResumeStream,
         _ => Recovery::None,
     };

@@ -58,6 +58,7 @@ causes! {
     INVALID_NAMESPACE = "invalid_namespace", 73, "InvalidNamespace";
     INDEX_OPTIONS_CONFLICT = "index_options_conflict", 85, "IndexOptionsConflict";
     INDEX_KEYS_CONFLICT = "index_keys_conflict", 86, "IndexKeySpecsConflict";
+    SHUTTING_DOWN = "shutting_down", 91, "ShutdownInProgress";
     WRITE_CONFLICT = "write_conflict", 112, "WriteConflict";
     NOT_SUPPORTED = "not_supported", 115, "CommandNotSupported";
     VALIDATION_FAILED = "validation_failed", 121, "DocumentValidationFailure";
@@ -138,7 +139,7 @@ impl Cause {
 
     /// Whether the same command may succeed later or on another node.
     fn is_temporary(self) -> bool {
-        matches!(self, Cause::BUSY | Cause::NO_LEADER | Cause::TIMEOUT)
+        matches!(self, Cause::BUSY | Cause::NO_LEADER | Cause::SHUTTING_DOWN | Cause::TIMEOUT)
     }
 }
 

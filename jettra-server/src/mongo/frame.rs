@@ -16,6 +16,7 @@ const OP_MSG: i32 = 2013;
 
 const CHECKSUM_PRESENT: u32 = 1;
 const MORE_TO_COME: u32 = 2;
+const EXHAUST_ALLOWED: u32 = 1 << 16;
 /// A receiver must understand each of these flags that is set.
 const REQUIRED_FLAGS: u32 = 0xffff;
 
@@ -38,6 +39,8 @@ pub struct Message<'a> {
     /// Arguments that were sent as document sequences, by name.
     pub sequences: Vec<(&'a str, Vec<&'a RawDocument>)>,
     pub wants_reply: bool,
+    /// Whether the client accepts several replies.
+    pub allows_stream: bool,
     /// Whether it came as OP_QUERY.
     pub is_legacy: bool,
 }
@@ -66,6 +69,13 @@ impl Header {
         let length = (HEADER_BYTES + prefix.len() + document.len()) as i32;
         [[length, self.request_id, self.request_id, opcode].map(i32::to_le_bytes).as_flattened(), prefix, document]
             .concat()
+    }
+
+    /// An OP_MSG reply that announces another. The next one responds to this reply's id, which is that of the request.
+    pub fn streamed_reply(&self, document: &[u8]) -> Vec<u8> {
+        let mut frame = self.reply(document);
+        frame[HEADER_BYTES..HEADER_BYTES + 4].copy_from_slice(&MORE_TO_COME.to_le_bytes());
+        frame
     }
 }
 
@@ -130,7 +140,13 @@ impl<'a> Message<'a> {
             }
         }
         let body = command.ok_or_else(|| malformed("it has no command"))?;
-        Ok(Message { body, sequences, wants_reply: flags & MORE_TO_COME == 0, is_legacy: false })
+        Ok(Message {
+            body,
+            sequences,
+            wants_reply: flags & MORE_TO_COME == 0,
+            allows_stream: flags & EXHAUST_ALLOWED != 0,
+            is_legacy: false,
+        })
     }
 
     fn of_query(mut rest: &'a [u8]) -> Result<Message<'a>> {
@@ -142,6 +158,7 @@ impl<'a> Message<'a> {
             body: query.get_document("$query").unwrap_or(query),
             sequences: Vec::new(),
             wants_reply: true,
+            allows_stream: false,
             is_legacy: true,
         })
     }

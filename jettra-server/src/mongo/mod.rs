@@ -3,7 +3,7 @@
 //! Each node presents itself as a router, since it forwards writes and serves linearizable reads.
 //!
 //! - `server`, `connection`: the listener, and the messages of one connection
-//! - `frame`: OP_MSG and OP_QUERY
+//! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`
 //! - `decode`, `encode`: from BSON to the JSON of a value model, and back
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`: error codes and labels
@@ -17,6 +17,7 @@ mod expression_codes;
 mod failure;
 mod fields;
 mod frame;
+mod monitoring;
 mod request;
 mod server;
 mod sessions;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bson::oid::ObjectId;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -27,6 +28,8 @@ pub struct Server {
     pub transactions: Transactions,
     pub streams: Registry<ChangeStream>,
     pub started: Instant,
+    /// Tells drivers that the node has restarted.
+    pub process_id: ObjectId,
     leader_seen: Mutex<Option<Instant>>,
 }
 
@@ -39,10 +42,12 @@ impl Server {
         self.max_document_bytes() + COMMAND_BYTES
     }
 
-    /// Whether this node knows a leader, or knew one so recently that an election may still be running.
+    /// Whether this node keeps up with a leader, or did so recently that an election may still be running.
     pub fn has_leader(&self) -> bool {
         let mut seen = self.leader_seen.lock();
-        if self.service.cluster.running().is_some_and(|consensus| consensus.standing().1.is_some()) {
+        if self.service.cluster.is_current()
+            && self.service.cluster.running().is_some_and(|consensus| consensus.standing().1.is_some())
+        {
             *seen = Some(Instant::now());
         }
         seen.is_some_and(|at| at.elapsed() < self.service.config.election_max)
@@ -69,6 +74,7 @@ pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: Cancellation
         transactions: Transactions::default(),
         streams: Registry::default(),
         started: Instant::now(),
+        process_id: ObjectId::from_bytes(crate::sys::random::bytes()),
         leader_seen: Mutex::default(),
     });
     let mut connections = JoinSet::new();

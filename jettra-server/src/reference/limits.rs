@@ -135,7 +135,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Size of the audit log", Bytes(Private("state/model/audit.rs", "MOST_BYTES"))),
         ("Cluster events in one response", Count(size(limits::EVENTS))),
         ("Wait for a registration or promotion before it continues in the background", time(limits::JOIN)),
-        ("Graceful shutdown", time(limits::STOP_PROMISED)),
+        ("Graceful shutdown, after `DrainMs`", time(limits::STOP_PROMISED)),
     ]),
 ];
 

@@ -1,6 +1,7 @@
 //! The health of the node and the cluster: readiness, gauges, the doctor and the event log.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use jettra_client::wire::Diagnosis;
@@ -13,8 +14,8 @@ use crate::cluster::EventQuery;
 use crate::error::Result;
 use crate::raft::ServerState;
 
-/// A node with more committed entries than this left to apply is not ready.
-const MAX_APPLY_LAG: u64 = 10_000;
+/// How long a probe waits for a node that is not known to have caught up.
+const CATCH_UP_WAIT: Duration = Duration::from_millis(250);
 
 /// The members whose lag is exported as a gauge.
 static LAGS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
@@ -29,7 +30,7 @@ pub struct Check {
 }
 
 /// Checks whether this node can serve requests.
-pub fn readiness(service: &Service) -> Vec<Check> {
+pub async fn readiness(service: &Service) -> Vec<Check> {
     let mut checks = Vec::new();
     let mut add = |name, is_required, result| checks.push(Check { name, is_required, result });
     let cluster = &service.cluster;
@@ -40,6 +41,7 @@ pub fn readiness(service: &Service) -> Vec<Check> {
             return checks;
         }
     };
+    let is_current = cluster.confirm_current(&consensus, CATCH_UP_WAIT).await;
     let status = consensus.picture();
     let member = if status.member(consensus.id()).is_none() && !status.voters().is_empty() {
         Err("this node was removed from the cluster".to_owned())
@@ -49,6 +51,9 @@ pub fn readiness(service: &Service) -> Vec<Check> {
         Ok(format!("raft id {} of cluster {}", consensus.id(), consensus.cluster()))
     };
     add("member", true, member);
+    if cluster.is_draining() {
+        add("shutdown", true, Err("this node is draining and will stop: use another node".to_owned()));
+    }
     if service.auth.is_being_set() {
         add("administrator", true, Err("the configured password is not set yet".to_owned()));
     }
@@ -74,7 +79,9 @@ pub fn readiness(service: &Service) -> Vec<Check> {
     }
     let lag = status.committed.saturating_sub(consensus.applied_index());
     let applied = format!("index {} applied, {lag} behind", consensus.applied_index());
-    add("state", true, if lag <= MAX_APPLY_LAG { Ok(applied) } else { Err(applied) });
+    // Without a leader the lag is unknown, and the check of the leader has failed.
+    let is_behind = !is_current && status.believed.is_some();
+    add("state", true, if is_behind { Err(format!("{applied}: catching up with the leader")) } else { Ok(applied) });
     checks
 }
 

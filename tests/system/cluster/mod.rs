@@ -1,5 +1,6 @@
 //! Replication, membership, failover and cluster status.
 
+mod drain;
 mod failover;
 mod health;
 mod membership;

@@ -1,4 +1,4 @@
-//! Whether this node is starting, running or stopping.
+//! Whether this node is starting, running, draining or stopping.
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use crate::raft::Consensus;
 use crate::sys::fatal::FatalError;
@@ -29,6 +30,7 @@ pub struct Lifecycle {
     started: watch::Sender<bool>,
     opened: OnceLock<Instant>,
     fetch_status: Mutex<Option<String>>,
+    drain: CancellationToken,
     stop: watch::Sender<Stop>,
 }
 
@@ -40,6 +42,7 @@ impl Lifecycle {
             started: watch::Sender::new(false),
             opened: OnceLock::new(),
             fetch_status: Mutex::default(),
+            drain: CancellationToken::new(),
             stop: watch::Sender::new(Stop::Running),
         }
     }
@@ -103,8 +106,24 @@ impl Lifecycle {
         *self.stop.borrow() == Stop::Asked
     }
 
+    /// Asks the process to send its clients away while it still serves them, and then to end.
+    pub fn request_drain(&self) {
+        self.drain.cancel();
+    }
+
+    /// Whether a drain or a stop was requested.
+    pub fn is_draining(&self) -> bool {
+        self.drain.is_cancelled()
+    }
+
+    /// Completes when a drain or a stop is requested.
+    pub async fn draining(&self) {
+        self.drain.cancelled().await;
+    }
+
     /// Asks the process to end.
     pub fn request_stop(&self) {
+        self.request_drain();
         self.stop.send_if_modified(|stop| {
             let running = *stop == Stop::Running;
             if running {

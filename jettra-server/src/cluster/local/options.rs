@@ -23,6 +23,8 @@ pub struct Options {
     pub distributed: bool,
     /// The silence after which a member counts as INACTIVE.
     pub inactive_after: Duration,
+    /// How long the node keeps serving after it was asked to stop.
+    pub drain: Duration,
     /// Raft's timings and bounds.
     pub raft: Settings,
     /// How the state is stored.

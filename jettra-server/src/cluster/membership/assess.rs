@@ -2,15 +2,20 @@
 
 use std::time::{Duration, Instant};
 
+use tokio::task::JoinSet;
+
 use super::plan::{self, Action, CAUGHT_UP, Verdict};
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::status::view::{MembershipView, heard_within, lag};
-use crate::raft::{Consensus, Picture};
+use crate::cluster::status::report::fetch_report;
+use crate::cluster::status::view::{MembershipView, Unready, heard_within, is_behind, lag};
+use crate::raft::Consensus;
 
 /// A voter silent for so long does not count for a majority that is to be kept.
 const SILENT: Duration = Duration::from_secs(1);
 /// How long a leader waits for a word of voters that it does not hear, before it refuses anything.
 const FIRST_HEARD: Duration = Duration::from_secs(1);
+/// How long a voter may take to store the newest entries, on a long link and a slow disk.
+const REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
 /// A learner not heard for so long is not promoted: its vote would be needed and not come.
 const HEARD: Duration = Duration::from_secs(1);
@@ -18,20 +23,52 @@ const HEARD: Duration = Duration::from_secs(1);
 /// What `action` would do to the members as they are now. A voter that was silent for a second does not count, though
 /// it is ACTIVE yet: a stop right after a crash must not cost the majority. But nothing is refused for a voter that
 /// is heard again in a moment, or that a leader just elected has not heard yet.
+///
+/// A voter is relied on only if it is not draining and has every entry that the log held when the assessment began.
 pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) -> Verdict {
-    let end = Instant::now() + FIRST_HEARD;
+    let (started, log_end) = (Instant::now(), consensus.picture().last);
+    let draining = match action {
+        Action::Add | Action::AddReplica | Action::Keep | Action::Promote(_) | Action::Resume(_) => Vec::new(),
+        _ => draining_voters(local, consensus).await,
+    };
     loop {
-        let view = MembershipView::gather(consensus, local.options().inactive_after.min(SILENT));
+        let mut view = MembershipView::gather(consensus, local.options().inactive_after.min(SILENT));
+        let matched = consensus.picture().matched;
+        for member in &mut view.members {
+            if draining.contains(&member.raft_id) {
+                member.unready = Some(Unready::Draining);
+            } else if !member.leads && matched.get(&member.raft_id).is_some_and(|index| *index < Some(log_end)) {
+                member.unready = Some(Unready::Behind);
+            }
+        }
         let verdict = plan::judge(&view, action, local.url());
-        let in_doubt = view.voters().any(|voter| !voter.active() && !voter.gone);
-        if verdict.allowed || !in_doubt || Instant::now() >= end {
+        let in_doubt = view.voters().any(|voter| match voter.active() {
+            true => voter.unready == Some(Unready::Behind) && started.elapsed() < REPLICATION_WAIT,
+            false => !voter.gone && started.elapsed() < FIRST_HEARD,
+        });
+        if verdict.allowed || !in_doubt {
             return verdict;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
+/// The voters that are about to stop. They still replicate, so only their reports show it.
+async fn draining_voters(local: &LocalNode, consensus: &Consensus) -> Vec<u64> {
+    let view = MembershipView::gather(consensus, SILENT);
+    let mut calls = JoinSet::new();
+    for voter in view.voters().filter(|voter| voter.active() && voter.raft_id != consensus.id()) {
+        let (id, report) = (voter.raft_id, fetch_report(local, consensus, voter.raft_id, &voter.url));
+        calls.spawn(async move { report.await?.raft?.is_draining.then_some(id) });
+    }
+    let own = local.lifecycle.is_draining().then(|| consensus.id());
+    calls.join_all().await.into_iter().flatten().chain(own).collect()
+}
+
 /// Whether a learner has something of the log, is heard, and has no lag to speak of.
-pub fn is_ready(picture: &Picture, id: u64) -> bool {
-    heard_within(picture, id, HEARD) && lag(picture, id).is_some_and(|lag| lag <= CAUGHT_UP)
+pub fn is_ready(consensus: &Consensus, id: u64) -> bool {
+    let picture = consensus.picture();
+    heard_within(&picture, id, HEARD)
+        && lag(&picture, id).is_some_and(|lag| lag <= CAUGHT_UP)
+        && !is_behind(consensus, &picture, id)
 }

@@ -81,7 +81,7 @@ impl Changes {
 
     /// Notes that a node was asked to stop.
     pub fn note_stopping(&self, raft_id: u64) {
-        self.stopping.lock().insert(raft_id, Instant::now() + limits::STOP);
+        self.stopping.lock().insert(raft_id, Instant::now() + self.local.options().drain + limits::STOP);
     }
 
     /// Notes that a node that was asked to stop was down already.

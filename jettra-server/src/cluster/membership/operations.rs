@@ -60,7 +60,7 @@ pub async fn stop_node(
     changes.note_stopping(doc.raft_id);
     changes.writer.propose(Op::ClusterStop { id: NodeName::parse(&doc.id)? }).await?;
     if doc.raft_id == consensus.id() {
-        changes.local.lifecycle.request_stop();
+        changes.local.lifecycle.request_drain();
         return Ok(json!({"status": "stop_sent"}));
     }
     // A member that has moved is heard a moment before it has proved where it is.
@@ -104,7 +104,7 @@ pub async fn stop_standalone(changes: &Changes, node: &str, principal: &str, dry
         return Ok(json!({"allowed": true, "before": before, "after": after, "reason": reason}));
     }
     changes.events.record_request(principal, "stop", &doc.id).await;
-    changes.local.lifecycle.request_stop();
+    changes.local.lifecycle.request_drain();
     Ok(json!({"status": "stop_sent"}))
 }
 

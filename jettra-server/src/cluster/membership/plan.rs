@@ -7,7 +7,7 @@ use std::time::Duration;
 use jettra_client::wire::{ErrorCode, Quorum, Role, Status};
 use serde::Serialize;
 
-use crate::cluster::status::view::{MemberState, MembershipView};
+use crate::cluster::status::view::{MemberState, MembershipView, Unready};
 use crate::error::{Error, Result};
 
 /// A follower may lag so many entries behind and still be made a voter or be handed leadership.
@@ -177,6 +177,16 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
         let forceable = matches!(action, Action::Stop(_));
         return refuse(format!("{counts}: writes would stop"), ErrorCode::QuorumAtRisk, forceable);
     }
+    let ready = then.voters().filter(|m| m.active() && m.unready.is_none()).count() as u64;
+    if target.active()
+        && !matches!(action, Action::Pause(_))
+        && ready < after.majority
+        && let Some((member, why)) = then.voters().filter(|m| m.active()).find_map(|m| Some((m, m.unready?)))
+    {
+        let reason = format!("{counts}, but {} {}: writes would stall", member.id, why.describe());
+        let next = Some(format!("wait until {} is ready: curl {}/readyz", member.id, member.url));
+        return Verdict { next, ..refuse(reason, ErrorCode::QuorumAtRisk, !matches!(action, Action::Demote(_))) };
+    }
     let electable = |view: &MembershipView| view.voters().any(|m| m.active() && !m.paused);
     if electable(view) && !electable(&then) {
         let forceable = !matches!(action, Action::Pause(_) | Action::Demote(_));
@@ -213,6 +223,7 @@ fn after(view: &MembershipView, action: Action) -> MembershipView {
             paused: false,
             silence: None,
             lag: None,
+            unready: None,
         }),
         Action::Keep | Action::AddReplica | Action::Lead(_) => {}
         Action::Promote(id) => member(&mut then.members, id, &|m| m.voter = true),
@@ -237,9 +248,9 @@ pub fn why_not_lead(member: &MemberState) -> Option<&'static str> {
         return Some("is unreachable");
     }
     if member.lag.is_none_or(|lag| lag > CAUGHT_UP) {
-        return Some("is behind");
+        return Some(Unready::Behind.describe());
     }
-    None
+    member.unready.map(Unready::describe)
 }
 
 /// What would let a member lead that now may not.
@@ -305,6 +316,7 @@ mod tests {
             paused: false,
             silence: Some(if *active { Duration::ZERO } else { Duration::from_secs(12) }),
             lag: Some(0),
+            unready: None,
         });
         MembershipView { members: members.collect(), is_joint: false }
     }

@@ -228,7 +228,7 @@ pub async fn wait_until_joined(local: &LocalNode, consensus: &Consensus, member:
         if picture.voters().contains(&raft_id) && !picture.is_joint() {
             return Ok(());
         }
-        if local.find_member(member)?.is_some_and(|doc| doc.replica) && is_ready(&picture, raft_id) {
+        if local.find_member(member)?.is_some_and(|doc| doc.replica) && is_ready(consensus, raft_id) {
             return Ok(());
         }
         if let Some(not) = not_leading(consensus) {

@@ -84,6 +84,8 @@ pub struct RaftReport {
     pub log_alarm_bytes: u64,
     /// Why the node cannot store the snapshot that it is being sent.
     pub snapshot_error: Option<String>,
+    /// Whether the node is about to stop.
+    pub is_draining: bool,
 }
 
 /// The network path to another member.
@@ -179,6 +181,7 @@ impl Reports {
             log_bytes: consensus.log().disk_bytes(),
             log_alarm_bytes: log_alarm_bytes(self.local.options().retain_bytes),
             snapshot_error: consensus.contact().snapshot_error(),
+            is_draining: self.local.lifecycle.is_draining(),
         }
     }
 
@@ -189,13 +192,10 @@ impl Reports {
             if self.cache.lock().get(&doc.raft_id).is_some_and(|told| told.asked.elapsed() < FRESH) {
                 continue;
             }
-            let (peer, id) = (self.local.peers.member(doc.raft_id, &doc.url), doc.raft_id);
-            let call =
-                Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
-            let limit = self.local.peers.round_trips.timeout(id, ASK);
+            let (id, report) = (doc.raft_id, fetch_report(&self.local, consensus, doc.raft_id, &doc.url));
             asked.spawn(async move {
                 let (sent, started) = (now_ms(), Instant::now());
-                let report = peer.call_json::<Report>("/raft/rpc/report", &call, limit).await.ok();
+                let report = report.await;
                 // It read its clock about half way.
                 let then = sent + u64::try_from(started.elapsed().as_millis() / 2).unwrap_or(0);
                 (id, report, then)
@@ -219,4 +219,16 @@ impl Reports {
         all.insert(consensus.id(), mine);
         all
     }
+}
+
+/// Requests the report of member `id`, bypassing the cache. Yields `None` if the member does not respond in time.
+pub fn fetch_report(
+    local: &LocalNode,
+    consensus: &Consensus,
+    id: u64,
+    url: &str,
+) -> impl Future<Output = Option<Report>> + use<> {
+    let (peer, limit) = (local.peers.member(id, url), local.peers.round_trips.timeout(id, ASK));
+    let call = Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
+    async move { peer.call_json::<Report>("/raft/rpc/report", &call, limit).await.ok() }
 }

@@ -18,6 +18,28 @@ use crate::state::MemberDoc;
 /// more often than that then.
 const BACK: Duration = Duration::from_secs(1);
 
+/// A member is behind if it lacks an entry that is older than this.
+const MAX_DELAY: Duration = Duration::from_secs(2);
+
+/// Why a reachable member cannot be relied on to acknowledge writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unready {
+    /// It must receive earlier entries first.
+    Behind,
+    /// It is about to stop.
+    Draining,
+}
+
+impl Unready {
+    /// The rest of a sentence about the member.
+    pub fn describe(self) -> &'static str {
+        match self {
+            Unready::Behind => "is behind",
+            Unready::Draining => "is shutting down",
+        }
+    }
+}
+
 /// The members as one node sees them at one moment, by `NodeID`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MembershipView {
@@ -54,6 +76,8 @@ pub struct MemberState {
     pub silence: Option<Duration>,
     /// Entries that it is behind, where known.
     pub lag: Option<u64>,
+    /// Known only on the leader.
+    pub unready: Option<Unready>,
 }
 
 impl MemberState {
@@ -84,7 +108,11 @@ impl MembershipView {
         // One that has just been elected, or is about to lose it, decides as a leader all the same.
         let leads = picture.state == ServerState::Leader;
         let picture = Picture { believed: if leads { Some(picture.id) } else { picture.believed }, ..picture };
-        Self::of(&picture, &consensus.state().members(), &LastContact::default(), limit)
+        let mut view = Self::of(&picture, &consensus.state().members(), &LastContact::default(), limit);
+        for member in &mut view.members {
+            member.unready = is_behind(consensus, &picture, member.raft_id).then_some(Unready::Behind);
+        }
+        view
     }
 
     /// From Raft's numbers, the members' documents and what is heard: who is silent for `limit` is INACTIVE.
@@ -106,6 +134,7 @@ impl MembershipView {
                 paused: doc.paused,
                 silence,
                 lag: lag(picture, doc.raft_id),
+                unready: None,
             }
         };
         MembershipView { members: docs.iter().map(fact).collect(), is_joint: picture.is_joint() }
@@ -197,6 +226,11 @@ pub fn lag(picture: &Picture, id: u64) -> Option<u64> {
         return Some(0);
     }
     picture.matched.get(&id).copied().flatten().map(|matched| picture.last.saturating_sub(matched))
+}
+
+/// Whether the peer `id` is behind in time, however few entries it lacks.
+pub fn is_behind(consensus: &Consensus, picture: &Picture, id: u64) -> bool {
+    consensus.replication(picture, id).delay > MAX_DELAY
 }
 
 /// Whether the leader has heard the peer `id` within the last `limit`.

@@ -12,7 +12,7 @@
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: measures round-trip times
 //! - `full_leader`: transfers leadership away from a full disk
 //! - `addresses`: stores the members' addresses
-//! - `health_check`: runs the doctor for the metrics
+//! - `health_check`: runs the doctor for the metrics; `progress`: tracks whether this node keeps up with the leader
 //!
 //! # Adding a task
 //!
@@ -32,6 +32,7 @@ mod full_leader;
 mod health_check;
 mod indexes;
 pub mod missing_backups;
+mod progress;
 mod promotion;
 mod roles;
 mod round_trips;
@@ -63,4 +64,5 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, digests::Comparison::default());
     runner::spawn(cx, consensus, scrub::Passes::default());
     runner::spawn(cx, consensus, health_check::HealthCheck);
+    runner::spawn(cx, consensus, progress::ProgressCheck);
 }

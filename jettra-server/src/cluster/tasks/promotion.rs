@@ -103,12 +103,12 @@ impl Promotion {
         }
         for id in learners {
             let times = self.ready.entry(id).or_insert(0);
-            *times = if is_ready(&picture, id) { *times + 1 } else { 0 };
+            *times = if is_ready(consensus, id) { *times + 1 } else { 0 };
         }
         let Some(_queue) = cx.changes.try_lock() else { return };
         let Some(id) = self.ready.iter().find(|(_, times)| **times >= IN_A_ROW).map(|(id, _)| *id) else { return };
         // It may have gone since it was looked at, or be a replica now.
-        if is_ready(&consensus.picture(), id) && !self::replicas(consensus).contains(&id) {
+        if is_ready(consensus, id) && !self::replicas(consensus).contains(&id) {
             match consensus.promote(id, LIMIT).await {
                 Ok(()) => tracing::info!(raft_id = id, "promoted a learner to voter"),
                 Err(e) => self.fail("failed to promote a learner; retrying", e),

@@ -12,7 +12,7 @@ use crate::cluster::membership::changes::Stopping;
 use crate::cluster::membership::leadership::transfer_leadership;
 use crate::document::NodeName;
 use crate::limits;
-use crate::raft::{Consensus, Picture, ServerState};
+use crate::raft::{Cause, Consensus, Picture, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
 /// Between two looks.
@@ -58,6 +58,10 @@ impl PeriodicTask for Roles {
                 others
                     .filter(|doc| doc.status == Status::Inactive)
                     .for_each(|doc| cx.changes.note_stopping(doc.raft_id));
+            } else if let Cause::HandedOver(previous) = consensus.contact().cause()
+                && docs.iter().any(|doc| doc.raft_id == previous && doc.status == Status::Inactive)
+            {
+                cx.changes.note_stopping(previous);
             }
         }
         if paused && transfer_leadership(&cx.local, consensus, EVERY).await {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::body::HttpBody as _;
 use axum::extract::Request;
 use axum::http::Version;
-use axum::http::header::UPGRADE;
+use axum::http::header::{CONNECTION, HeaderValue, UPGRADE};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
@@ -32,6 +32,7 @@ const STREAM_BYTES: usize = 64 << 10;
 pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output = ()>, grace: Duration) {
     let send_timeout = app.service.config.send_timeout;
     let tls = app.service.cluster.tls.clone();
+    let cluster = app.service.cluster.clone();
     let router = router(app);
     let graceful = GracefulShutdown::new();
     // Who has not greeted yet when the node stops is not waited for.
@@ -56,7 +57,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
             () = &mut stop => break,
             () = &mut overdue => break,
         };
-        let router = router.clone();
+        let (router, cluster) = (router.clone(), cluster.clone());
         let info = Arc::new(ConnectionInfo {
             connection: place.connection().clone(),
             ends: Ends { peer, local },
@@ -78,6 +79,10 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                 // Behind a request that makes another connection of this one, no other request begins.
                 let length = request.body().size_hint().exact().filter(|_| !request.headers().contains_key(UPGRADE));
                 let asking = own.asks(length);
+                // A TCP load balancer can move a client to another node only when the client reconnects.
+                let closes = request.version() == Version::HTTP_11
+                    && !request.uri().path().starts_with("/raft/")
+                    && cluster.is_draining();
                 let answered = (!in_the_clear).then(|| router.clone().oneshot(request));
                 async move {
                     let answered = match answered {
@@ -85,7 +90,12 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                         None => Ok(tls::speaks_tls()),
                     };
                     drop(asking);
-                    answered
+                    answered.map(|mut response| {
+                        if closes {
+                            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                        }
+                        response
+                    })
                 }
             })
         };

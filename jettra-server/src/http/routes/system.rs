@@ -36,7 +36,7 @@ async fn readyz(app: &Arc<App>, request: Request) -> Result<Response> {
     // Unauthenticated clients learn which check fails, but no ids or addresses.
     let shows_details = !request.context.principal.is_nobody();
     let (mut text, mut is_ready) = (String::new(), true);
-    for health::Check { name, is_required, result } in health::readiness(&app.service) {
+    for health::Check { name, is_required, result } in health::readiness(&app.service).await {
         let (mark, details) = match result {
             Ok(details) => ('+', details),
             Err(details) => (if is_required { '-' } else { '!' }, details),

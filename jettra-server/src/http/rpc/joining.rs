@@ -81,7 +81,7 @@ pub(super) async fn removed(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
 pub(super) async fn stop(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Nothing>(app, caller.member()?, &body)?;
     tracing::info!(from = call.from, "the leader requested a shutdown");
-    app.service.cluster.request_stop();
+    app.service.cluster.request_drain();
     json_bytes(&Done { status: "stopping" })
 }
 

@@ -18,14 +18,19 @@ fn now() -> Value {
 }
 
 pub async fn hello(request: &Request<'_>) -> Result<Reply> {
+    if request.service.cluster.is_draining() {
+        return Err(fail(Cause::SHUTTING_DOWN, "this node is shutting down: use another node"));
+    }
     if !request.server.has_leader() {
-        return Err(Error::no_leader("this node has no leader: use another node, or try again"));
+        return Err(Error::no_leader("this node has no leader or is catching up: use another node, or try again"));
     }
     let is_legacy = request.fields.first().is_some_and(|(name, _)| !name.eq_ignore_ascii_case("hello"));
     let mut fields = json!({
         if is_legacy { "ismaster" } else { "isWritablePrimary" }: true,
         "helloOk": true,
         "msg": "isdbgrid",
+        // A successful reply always describes the same role, so the counter never changes.
+        "topologyVersion": { "processId": { "$oid": request.server.process_id.to_hex() }, "counter": { "$numberLong": "0" } },
         "maxBsonObjectSize": request.server.max_document_bytes(),
         "maxMessageSizeBytes": request.server.max_message_bytes(),
         "maxWriteBatchSize": MAX_DOCUMENTS,

@@ -87,7 +87,7 @@ commands! {
     "listIndexes", Other, indexes::list, ["cursor"], "";
     "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
     "collStats", Other, statistics::collection, ["scale"], "";
-    "hello", Public, handshake::hello, [], "Fails while the node has no leader, so that drivers use another node";
+    "hello", Public, handshake::hello, [], "Fails while the node has no leader, is catching up or is draining, so that drivers use another node";
     "isMaster", Public, handshake::hello, [], "";
     "ping", Public, handshake::ping, [], "";
     "buildInfo", Public, handshake::build_info, [], "Reports MongoDB 7.0, and JettraDB's version as `jettradb`";
@@ -104,6 +104,11 @@ commands! {
 /// The command of this name, in any letter case.
 pub fn find(name: &str) -> Option<&'static Command> {
     COMMANDS.iter().find(|command| command.name.eq_ignore_ascii_case(name))
+}
+
+/// Whether `name` is `hello` or its older spelling.
+pub fn is_hello(name: &str) -> bool {
+    ["hello", "isMaster"].iter().any(|hello| hello.eq_ignore_ascii_case(name))
 }
 
 /// The rows of the reference page.

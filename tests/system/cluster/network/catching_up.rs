@@ -126,3 +126,43 @@ async fn a_snapshot_that_does_not_fit_is_rejected_at_once_and_reported() {
     disk.empty();
     catches_up(&cluster.nodes[1], &cluster.nodes[0]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_that_lacks_a_few_large_entries_is_neither_ready_nor_relied_on() {
+    let (mut cluster, network) = start(3, 0, json!({})).await;
+    cluster.nodes[2].kill();
+    write_large(&cluster.nodes[0], 12, 12).await;
+    // Heartbeats pass, but the entries would take a minute.
+    network.set_bandwidth(2, 50_000);
+    cluster.nodes[2].start().await;
+    let (leader, behind) = (&cluster.nodes[0], &cluster.nodes[2]);
+    let checks = eventually(LIMIT, "the follower knows the leader", async || {
+        let checks = behind.try_get("/readyz").await?.body;
+        if checks.contains("[+] leader") { Ok(checks) } else { Err(checks) }
+    })
+    .await;
+    assert!(checks.contains("[-] state"), "{checks}");
+
+    let calls = [("stop", "node1"), ("deregister", "node2"), ("demote", "node2"), ("transfer", "node3")];
+    futures_util::future::join_all(calls.map(async |(call, node)| {
+        eventually(LIMIT, "the rejection names the cause", async || {
+            let verdict = leader.post(&format!("/api/cluster/{call}?dry_run=true"), json!({ "node": node })).await.ok();
+            assert_eq!(verdict["allowed"], false, "{verdict}");
+            if verdict["reason"].to_string().contains("is behind") { Ok(()) } else { Err(verdict.to_string()) }
+        })
+        .await;
+    }))
+    .await;
+    leader.get("/api/cluster/safe-to-stop?node=node2").await.error("quorum_at_risk");
+    leader.get("/api/cluster/safe-to-stop?node=node3").await.ok();
+
+    network.heal();
+    behind.wait_for_readiness(200).await;
+    assert_eq!(behind.get("/api/count?db=shop&col=large&consistency=local").await.ok()["count"], 12);
+    leader.get("/api/cluster/safe-to-stop?node=node2").await.ok();
+
+    // It falls behind again, without a restart.
+    network.set_bandwidth(2, 50_000);
+    write_large(leader, 12, 12).await;
+    behind.wait_for_readiness(503).await;
+}

@@ -4,6 +4,7 @@
 //! its own state. Concurrent reads share one request: see `rounds`.
 
 mod lag;
+mod progress;
 mod rounds;
 
 use std::sync::Arc;
@@ -48,6 +49,8 @@ pub struct ReadBarrier {
     confirmation: lag::Confirmation,
     /// Whether this node has caught up with the leader since it started.
     caught_up: AtomicBool,
+    /// See [`Self::is_current`].
+    is_current: AtomicBool,
 }
 
 impl ReadBarrier {
@@ -59,6 +62,7 @@ impl ReadBarrier {
             leased: ReadRounds::default(),
             confirmation: lag::Confirmation::default(),
             caught_up: AtomicBool::new(false),
+            is_current: AtomicBool::new(false),
         })
     }
 
@@ -159,7 +163,9 @@ impl ReadBarrier {
     async fn catch_up(self: &Arc<Self>, call: &Call, consensus: &Consensus, lease: bool) -> Result<()> {
         let asked = tokio::time::timeout(call.left(), self.read_index(lease)).await;
         let index = asked.map_err(|_| unconfirmed())??;
+        let confirmed = Instant::now();
         if consensus.wait_applied(index, call.left()).await {
+            self.note_applied_after(confirmed.elapsed());
             return Ok(());
         }
         Err(Error::no_leader(format!(
