@@ -10,6 +10,9 @@ x-node: &node
 
 x-environment: &environment
   JETTRA_DISTRIBUTED: "true"
+  # A cluster is created only when all three volumes are empty.
+  JETTRA_BOOTSTRAP_EXPECT: "3"
+  JETTRA_PEERS: http://node1:8080,http://node2:8080,http://node3:8080
   JETTRA_CLUSTER_SECRET: ${JETTRA_CLUSTER_SECRET:?choose one, such as the output of openssl rand -hex 32}
   JETTRA_ADMIN_PASSWORD: ${JETTRA_ADMIN_PASSWORD:?choose one of 8 characters or more}
 
@@ -22,8 +25,6 @@ services:
     environment:
       <<: *environment
       JETTRA_NODE_ID: node1
-      JETTRA_BOOTSTRAP: "true"
-      JETTRA_PEERS: http://node2:8080,http://node3:8080
       JETTRA_ADVERTISE_URL: http://node1:8080
   node2:
     <<: *node
@@ -33,7 +34,6 @@ services:
     environment:
       <<: *environment
       JETTRA_NODE_ID: node2
-      JETTRA_PEERS: http://node1:8080,http://node3:8080
       JETTRA_ADVERTISE_URL: http://node2:8080
   node3:
     <<: *node
@@ -43,7 +43,6 @@ services:
     environment:
       <<: *environment
       JETTRA_NODE_ID: node3
-      JETTRA_PEERS: http://node1:8080,http://node2:8080
       JETTRA_ADVERTISE_URL: http://node3:8080
 
 volumes:

@@ -32,6 +32,9 @@ pub const DISTINCT_TIMESTAMPS: u64 = 9;
 /// From this level on, every member accepts the `forward-batch` call.
 pub const FORWARD_BATCHES: u64 = 8;
 
+/// From this level on, every member accepts the `claimed` call.
+pub const CLAIM_RELAY: u64 = 9;
+
 /// From this level on, a database may have the `bson` value model.
 pub const BSON: u64 = 8;
 

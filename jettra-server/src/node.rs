@@ -12,7 +12,7 @@ use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 
 use crate::auth::Auth;
 use crate::cluster::identity::{self, Identity, Membership};
-use crate::cluster::{Call, Cluster, Options, Stop};
+use crate::cluster::{Candidacy, Cluster, FIRST_RAFT_ID, Options, Stop, cluster_id};
 use crate::config::{Config, PASSWORD_BYTES};
 use crate::http::{self, App};
 use crate::limits;
@@ -24,7 +24,6 @@ use crate::offline::recover;
 use crate::peers::{Secret, Secrets};
 use crate::raft::Settings;
 use crate::service::{Service, restore, transactions};
-use crate::state::{Command, Op};
 use crate::storage;
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::fd_limit;
@@ -166,7 +165,9 @@ fn check_admin_password(config: &mut Config) -> Result<(), String> {
     if config.admin_password.take_if(|password| !PASSWORD_BYTES.contains(&password.expose().len())).is_none() {
         return Ok(());
     }
-    if !identity::path(&config.data_dir).exists() && (config.bootstrap || !config.distributed) {
+    if !identity::path(&config.data_dir).exists()
+        && (config.bootstrap || expected_founders(config) > 0 || !config.distributed)
+    {
         return Err("AdminPassword (JETTRA_ADMIN_PASSWORD) must be 8 to 1024 bytes: choose another one".to_owned());
     }
     tracing::warn!(
@@ -240,6 +241,8 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
         port: config.port,
         allowed_hosts: config.allowed_hosts.clone(),
         distributed: config.distributed,
+        bootstrap: config.bootstrap,
+        bootstrap_expect: expected_founders(config),
         inactive_after: config.inactive_after,
         drain: config.drain,
         raft: Settings {
@@ -325,33 +328,18 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
     let peers: Vec<String> = config.peers.iter().map(|p| p.as_str().to_owned()).collect();
     let identity = cluster.identity();
     if identity.membership.is_none() {
-        if config.distributed && !config.bootstrap {
+        if expected_founders(config) > 0 {
+            cluster.keep("the founding of the cluster", cluster.clone().found());
+            return Ok(());
+        }
+        let candidacy = match (config.distributed, config.bootstrap) {
+            (false, _) => Some(Candidacy::Create),
+            (true, false) => Some(Candidacy::Join(peers.clone())),
+            (true, true) => cluster.candidacy().await,
+        };
+        let Some(candidacy) = candidacy else { return Ok(()) };
+        if let Candidacy::Join(peers) = candidacy {
             tracing::info!(url = cluster.url(), "waiting to be registered by a member of a cluster");
-            if !peers.is_empty() {
-                cluster
-                    .keep("the registration with the peers", cluster.clone().request_registration(peers, config.voter));
-            }
-            return Ok(());
-        }
-        if config.distributed
-            && let Some(url) = cluster.find_cluster(&peers).await
-        {
-            tracing::warn!(
-                peer = url,
-                "Bootstrap is true, but a peer already belongs to a cluster: requesting to join it"
-            );
-            cluster.keep("the registration with the peers", cluster.clone().request_registration(peers, config.voter));
-            return Ok(());
-        }
-        if config.distributed
-            && let Some(claim) = cluster.wait_for_claim().await
-        {
-            tracing::warn!(
-                cluster = claim.cluster,
-                raft_id = claim.raft_id,
-                "Bootstrap is true, but an existing cluster lists this node as a member and its data is lost: waiting to \
-                 be registered instead of creating a cluster"
-            );
             if !peers.is_empty() {
                 cluster
                     .keep("the registration with the peers", cluster.clone().request_registration(peers, config.voter));
@@ -362,17 +350,6 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
     }
     let consensus = cluster.open().await?;
     cluster.keep("the announcement of this node's address", cluster.clone().announce_move(consensus.clone(), peers));
-    if cluster.identity().membership.is_some_and(|m| m.raft_id == FIRST) {
-        // The first node finishes what a crash during its first start may have left; once it is noted that Raft has
-        // begun, an empty log was refused before this.
-        consensus.initialize(cluster.member()).await?;
-        // The note must not reach the disk before the entry does.
-        let log = consensus.log().clone();
-        let synced = tokio::task::spawn_blocking(move || log.wait_durable()).await.map_err(|e| e.to_string())?;
-        synced.map_err(|e| e.to_string())?;
-        cluster.record_promised().await?;
-        cluster.keep("the assignment of the cluster id", give_identity(cluster.clone()));
-    }
     tracing::info!(
         url = cluster.url(),
         raft_id = consensus.id(),
@@ -383,33 +360,14 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
     Ok(())
 }
 
-/// The Raft id of the node that begins a cluster. No other gets it: later ids are revisions.
-const FIRST: u64 = 1;
+/// `BootstrapExpect`, or 0 on a node that cannot be a founder.
+fn expected_founders(config: &Config) -> usize {
+    if config.distributed && config.voter { config.bootstrap_expect } else { 0 }
+}
 
 async fn begin_cluster(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
-    let membership = Membership { cluster_id: uuid::Uuid::new_v4().to_string(), raft_id: FIRST };
+    let membership = Membership { cluster_id: cluster_id::generate(), raft_id: FIRST_RAFT_ID };
     tracing::info!(cluster = membership.cluster_id, "bootstrapping a new cluster");
     let secret = if config.cluster_secret.is_none() { Some(Secret::random()) } else { None };
     cluster.adopt(membership, crate::feature::supported(), secret).await
-}
-
-/// Gives the cluster its id, its key for tokens and its settings, once, as soon as this node leads.
-async fn give_identity(cluster: Arc<Cluster>) {
-    loop {
-        let Some(consensus) = cluster.running() else { return };
-        if consensus.state().cluster_id().is_some() {
-            return;
-        }
-        let op = Op::ClusterInit {
-            cluster_id: consensus.cluster().to_owned(),
-            token_key: crate::sys::random::bytes::<32>().to_vec(),
-            settings: crate::state::Settings::default(),
-            feature_level: crate::feature::supported(),
-        };
-        let done = cluster.write(&Call::internal(Duration::from_secs(5)), &Command::new(op)).await;
-        if let Err(e) = done {
-            tracing::debug!(error = %e, "the cluster has no identity yet, trying again");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
 }

@@ -135,12 +135,11 @@ fn the_three_node_example_runs_on_hosts_80_ms_apart() {
         let mut nodes: Vec<Node> =
             (0..3).map(|place| container(dir.path(), &services[place], network.host(place).1)).collect();
 
-        nodes[0].start().await;
-        for place in [1, 2] {
+        for place in [2, 0] {
             nodes[place].start().await;
-            let answer = accepted(&nodes[0], "/api/cluster/register", json!({ "url": nodes[place].url() })).await;
-            assert_eq!(answer["status"], "registered", "{answer}");
+            nodes[place].post(ORDERS, json!({ "_id": "too early" })).await.error("unavailable");
         }
+        nodes[1].start().await;
         let all_active: Vec<_> = nodes.iter().map(|node| (node, "ACTIVE")).collect();
         let leader = shell_shows(&nodes[1], &all_active).await;
         for (place, node) in nodes.iter().enumerate() {
@@ -168,5 +167,16 @@ fn the_three_node_example_runs_on_hosts_80_ms_apart() {
         shell_shows(first, &[(first, "ACTIVE"), (second, "ACTIVE")]).await;
         first.post(ORDERS, json!({ "_id": "after the removal" })).await.ok();
         assert_eq!(second.get("/api/count?db=shop&col=orders").await.ok()["count"], 5);
+
+        // With an empty volume and no peer running, a node creates no second cluster.
+        first.kill();
+        second.kill();
+        third.wipe();
+        third.start().await;
+        third.get("/api/count?db=shop&col=orders").await.error("unavailable");
+        first.start().await;
+        second.start().await;
+        shell_shows(third, &[(first, "ACTIVE"), (second, "ACTIVE"), (third, "ACTIVE")]).await;
+        assert_eq!(third.get("/api/count?db=shop&col=orders").await.ok()["count"], 5);
     });
 }

@@ -28,8 +28,13 @@ pub fn program() -> PathBuf {
 /// Whether the server to test has the MongoDB listener. Updates in the state machine came with the same release, and a
 /// new cluster starts at the highest feature level of its program.
 pub fn has_mongo_listener() -> bool {
+    has_flag("--mongo-port")
+}
+
+/// Whether the server to test has this command-line flag.
+pub fn has_flag(flag: &str) -> bool {
     let help = Command::new(program()).arg("--help").output().unwrap().stdout;
-    String::from_utf8_lossy(&help).contains("--mongo-port")
+    String::from_utf8_lossy(&help).contains(flag)
 }
 
 /// The program that an environment variable names, if it is set.

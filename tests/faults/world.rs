@@ -42,6 +42,8 @@ pub enum Need {
     /// A program to upgrade to.
     Upgrade,
     FiveVoters,
+    /// At least three nodes of a release that has `BootstrapExpect`.
+    Founders,
     /// A leader that can commit megabytes per second and has the space for them.
     BulkWrites,
     TightDisks,
@@ -112,6 +114,7 @@ impl World {
             Need::Clock => self.places.clock.is_some(),
             Need::Upgrade => self.next_version.is_some(),
             Need::FiveVoters => self.size() == 5,
+            Need::Founders => self.size() >= 3 && machines::has_flag("--bootstrap-expect"),
             Need::BulkWrites => matches!(self.environment, Environment::Zones | Environment::SlowReplica),
             Need::TightDisks => self.environment == Environment::TightDisks,
         }

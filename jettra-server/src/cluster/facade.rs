@@ -16,8 +16,10 @@ use super::Cluster;
 use super::local::identity::{Identity, Membership};
 use super::local::lifecycle::Stop;
 use super::local::shutdown::close;
-use super::local::split_brain::Claim;
-use super::membership::join::{find_cluster, request_registration};
+use super::local::split_brain::ClaimNotice;
+use super::membership::formation::candidates::{self, Candidacy};
+use super::membership::formation::survey::{FormationRequest, FormationStatus};
+use super::membership::join::request_registration;
 use super::membership::moves::{announce_move, check_move};
 use super::membership::operations::stop_standalone;
 use super::membership::upgrade::incompatible_members;
@@ -36,7 +38,7 @@ use super::tasks::schedule::{Logged, backup_schedule};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 use crate::peers::{NodeInfo, ProveRequest, Secret, Secrets};
-use crate::raft::{Committed, Consensus, Member};
+use crate::raft::{Committed, Consensus};
 use crate::state::{By, Command, MemberDoc, State};
 
 impl Cluster {
@@ -76,19 +78,6 @@ impl Cluster {
         secret: Option<Secret>,
     ) -> std::result::Result<(), String> {
         self.local.identity.adopt(membership, feature_level, secret).await
-    }
-
-    /// Records that this node's log has held a vote or entries: see [`Identity::has_promised`].
-    ///
-    /// # Errors
-    /// I/O errors, as one line.
-    pub async fn record_promised(&self) -> std::result::Result<(), String> {
-        self.local.identity.record_promised().await
-    }
-
-    /// This node's entry in the Raft membership.
-    pub fn member(&self) -> Member {
-        self.local.member()
     }
 
     /// This node's description for an authenticated peer.
@@ -178,18 +167,21 @@ impl Cluster {
     }
 
     /// Records that an authenticated member of another cluster counts this node as a member.
-    pub fn note_claim(&self, request: &ProveRequest) {
-        self.split_brain.note_claim(request);
+    pub async fn note_claim(&self, request: &ProveRequest) {
+        self.membership.admission.note_claim(request).await;
     }
 
-    /// The other cluster that counts this node as its member.
-    pub fn claim(&self) -> Option<Claim> {
-        self.split_brain.claim()
+    /// Records the report of `member` that another cluster claims it.
+    pub async fn note_claim_on_member(&self, consensus: &Consensus, member: u64, notice: ClaimNotice) {
+        self.local.split_brain.note_claim_on_member(consensus, member, notice).await;
     }
 
-    /// Waits briefly for another cluster's claim on this node, before this node creates a cluster.
-    pub async fn wait_for_claim(&self) -> Option<Claim> {
-        self.split_brain.wait_for_claim().await
+    /// Checks that this node is not in a second cluster. [`Cluster::consensus`] and [`Cluster::state`] include this check.
+    ///
+    /// # Errors
+    /// `unavailable`.
+    pub fn check_not_fenced(&self) -> Result<()> {
+        self.local.check_not_fenced()
     }
 
     /// Proposes `command` on the leader and waits until it is applied there. Administrative commands are audited.
@@ -295,9 +287,14 @@ impl Cluster {
         self.membership.join_requests.submit(url, voter)
     }
 
-    /// The URL of one of `peers` that already belongs to a cluster.
-    pub async fn find_cluster(self: &Arc<Self>, peers: &[String]) -> Option<String> {
-        find_cluster(&self.local, peers).await
+    /// Decides whether this node, which has `Bootstrap`, creates a cluster; `None` if the node stops first.
+    pub async fn candidacy(&self) -> Option<Candidacy> {
+        self.local.lifecycle.unless_stopped(candidates::decide(&self.membership.survey)).await
+    }
+
+    /// This node's progress towards a cluster, for an authenticated node that has none.
+    pub fn formation_status(&self, request: &FormationRequest) -> FormationStatus {
+        self.membership.survey.respond(request)
     }
 
     /// Asks `peers` in turn to register this node, as a voter or a read replica, until it is a member.

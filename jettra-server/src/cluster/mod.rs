@@ -24,7 +24,10 @@ mod tests;
 
 pub use self::local::lifecycle::Stop;
 pub use self::local::options::Options;
-pub use self::local::{addresses, identity};
+pub use self::local::split_brain::{ClaimNotice, FIRST_RAFT_ID};
+pub use self::local::{addresses, cluster_id, identity};
+pub use self::membership::formation::candidates::Candidacy;
+pub use self::membership::formation::survey::FormationRequest;
 pub use self::membership::join::JoinRequest;
 pub use self::routing::assumed_models::AssumedModels;
 pub use self::routing::call::Call;
@@ -49,9 +52,9 @@ use self::local::identity::Identity;
 use self::local::identity_store::IdentityStore;
 use self::local::maintenance::Maintenance;
 use self::local::node::LocalNode;
-use self::local::split_brain::SplitBrainGuard;
 use self::local::startup::open_stores;
 use self::membership::Members;
+use self::membership::formation::{first_entries, founders};
 use self::membership::join::accept_membership;
 use self::membership::leadership::transfer_leadership;
 use self::routing::Routing;
@@ -74,7 +77,6 @@ pub struct Cluster {
     local: Arc<LocalNode>,
     disk: Arc<DiskGuard>,
     clock: Arc<ClusterClock>,
-    split_brain: Arc<SplitBrainGuard>,
     routing: Routing,
     status: Monitoring,
     membership: Members,
@@ -98,7 +100,7 @@ impl Cluster {
     /// A node that is not a member of anything until [`Cluster::open`].
     ///
     /// # Errors
-    /// When the HTTP client cannot be set up.
+    /// When the HTTP client cannot be set up, or the stored promise or fence cannot be read.
     pub fn new(
         options: Options,
         identity: Identity,
@@ -113,13 +115,12 @@ impl Cluster {
         let backups = Shelf::new(options.backup_dir.clone(), &identity.name);
         let (samples, wrong_passwords) = (Samples::default(), Arc::default());
         let identity = IdentityStore::new(options.data_dir.clone(), identity, secrets, secret_is_ours);
-        let local = LocalNode::new(options, identity, peers.clone(), tls.clone());
-        let (disk, clock, split_brain) =
-            (DiskGuard::new(&local), ClusterClock::new(&local), SplitBrainGuard::new(&local));
-        let routing = Routing::new(&local, &disk, &clock, &split_brain);
+        let local = LocalNode::new(options, identity, peers.clone(), tls.clone())?;
+        let (disk, clock) = (DiskGuard::new(&local), ClusterClock::new(&local));
+        let routing = Routing::new(&local, &disk, &clock);
         let status = Monitoring::new(&local, &disk, &routing.writer, machine, &samples, &wrong_passwords);
-        let membership = Members::new(&local, &split_brain, &routing, &status);
-        let doctor = Doctor::new(&local, &split_brain, &status.reports);
+        let membership = Members::new(&local, &routing, &status);
+        let doctor = Doctor::new(&local, &status.reports);
         let tasks = Arc::new(TaskContext {
             local: local.clone(),
             disk: disk.clone(),
@@ -138,7 +139,6 @@ impl Cluster {
             local,
             disk,
             clock,
-            split_brain,
             routing,
             status,
             membership,
@@ -173,10 +173,34 @@ impl Cluster {
         )
         .await
         .map_err(told)?;
+        let is_founder = first_entries::initialize(&self.local, &consensus).await?;
         self.local.lifecycle.set_running(&consensus);
+        if is_founder {
+            self.keep(
+                "the assignment of the cluster id",
+                first_entries::assign_identity(self.membership.changes.clone()),
+            );
+        }
         Maintenance::new(&self.local, &self.disk).start(&consensus);
         tasks::start(&self.tasks, &consensus);
         Ok(consensus)
+    }
+
+    /// Founds a cluster with the other founders of `BootstrapExpect`, or joins the one that they already have.
+    pub async fn found(self: Arc<Self>) {
+        let lifecycle = &self.local.lifecycle;
+        match lifecycle.unless_stopped(founders::agree(&self.membership.survey)).await {
+            Some(Ok(Some(membership))) => {
+                // A concurrent registration may have come first.
+                if let Err(error) = self.join(membership).await
+                    && !self.local.identity.is_member()
+                {
+                    lifecycle.fail(error.message().to_owned());
+                }
+            }
+            Some(Err(why)) => lifecycle.fail(why),
+            Some(Ok(None)) | None => {}
+        }
     }
 
     /// Takes the membership that a leader hands over. The caller has checked who calls: a session,

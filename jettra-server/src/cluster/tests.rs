@@ -22,6 +22,8 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         allowed_hosts: Vec::new(),
         distributed: true,
         drain: Duration::ZERO,
+        bootstrap: false,
+        bootstrap_expect: 0,
         inactive_after: Duration::from_secs(3),
         raft,
         storage: crate::storage::Options::default(),

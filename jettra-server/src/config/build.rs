@@ -53,6 +53,7 @@ pub(super) fn defaults() -> Config {
         distributed: false,
         node_id: None,
         bootstrap: false,
+        bootstrap_expect: 0,
         voter: true,
         peers: Vec::new(),
         advertise_url: NodeUrl::localhost(DEFAULT_PORT),
@@ -107,6 +108,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         distributed: values.switch(keys::DISTRIBUTED)?.unwrap_or(default.distributed),
         node_id: parsed(values, keys::NODE_ID)?,
         bootstrap: values.switch(keys::BOOTSTRAP)?.unwrap_or(default.bootstrap),
+        bootstrap_expect: bootstrap_expect(values, &advertise_url)?,
         voter: voter(values)?,
         peers: peers(values, &advertise_url)?,
         admin_password: secret(values, keys::ADMIN_PASSWORD)?,
@@ -193,6 +195,32 @@ fn voter(values: &Values) -> Result<bool, ConfigError> {
         return Err(values.wrong(keys::VOTER, "true if Bootstrap is true: the node that creates a cluster is a voter"));
     }
     Ok(voter)
+}
+
+/// `Peers` names the founders. A founder may omit itself, and a node that is added later lists only the founders.
+fn bootstrap_expect(values: &Values, own: &NodeUrl) -> Result<usize, ConfigError> {
+    let expected = values.number(keys::BOOTSTRAP_EXPECT, 0)?;
+    if expected == 0 {
+        return Ok(0);
+    }
+    if values.switch(keys::DISTRIBUTED)? != Some(true) {
+        return Err(values.wrong(keys::DISTRIBUTED, "true if BootstrapExpect is set"));
+    }
+    if values.switch(keys::BOOTSTRAP)? == Some(true) {
+        return Err(values.wrong(keys::BOOTSTRAP, "false if BootstrapExpect is set: remove one of the two keys"));
+    }
+    let others = peers(values, own)?.len();
+    let is_listed = values.list(keys::PEERS)?.iter().any(|url| url.parse::<NodeUrl>().is_ok_and(|url| url == *own));
+    let is_founder = others + 1 == expected;
+    if !is_founder && (is_listed || others != expected) {
+        return Err(
+            values.wrong(keys::PEERS, format!("the URLs of exactly {expected} founders, as BootstrapExpect says"))
+        );
+    }
+    if is_founder && !voter(values)? {
+        return Err(values.wrong(keys::VOTER, "true on a founder of BootstrapExpect"));
+    }
+    Ok(expected)
 }
 
 /// The peers without this node itself and without repetitions, in the order given: the same list may

@@ -61,7 +61,9 @@ keys! {
     NODE_ID = "NodeID", "JETTRA_NODE_ID", Some("node-id"), Kind::Text,
         "Unique name of this node [default: generated at the first start]";
     BOOTSTRAP = "Bootstrap", "JETTRA_BOOTSTRAP", Some("bootstrap"), Kind::Switch,
-        "Create a new cluster if the data directory is empty; set it on exactly one node [default: false]";
+        "Create a new cluster if the data directory is empty and no reachable peer has one [default: false]";
+    BOOTSTRAP_EXPECT = "BootstrapExpect", "JETTRA_BOOTSTRAP_EXPECT", Some("bootstrap-expect"), Kind::Number(0..=9),
+        "Number of founders in Peers, which create a cluster only if all are empty; safe to leave on every node; 0 is off [default: 0]";
     VOTER = "Voter", "JETTRA_VOTER", Some("voter"), Kind::Switch,
         "Join through Peers as a voter; false joins as a read replica [default: true]";
     PEERS = "Peers", "JETTRA_PEERS", Some("peers"), Kind::List,

@@ -60,6 +60,8 @@ pub struct Config {
     pub node_id: Option<NodeName>,
     /// Whether this node begins a new cluster, if there is none yet.
     pub bootstrap: bool,
+    /// The number of founders that must all be empty for a cluster to be created; 0 turns this off.
+    pub bootstrap_expect: usize,
     /// Whether it is to vote once its peers have registered it; else it is a read replica.
     pub voter: bool,
     /// Nodes to ask for registration, in this order; without this node's own URL.

@@ -123,6 +123,8 @@ async fn run(
         _ => Recovery::None,
     };
     let service = &server.service;
+    // Covers `hello` and the buffered rows of a cursor, which need no state.
+    service.cluster.check_not_fenced()?;
     let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
     if command.kind != Kind::Public {
         fields.check_known(command.name, |field| {

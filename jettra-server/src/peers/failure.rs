@@ -33,6 +33,12 @@ pub enum PeerError {
 }
 
 impl PeerError {
+    /// Whether the node rejected the handshake because it has another cluster id or secret.
+    pub(crate) fn is_from_other_cluster(&self) -> bool {
+        let PeerError::NotLetIn(error) = self else { return false };
+        matches!(error.detail(super::NOT_LET_IN).and_then(serde_json::Value::as_str), Some("cluster" | "bad_proof"))
+    }
+
     /// What somebody outside may be told: nothing of what nodes say to each other about who they are.
     pub fn outside(&self) -> String {
         match self {

@@ -71,9 +71,9 @@ impl Peer {
     fn note_other(&self, shaken: &Result<(Option<Arc<Session>>, NodeInfo), PeerError>) {
         let other = match shaken {
             Ok((None, _)) => Other::Empty,
+            Err(e) if e.is_from_other_cluster() => Other::Foreign,
             Err(PeerError::NotLetIn(e)) => match e.detail(NOT_LET_IN).and_then(serde_json::Value::as_str) {
                 Some("waiting") => Other::Empty,
-                Some("cluster" | "bad_proof") => Other::Foreign,
                 Some("target") => Other::Else,
                 Some(OTHER_RPC_VERSION) => return self.peers.hearing.note_incompatible(self.target.raft_id),
                 // Since it was called last it got a certificate. Only there it can prove who it is.

@@ -43,6 +43,12 @@ impl OwnProcess {
     /// # Errors
     /// Nobody is there, or no node, or not a process of this user.
     pub async fn greet(url: &str, tls: Arc<ClientConfig>) -> Result<Option<Self>, PeerError> {
+        let (process, identity) = Self::open(url, tls).await?;
+        Ok((!identity.secret).then_some(process))
+    }
+
+    /// Connects to the node at `url`, whether or not it has a secret.
+    pub(crate) async fn open(url: &str, tls: Arc<ClientConfig>) -> Result<(Self, IdentityAnswer), PeerError> {
         let unreachable = |why: String| PeerError::Unreachable { url: url.to_owned(), why };
         let parsed = url::Url::parse(url).map_err(|e| unreachable(e.to_string()))?;
         let stream = connect(&parsed).await?;
@@ -68,7 +74,7 @@ impl OwnProcess {
         // Nothing is told by this, and once it is answered the connection has an owner.
         let identity: IdentityAnswer = process.ask("/raft/rpc/identity", &asked, HANDSHAKE).await?;
         checked_nonce(url, &identity)?;
-        Ok((!identity.secret).then_some(process))
+        Ok((process, identity))
     }
 
     /// Who the node is.

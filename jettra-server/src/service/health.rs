@@ -37,7 +37,11 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
     let consensus = match cluster.consensus() {
         Ok(consensus) => consensus,
         Err(error) => {
-            add("member", true, Err(error.message().to_owned()));
+            add(
+                if cluster.check_not_fenced().is_ok() { "member" } else { "cluster" },
+                true,
+                Err(error.message().to_owned()),
+            );
             return checks;
         }
     };
@@ -56,10 +60,6 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
     }
     if service.auth.is_being_set() {
         add("administrator", true, Err("the configured password is not set yet".to_owned()));
-    }
-    if cluster.claim().is_some() {
-        let problem = "this node has bootstrapped its own cluster, but another cluster lists it as a member";
-        add("cluster", true, Err(problem.to_owned()));
     }
     let disk = if cluster.is_disk_full() {
         Err("nearly full: only writes that free space are accepted".to_owned())

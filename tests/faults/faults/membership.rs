@@ -109,7 +109,7 @@ pub async fn add(
 
 /// Registers a node and waits until it has a state. The call is answered after 30 s, also where a large one is still on its way; and
 /// without one a node knows no user, so nobody can write there. It answers local reads all the same, of nothing: hence `min_index`.
-async fn register(world: &World, machine: &Machine, voter: bool, seed: &mut Seed) -> Result<(), String> {
+pub async fn register(world: &World, machine: &Machine, voter: bool, seed: &mut Seed) -> Result<(), String> {
     told(world, seed, "register", json!({ "url": machine.peer_url(), "voter": voter }), |status| status == 200).await?;
     let began = Instant::now();
     while let Err(seen) =

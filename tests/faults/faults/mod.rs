@@ -6,6 +6,7 @@
 mod aimed;
 mod clock;
 mod disk;
+mod emptied;
 mod forgetful;
 mod freeze;
 mod kill;
@@ -114,6 +115,7 @@ pub fn all() -> Vec<Box<dyn Fault>> {
     all.extend(weather::all());
     all.extend(membership::all());
     all.push(Box::new(forgetful::Forgetful));
+    all.push(Box::new(emptied::Emptied));
     all.extend(aimed::all());
     let others: [Box<dyn Fault>; 7] = [
         Box::new(membership::KilledWhilePromoting),

@@ -2,6 +2,7 @@
 
 mod drain;
 mod failover;
+mod formation;
 mod health;
 mod membership;
 mod network;

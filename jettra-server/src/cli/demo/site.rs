@@ -14,7 +14,7 @@ use crate::config::{Config, FileText, Flags, NodeUrl};
 use crate::tls;
 
 /// The variables that would make two nodes of the demo the same.
-pub(super) const PER_NODE_ENV: [&str; 9] = [
+pub(super) const PER_NODE_ENV: [&str; 10] = [
     "JETTRA_CONFIG",
     "JETTRA_HOST",
     "JETTRA_PORT",
@@ -22,6 +22,7 @@ pub(super) const PER_NODE_ENV: [&str; 9] = [
     "JETTRA_DISTRIBUTED",
     "JETTRA_NODE_ID",
     "JETTRA_BOOTSTRAP",
+    "JETTRA_BOOTSTRAP_EXPECT",
     "JETTRA_PEERS",
     "JETTRA_ADVERTISE_URL",
 ];

@@ -10,6 +10,7 @@ type Finding = fn(&HealthInput, &mut Vec<Found>);
 /// Every kind that a member looks for, the gravest first. A new one is a function in its family's file and a line here.
 const FINDINGS: &[Finding] = &[
     votes::incompatible,
+    split_brain::foreign_peers,
     votes::leaderless,
     replication::digest_alarms,
     machines::disks,
@@ -43,6 +44,7 @@ pub fn diagnose(input: &HealthInput) -> Vec<Found> {
             return vec![claimed.unwrap_or_else(|| non_member::waits(input, url))];
         }
         Standing::Removed { index, data_dir } => return vec![non_member::removed(input, *index, data_dir)],
+        Standing::Founds { reason } => return vec![non_member::founds(input, reason)],
         Standing::Starts => return vec![non_member::starts(input)],
         Standing::Member | Standing::Alone => {}
     }

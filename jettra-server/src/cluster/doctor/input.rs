@@ -40,6 +40,8 @@ pub enum Standing {
     Starts,
     /// It waits to be registered.
     Waits { url: String },
+    /// It waits for the other founders.
+    Founds { reason: String },
     /// It was removed, at this index at the latest.
     Removed { index: u64, data_dir: String },
 }

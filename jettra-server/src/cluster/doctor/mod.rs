@@ -31,7 +31,6 @@ use self::diagnose::diagnose;
 use self::finding::FirstSeen;
 use self::input::{HealthInput, MemberHealth, Standing};
 use super::local::node::LocalNode;
-use super::local::split_brain::SplitBrainGuard;
 use super::status::alarms::{concerns, open_alarms};
 use super::status::events::recent_events;
 use super::status::report::Reports;
@@ -46,19 +45,13 @@ const ASK: Duration = Duration::from_secs(2);
 /// Runs the health checks.
 pub struct Doctor {
     local: Arc<LocalNode>,
-    split_brain: Arc<SplitBrainGuard>,
     reports: Arc<Reports>,
     first_seen: Mutex<FirstSeen>,
 }
 
 impl Doctor {
-    pub fn new(local: &Arc<LocalNode>, split_brain: &Arc<SplitBrainGuard>, reports: &Arc<Reports>) -> Arc<Self> {
-        Arc::new(Doctor {
-            local: local.clone(),
-            split_brain: split_brain.clone(),
-            reports: reports.clone(),
-            first_seen: Mutex::default(),
-        })
+    pub fn new(local: &Arc<LocalNode>, reports: &Arc<Reports>) -> Arc<Self> {
+        Arc::new(Doctor { local: local.clone(), reports: reports.clone(), first_seen: Mutex::default() })
     }
 
     /// What `GET /api/cluster/doctor` answers: the leader's view, or this node's own where the leader is not in reach.
@@ -102,12 +95,18 @@ impl Doctor {
             leaderless_since: None,
             members: Vec::new(),
             alarms: Vec::new(),
-            claim: self.split_brain.claim(),
+            claim: match identity.membership {
+                Some(_) => self.local.split_brain.fence().cloned(),
+                None => self.local.split_brain.claim_on_empty_node(),
+            },
             data_dir: self.local.full_data_dir(),
         };
         let Some(consensus) = self.local.lifecycle.running() else {
             input.standing = if identity.membership.is_none() {
-                Standing::Waits { url: self.local.url().to_owned() }
+                match self.local.lifecycle.founding_status().filter(|_| input.claim.is_none()) {
+                    Some(reason) => Standing::Founds { reason },
+                    None => Standing::Waits { url: self.local.url().to_owned() },
+                }
             } else {
                 Standing::Starts
             };

@@ -17,6 +17,17 @@ pub(super) fn waits(input: &HealthInput, url: &str) -> Found {
     }
 }
 
+pub(super) fn founds(input: &HealthInput, reason: &str) -> Found {
+    Found {
+        key: "founds".to_owned(),
+        since: None,
+        what: format!("{} is waiting for the other founders: {reason}", input.asked),
+        works: "health probes and cluster status; this node stores no data yet".to_owned(),
+        at_risk: "nothing; no cluster is created until every founder confirms that it is empty".to_owned(),
+        next: "start every node in Peers with the same BootstrapExpect, Peers and ClusterSecret".to_owned(),
+    }
+}
+
 pub(super) fn removed(input: &HealthInput, index: u64, data_dir: &str) -> Found {
     Found {
         key: "removed".to_owned(),

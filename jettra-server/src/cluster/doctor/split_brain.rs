@@ -1,4 +1,6 @@
-//! The findings about a member that restarted without its data.
+//! The findings about a member that restarted without its data, and about other clusters.
+
+use std::collections::BTreeMap;
 
 use super::finding::Found;
 use super::input::HealthInput;
@@ -29,14 +31,38 @@ pub(super) fn second(input: &HealthInput, claim: &Claim) -> Found {
         key: "second".to_owned(),
         since: None,
         what: format!(
-            "{} has created its own cluster, but another cluster ({}) counts it as the member with Raft id {} at \
-             {}",
+            "{} is in a second cluster: a node has created its own cluster, but another cluster ({}) still has the \
+             member with Raft id {} at {}",
             input.asked, claim.cluster, claim.raft_id, claim.url
         ),
-        works: "reads of this node's data; writes are rejected".to_owned(),
-        at_risk: "data written here before the conflict was detected exists on no other node".to_owned(),
+        works: "health probes and cluster status; reads and writes are rejected".to_owned(),
+        at_risk: "data written here before the conflict was detected is not in the other cluster".to_owned(),
         next: claim.ways_out(&input.data_dir),
     }
+}
+
+/// One finding for each URL in a member's `Peers` that leads to another cluster.
+pub(super) fn foreign_peers(input: &HealthInput, found: &mut Vec<Found>) {
+    let mut listed_by = BTreeMap::<&str, Vec<&str>>::new();
+    for member in &input.members {
+        for url in member.report.iter().flat_map(|report| &report.foreign_peers) {
+            listed_by.entry(url).or_default().push(&member.id);
+        }
+    }
+    found.extend(listed_by.into_iter().map(|(url, members)| Found {
+        key: format!("foreign {url}"),
+        since: None,
+        what: format!(
+            "{url}, in the Peers of {}, belongs to another cluster or has another secret",
+            members.join(", ")
+        ),
+        works: "the two clusters exchange no data".to_owned(),
+        at_risk: "clients that use nodes of both clusters see different data".to_owned(),
+        next: format!(
+            "compare the clusters with curl {url}/api/cluster; if one was created by mistake, stop its nodes, move \
+             their data directories aside and register them with the other; otherwise correct Peers or ClusterSecret"
+        ),
+    }));
 }
 
 /// What to do where another node answers at a member's `url`.

@@ -38,6 +38,7 @@ fn member(n: u64) -> MemberHealth {
         uptime_ms: 60_000,
         digest_index: Some(4_000),
         wrong_passwords: 0,
+        foreign_peers: Vec::new(),
         data_dir: format!("/data/node{n}"),
     };
     MemberHealth {
@@ -237,10 +238,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         (
             "a second cluster begun",
             |s| s.claim = Some(claim()),
-            &[(
-                "node1 has created its own cluster, but another cluster (c-1)",
-                "mv /var/lib/jettra /var/lib/jettra.second",
-            )],
+            &[("node1 is in a second cluster", "mv /var/lib/jettra /var/lib/jettra.second")],
         ),
         (
             "a member's data lost",

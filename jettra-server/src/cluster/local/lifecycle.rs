@@ -31,6 +31,7 @@ pub struct Lifecycle {
     opened: OnceLock<Instant>,
     fetch_status: Mutex<Option<String>>,
     drain: CancellationToken,
+    founding_status: Mutex<Option<String>>,
     stop: watch::Sender<Stop>,
 }
 
@@ -43,6 +44,7 @@ impl Lifecycle {
             opened: OnceLock::new(),
             fetch_status: Mutex::default(),
             drain: CancellationToken::new(),
+            founding_status: Mutex::default(),
             stop: watch::Sender::new(Stop::Running),
         }
     }
@@ -73,6 +75,25 @@ impl Lifecycle {
     /// Sets or clears the [fetch status](Self::fetch_status).
     pub fn set_fetch_status(&self, status: Option<String>) {
         *self.fetch_status.lock() = status;
+    }
+
+    /// The reason why an empty node with `BootstrapExpect` has not founded a cluster.
+    pub fn founding_status(&self) -> Option<String> {
+        self.founding_status.lock().clone()
+    }
+
+    /// Sets or clears the [founding status](Self::founding_status).
+    pub fn set_founding_status(&self, status: Option<String>) {
+        *self.founding_status.lock() = status;
+    }
+
+    /// Awaits `work`, unless the node stops first.
+    pub async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut stopped = self.stopped();
+        tokio::select! {
+            result = work => Some(result),
+            _ = stopped.wait_for(|stop| *stop != Stop::Running) => None,
+        }
     }
 
     /// Publishes Raft after it has opened.

@@ -6,13 +6,16 @@
 //! - `maintenance`: checkpoints, log purging and garbage collection
 //! - `disk_guard`: rejects writes when the disk is nearly full
 //! - `clock`: cluster time
-//! - `split_brain`: detects that another cluster counts this node as a member
+//! - `split_brain`: fences a second cluster; `cluster_id`: which of two clusters is older
+//! - `founding`: the promise to found a cluster
 //! - `timeouts`: time limits that scale with the Raft timing
 //! - `node_url`: the canonical form of a node's URL
 
 pub mod addresses;
 pub mod clock;
+pub mod cluster_id;
 pub mod disk_guard;
+pub mod founding;
 pub mod identity;
 pub mod identity_store;
 pub mod lifecycle;

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::founding::PromiseStore;
 use super::identity_store::IdentityStore;
 use super::lifecycle::Lifecycle;
 use super::node_url::normalize_url;
 use super::options::Options;
+use super::split_brain::SplitBrainGuard;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, Peers, RPC_VERSION};
@@ -21,15 +23,26 @@ pub struct LocalNode {
     /// Identifies this process: see [`NodeInfo::instance`].
     instance: String,
     pub identity: IdentityStore,
+    pub promise: PromiseStore,
+    pub split_brain: SplitBrainGuard,
     pub lifecycle: Lifecycle,
     pub peers: Arc<Peers>,
     pub tls: Arc<Tls>,
 }
 
 impl LocalNode {
-    pub fn new(options: Options, identity: IdentityStore, peers: Arc<Peers>, tls: Arc<Tls>) -> Arc<Self> {
+    /// Reads the promise and the fence from the data directory. Blocks.
+    pub fn new(
+        options: Options,
+        identity: IdentityStore,
+        peers: Arc<Peers>,
+        tls: Arc<Tls>,
+    ) -> std::result::Result<Arc<Self>, String> {
         let lifecycle = Lifecycle::new(options.data_dir.clone());
-        Arc::new(LocalNode { options, instance: crate::sys::random::hex::<8>(), identity, lifecycle, peers, tls })
+        let promise = PromiseStore::load(&options.data_dir, &identity.get())?;
+        let split_brain = SplitBrainGuard::load(&options.data_dir, &identity.get())?;
+        let instance = crate::sys::random::hex::<8>();
+        Ok(Arc::new(LocalNode { options, instance, identity, promise, split_brain, lifecycle, peers, tls }))
     }
 
     /// What the node was configured with.
@@ -77,14 +90,23 @@ impl LocalNode {
         }
     }
 
+    /// Fails with `unavailable` in a second cluster. Probes and `hello` show the message to unauthenticated clients.
+    pub fn check_not_fenced(&self) -> Result<()> {
+        let Some(claim) = self.split_brain.fence() else { return Ok(()) };
+        let message = "this node is in a second cluster, created at an address of another cluster, so it rejects writes \
+                       and reads: use another node, and see GET /api/cluster/doctor on this one";
+        Err(Error::unavailable(message).with("otherCluster", claim.cluster.as_str()))
+    }
+
     /// The running Raft.
     ///
     /// # Errors
-    /// `unavailable` while the node waits to be registered or starts: the message says what to do.
+    /// `unavailable` while the node waits to be registered, starts or is fenced: the message says what to do.
     pub fn consensus(&self) -> Result<Arc<Consensus>> {
         if self.lifecycle.is_stopping() {
             return Err(Error::unavailable("this node is stopping: use another node"));
         }
+        self.check_not_fenced()?;
         if let Some(index) = self.peers.removed_at() {
             return Err(Error::unavailable(format!(
                 "this node was removed from the cluster at or before index {index}: stop it; to reuse it, remove \
@@ -100,6 +122,9 @@ impl LocalNode {
                     )),
                     None => Error::unavailable("this node is starting: try again in a moment"),
                 };
+            }
+            if self.lifecycle.founding_status().is_some() {
+                return Error::unavailable("this node is waiting for the other founders: see GET /api/cluster/doctor");
             }
             Error::unavailable(format!(
                 "this node is waiting to be registered: curl -X POST http://<a member>/api/cluster/register -d \

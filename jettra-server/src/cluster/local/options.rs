@@ -21,6 +21,10 @@ pub struct Options {
     pub allowed_hosts: Vec<String>,
     /// Whether membership calls are open.
     pub distributed: bool,
+    /// `Bootstrap`.
+    pub bootstrap: bool,
+    /// `BootstrapExpect`, if this node can be a founder; otherwise 0.
+    pub bootstrap_expect: usize,
     /// The silence after which a member counts as INACTIVE.
     pub inactive_after: Duration,
     /// How long the node keeps serving after it was asked to stop.

@@ -1,30 +1,44 @@
-//! Detects that another cluster counts this node as a member.
+//! Detects that this node is in a second cluster, and fences it: a fenced node serves no data.
 //!
-//! A node with an empty data directory and `Bootstrap: true` creates a cluster. So would a first node that has lost its disk, and
-//! that second cluster would acknowledge writes that the original never sees. Members of the original call the node's URL at least
-//! every half second while they have a leader. They authenticate with the cluster secret or, if none is configured, as processes
-//! of the same user on this machine. Therefore:
+//! A node with `Bootstrap: true` that has lost its disk creates a second cluster if it reaches no member of the original. Those
+//! members keep calling its URL, and authenticate with the cluster secret or, if none is configured, as processes of the same
+//! user on this machine. Such a call is a *claim*.
 //!
-//! - A node listens for [`LISTENS`] before it creates a cluster, and creates none if it is called as a member.
-//! - A single-node cluster that was created here and is called later rejects writes until the node restarts. Clusters with other
-//!   members, and recovered clusters, are exempt.
+//! - An empty node listens for [`LISTENS`] before it creates a cluster, and creates none if it is claimed.
+//! - A cluster is fenced if an older one claims its first node or at least half of its members. Other claims concern nodes that
+//!   were moved without being deregistered. A younger cluster fences nothing, so the original keeps running.
+//! - If the ids do not show which cluster is older, only a cluster of one node is fenced. A recovered cluster never is.
+//!
+//! The fence is stored, so it holds after a restart even if the original is down.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::cmp::Ordering;
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::node::LocalNode;
-use crate::error::{Error, Result};
-use crate::peers::ProveRequest;
+use super::cluster_id::creation_order;
+use super::identity::Identity;
+use crate::raft::Consensus;
+use crate::sys::{checksummed, files};
 
+/// The Raft id of the node that creates a cluster, or of the first founder.
+pub const FIRST_RAFT_ID: u64 = 1;
 /// How long a node listens before it begins a cluster: a leader dials a member that is down each half second.
 const LISTENS: Duration = Duration::from_secs(1);
+/// How long a claim on a member counts unless it is repeated.
+const CLAIM_LIFETIME: Duration = Duration::from_secs(10);
 /// Where a recovered cluster's revisions begin, at least: its old members may still be somewhere.
 const RECOVERED: u64 = 1 << 40;
+const FENCE_FILE: &str = "fenced.json";
 
 /// What a member of another cluster takes this node for.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Claim {
     /// The other cluster's id.
     pub cluster: String,
@@ -50,8 +64,9 @@ impl Claim {
     /// What to do where this node has begun a cluster of its own.
     pub fn ways_out(&self, data_dir: &str) -> String {
         format!(
-            "if this node has lost its data, {}. If the other cluster is no longer needed, stop its nodes, then \
-             restart this node",
+            "if the node at {} has lost its data, {}; empty the other nodes of its cluster too. If the other cluster \
+             is no longer needed, stop both clusters, delete {FENCE_FILE} from each data directory and start this one",
+            self.url,
             self.way_back(data_dir, true)
         )
     }
@@ -63,85 +78,129 @@ pub fn register_anew(member: &str, url: &str) -> String {
     format!("{} and then {}", post("deregister"), post("register"))
 }
 
-/// Records another cluster's claim on this node.
+/// `claimed`: another cluster claims the calling member.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ClaimNotice {
+    pub claim: Claim,
+    /// Whether the caller has concluded that the cluster is a second one.
+    pub is_fenced: bool,
+}
+
+/// The content of [`FENCE_FILE`].
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct StoredFence {
+    /// The fenced cluster. A recovery gives the directory another id, which ends the fence.
+    cluster_id: String,
+    claim: Claim,
+}
+
+/// Records the claims of other clusters, and owns the fence.
 pub struct SplitBrainGuard {
-    local: Arc<LocalNode>,
-    claim: watch::Sender<Option<Claim>>,
+    path: PathBuf,
+    /// The latest claim from before this node became a member.
+    on_empty_node: watch::Sender<Option<Claim>>,
+    /// The latest claim on each member, by its Raft id in this cluster.
+    on_members: Mutex<HashMap<u64, (Claim, Instant)>>,
+    fence: Arc<OnceLock<Claim>>,
 }
 
 impl SplitBrainGuard {
-    pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
-        Arc::new(SplitBrainGuard { local: local.clone(), claim: watch::Sender::new(None) })
-    }
-
-    /// Notes that a caller, which has proved that it belongs to it, takes this node for a member of another cluster.
-    pub fn note_claim(&self, request: &ProveRequest) {
-        let own = self.local.identity.get().membership;
-        let is_other = own.as_ref().is_none_or(|own| own.cluster_id != request.cluster);
-        if !is_other
-            || request.cluster.is_empty()
-            || request.to == 0
-            || !self.local.options().distributed
-            || !self.is_young()
-        {
-            return;
-        }
-        let claim = Claim { cluster: request.cluster.clone(), raft_id: request.to, url: request.url.clone() };
-        let is_new = self.claim.send_if_modified(|known| {
-            let is_new = known.is_none();
-            known.get_or_insert(claim);
-            is_new
-        });
-        if is_new {
-            tracing::warn!(
-                cluster = request.cluster,
-                from = request.from,
-                raft_id = request.to,
-                url = request.url,
-                "another cluster counts this node as its member"
-            );
-        }
-    }
-
-    /// Whether this node is the only member of a cluster that was begun here, or of none.
-    fn is_young(&self) -> bool {
-        let Some(consensus) = self.local.lifecycle.running() else {
-            return self.local.identity.get().membership.is_none();
-        };
-        let state = consensus.state();
-        state.members().len() <= 1 && consensus.applied_index() < RECOVERED
-    }
-
-    /// The other cluster that counts this node as its member.
-    pub fn claim(&self) -> Option<Claim> {
-        // Asked before each write, and nearly always there is none.
-        let claim = self.claim.borrow().clone()?;
-        let own = self.local.identity.get().membership;
-        let is_other = own.is_none_or(|own| own.cluster_id != claim.cluster);
-        (is_other && self.is_young()).then_some(claim)
-    }
-
-    /// Listens whether a member of another cluster calls this node its own, before it begins one.
-    pub async fn wait_for_claim(&self) -> Option<Claim> {
-        let mut claim = self.claim.subscribe();
-        let heard = tokio::time::timeout(LISTENS, claim.wait_for(Option::is_some)).await;
-        heard.ok()?.ok()?.clone()
-    }
-
-    /// Refuses what would change a cluster that began beside another one at the same URL.
+    /// Reads the stored fence. Blocks.
     ///
     /// # Errors
-    /// `unavailable`, with the ways out.
-    pub fn check_writable(&self) -> Result<()> {
-        let Some(claim) = self.claim() else { return Ok(()) };
-        let Some(own) = self.local.identity.get().membership else { return Ok(()) };
-        let message = format!(
-            "this node has created its own cluster {}, but another cluster ({}) counts it as a member, so it \
-             rejects writes: {}",
-            own.cluster_id,
-            claim.cluster,
-            claim.ways_out(&self.local.full_data_dir())
-        );
-        Err(Error::unavailable(message).with("otherCluster", claim.cluster))
+    /// The file is unreadable.
+    pub fn load(data_dir: &Path, identity: &Identity) -> Result<Self, String> {
+        let path = data_dir.join(FENCE_FILE);
+        let parse =
+            |bytes: Vec<u8>| checksummed::read_json::<StoredFence>(&bytes).ok_or_else(|| checksummed::damaged(&path));
+        let stored = checksummed::bytes_of(&path).and_then(|bytes| bytes.map(parse).transpose()).map_err(|e| {
+            format!("cannot read {}, which marks a second cluster: {e}: move the data directory aside", path.display())
+        })?;
+        let own = identity.membership.as_ref().map(|membership| &membership.cluster_id);
+        let stored = stored.filter(|stored| Some(&stored.cluster_id) == own);
+        let fence = Arc::new(stored.map_or_else(OnceLock::new, |stored| OnceLock::from(stored.claim)));
+        Ok(SplitBrainGuard { path, on_empty_node: watch::Sender::new(None), on_members: Mutex::default(), fence })
+    }
+
+    /// The claim that has fenced this node.
+    pub fn fence(&self) -> Option<&Claim> {
+        self.fence.get()
+    }
+
+    /// Records a claim on this node while it belongs to no cluster.
+    pub fn note_claim_on_empty_node(&self, claim: Claim) {
+        if self.on_empty_node.send_replace(Some(claim.clone())).is_none() {
+            let Claim { cluster, raft_id, url } = claim;
+            tracing::warn!(cluster, raft_id, url, "another cluster counts this node as its member");
+        }
+    }
+
+    /// The latest claim from before this node became a member.
+    pub fn claim_on_empty_node(&self) -> Option<Claim> {
+        self.on_empty_node.borrow().clone()
+    }
+
+    /// Listens briefly for a new claim on this empty node.
+    pub async fn wait_for_claim(&self) -> Option<Claim> {
+        tokio::time::timeout(LISTENS, self.on_empty_node.subscribe().changed()).await.ok()?.ok()?;
+        self.claim_on_empty_node()
+    }
+
+    /// Records a claim on `member`, which may be this node, and fences this node if its cluster is a second one.
+    pub async fn note_claim_on_member(&self, consensus: &Consensus, member: u64, notice: ClaimNotice) {
+        if self.fence().is_some() || !(notice.is_fenced || self.is_conclusive(consensus, member, &notice.claim)) {
+            return;
+        }
+        let (fence, path) = (self.fence.clone(), self.path.clone());
+        let stored = StoredFence { cluster_id: consensus.cluster().to_owned(), claim: notice.claim };
+        let store = move || {
+            if let Err(error) = checksummed::json(&stored).and_then(|bytes| files::write(&path, &bytes)) {
+                tracing::error!(%error, "failed to write {FENCE_FILE}; the fence will not survive a restart");
+            }
+            let Claim { cluster, url, .. } = &stored.claim;
+            tracing::error!(
+                original = cluster,
+                url,
+                "this node is in a second cluster and serves no data: run the doctor"
+            );
+            stored.claim
+        };
+        let fencing = tokio::task::spawn_blocking(move || {
+            fence.get_or_init(store);
+        });
+        if let Err(error) = fencing.await {
+            tracing::error!(%error, "failed to fence this node; the next claim tries again");
+        }
+    }
+
+    /// Counts a claim, and returns whether the claims so far show that this cluster is a second one.
+    fn is_conclusive(&self, consensus: &Consensus, member: u64, claim: &Claim) -> bool {
+        let picture = consensus.picture();
+        // A node that is still replaying the log does not know the size of its cluster.
+        if picture.member(consensus.id()).is_none() || picture.last.max(consensus.applied_index()) >= RECOVERED {
+            return false;
+        }
+        let size = picture.voters().len() + picture.learners().len();
+        match creation_order(&claim.cluster, consensus.cluster()) {
+            Some(Ordering::Less) => {}
+            Some(_) => return false,
+            None => return size == 1,
+        }
+        let mut claims = self.on_members.lock();
+        claims.insert(member, (claim.clone(), Instant::now()));
+        claims.retain(|id, (_, at)| picture.member(*id).is_some() && at.elapsed() < CLAIM_LIFETIME);
+        member == FIRST_RAFT_ID
+            || 2 * claims.values().filter(|(other, _)| other.cluster == claim.cluster).count() >= size
+    }
+
+    /// The notice that this node, which is `member`, owes the other members.
+    pub fn notice(&self, member: u64) -> Option<ClaimNotice> {
+        if let Some(claim) = self.fence() {
+            return Some(ClaimNotice { claim: claim.clone(), is_fenced: true });
+        }
+        let (claim, at) = self.on_members.lock().get(&member).cloned()?;
+        (at.elapsed() < CLAIM_LIFETIME).then_some(ClaimNotice { claim, is_fenced: false })
     }
 }

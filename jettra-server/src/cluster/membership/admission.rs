@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::RwLock;
 
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::local::split_brain::SplitBrainGuard;
+use crate::cluster::local::split_brain::{Claim, ClaimNotice};
 use crate::error::{Error, Result};
 use crate::peers::{ProveRequest, not_let_in};
 use crate::raft::incoming;
@@ -20,14 +20,13 @@ const REACHED: usize = 16;
 /// Checks that a caller means this node.
 pub struct Admission {
     local: Arc<LocalNode>,
-    split_brain: Arc<SplitBrainGuard>,
     /// Host names under which members have reached this node.
     reached: RwLock<Vec<String>>,
 }
 
 impl Admission {
-    pub fn new(local: &Arc<LocalNode>, split_brain: &Arc<SplitBrainGuard>) -> Arc<Self> {
-        Arc::new(Admission { local: local.clone(), split_brain: split_brain.clone(), reached: RwLock::default() })
+    pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
+        Arc::new(Admission { local: local.clone(), reached: RwLock::default() })
     }
 
     /// Makes sure that a caller that has proved the secret means this node, and is not this node itself. `local` is the
@@ -40,7 +39,7 @@ impl Admission {
         let membership = self.local.identity.get().membership;
         let is_other = membership.as_ref().is_none_or(|own| own.cluster_id != request.cluster);
         if is_other && request.to != 0 && self.check_own_url(&request.url, local).await.is_ok() {
-            self.split_brain.note_claim(request);
+            self.note_claim(request).await;
         }
         match &membership {
             Some(own) if !request.cluster.is_empty() && request.cluster != own.cluster_id => {
@@ -62,6 +61,21 @@ impl Admission {
         }
         self.check_own_url(&request.url, local).await.map_err(|e| not_let_in("url", e))?;
         Ok(self.local.lifecycle.running().and_then(|consensus| incoming::removed(&consensus, request.from)))
+    }
+
+    /// Records the claim if an authenticated caller takes this node for a member of another cluster.
+    pub async fn note_claim(&self, request: &ProveRequest) {
+        let local = &self.local;
+        if request.cluster.is_empty() || request.to == 0 || !local.options().distributed {
+            return;
+        }
+        let claim = Claim { cluster: request.cluster.clone(), raft_id: request.to, url: request.url.clone() };
+        if let Some(consensus) = local.lifecycle.running().filter(|consensus| consensus.cluster() != claim.cluster) {
+            let notice = ClaimNotice { claim, is_fenced: false };
+            local.split_brain.note_claim_on_member(&consensus, consensus.id(), notice).await;
+        } else if !local.identity.is_member() && local.promise.of_cluster(&claim.cluster).is_none() {
+            local.split_brain.note_claim_on_empty_node(claim);
+        }
     }
 
     /// Whether a caller that has proved the secret reached this node under this host, beside its configured ones.

@@ -16,7 +16,6 @@ use super::register::{Registration, plan_register, register};
 use super::replicas::{demote, promote};
 use super::upgrade::upgrade;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::local::split_brain::SplitBrainGuard;
 use crate::cluster::routing::call::{Call, Requester};
 use crate::cluster::routing::cluster_call::{ClusterCall, ClusterRequest};
 use crate::cluster::routing::forward::{Attempt, Forwarder, Reached};
@@ -32,7 +31,6 @@ const SETTLES: Duration = Duration::from_secs(2);
 /// The entry point for membership calls.
 pub struct Dispatcher {
     local: Arc<LocalNode>,
-    split_brain: Arc<SplitBrainGuard>,
     forwarder: Arc<Forwarder>,
     audit: Arc<AuditLog>,
     changes: Arc<Changes>,
@@ -41,14 +39,12 @@ pub struct Dispatcher {
 impl Dispatcher {
     pub fn new(
         local: &Arc<LocalNode>,
-        split_brain: &Arc<SplitBrainGuard>,
         forwarder: &Arc<Forwarder>,
         audit: &Arc<AuditLog>,
         changes: &Arc<Changes>,
     ) -> Arc<Self> {
         Arc::new(Dispatcher {
             local: local.clone(),
-            split_brain: split_brain.clone(),
             forwarder: forwarder.clone(),
             audit: audit.clone(),
             changes: changes.clone(),
@@ -73,7 +69,7 @@ impl Dispatcher {
     }
 
     async fn route(self: &Arc<Self>, call: &Call, request: ClusterRequest) -> Result<serde_json::Value> {
-        self.split_brain.check_writable()?;
+        self.local.check_not_fenced()?;
         let (node, who) = (self.clone(), call.who());
         let local = request.clone();
         let here = move |consensus, limit| {

@@ -1,4 +1,4 @@
-//! The joining node's side: find a cluster, ask to be registered, and accept the membership.
+//! The joining node's side: ask to be registered, and accept the membership.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::cluster::local::identity::Membership;
 use crate::cluster::local::lifecycle::Stop;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Result};
-use crate::peers::{PeerError, Secret, Target};
+use crate::peers::{Secret, Target};
 use crate::raft::{Envelope, Member};
 
 /// `join`: you are member `raft_id` of the envelope's cluster.
@@ -111,7 +111,8 @@ pub async fn request_registration(local: Arc<LocalNode>, peers: Vec<String>, vot
     }
 }
 
-async fn ask_peer(local: &LocalNode, url: &str, voter: bool) -> Result<()> {
+/// Asks the member at `url` once to register this node.
+pub async fn ask_peer(local: &LocalNode, url: &str, voter: bool) -> Result<()> {
     const PATH: &str = "/raft/rpc/register-me";
     let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
     let call = Envelope { cluster: String::new(), from: 0, to: 0, body: json!({"url": local.url(), "voter": voter}) };
@@ -122,26 +123,4 @@ async fn ask_peer(local: &LocalNode, url: &str, voter: bool) -> Result<()> {
         peer.ask::<Value>(PATH, &call).await
     };
     asked.map(drop).map_err(Error::from)
-}
-
-/// Whether one of `peers` belongs to a cluster already; asked before a node makes one of its own.
-pub async fn find_cluster(local: &LocalNode, peers: &[String]) -> Option<String> {
-    for url in peers.iter().filter(|url| url.as_str() != local.url()) {
-        let peer = local.peers.get(&Target { url: url.clone(), raft_id: 0 });
-        let exists = if local.identity.secrets().is_some() {
-            match peer.who().await {
-                Ok(info) => info.cluster_id.is_some(),
-                // It has another secret: so it belongs to something.
-                Err(PeerError::Refused(_) | PeerError::NotLetIn(_)) => true,
-                Err(_) => false,
-            }
-        } else {
-            // This node has none yet; one that has one was given it by a cluster.
-            peer.has_secret().await
-        };
-        if exists {
-            return Some(url.clone());
-        }
-    }
-    None
 }

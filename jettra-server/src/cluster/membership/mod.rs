@@ -7,6 +7,7 @@
 //! - `leadership`: leadership transfer
 //! - `register`, `handshake`: the leader's side of a join; `join_requests`: nodes that ask to join
 //! - `join`: the joining node's side
+//! - `formation`: how empty nodes agree on one cluster
 //! - `moves`: members whose URL has changed
 //! - `admission`: which callers may open a session
 
@@ -14,6 +15,7 @@ pub mod admission;
 pub mod assess;
 pub mod calls;
 pub mod changes;
+pub mod formation;
 mod handshake;
 pub mod join;
 pub mod join_requests;
@@ -30,9 +32,9 @@ use std::sync::Arc;
 use self::admission::Admission;
 use self::calls::Dispatcher;
 use self::changes::Changes;
+use self::formation::survey::Survey;
 use self::join_requests::JoinRequests;
 use super::local::node::LocalNode;
-use super::local::split_brain::SplitBrainGuard;
 use super::routing::Routing;
 use super::status::Monitoring;
 
@@ -42,19 +44,15 @@ pub struct Members {
     pub dispatcher: Arc<Dispatcher>,
     pub join_requests: Arc<JoinRequests>,
     pub admission: Arc<Admission>,
+    pub survey: Survey,
 }
 
 impl Members {
-    pub fn new(
-        local: &Arc<LocalNode>,
-        split_brain: &Arc<SplitBrainGuard>,
-        routing: &Routing,
-        status: &Monitoring,
-    ) -> Self {
+    pub fn new(local: &Arc<LocalNode>, routing: &Routing, status: &Monitoring) -> Self {
         let changes = Changes::new(local, &routing.writer, &status.events);
-        let dispatcher = Dispatcher::new(local, split_brain, &routing.forwarder, &status.audit, &changes);
+        let dispatcher = Dispatcher::new(local, &routing.forwarder, &status.audit, &changes);
         let join_requests = JoinRequests::new(&dispatcher);
-        let admission = Admission::new(local, split_brain);
-        Members { changes, dispatcher, join_requests, admission }
+        let admission = Admission::new(local);
+        Members { changes, dispatcher, join_requests, admission, survey: Survey::new(local) }
     }
 }

@@ -11,6 +11,7 @@ use tracing::Instrument as _;
 
 use super::assess::{assess, is_ready};
 use super::changes::{CHANGE_TIMEOUT, Changes};
+use super::formation::first_entries::skip_founder_ids;
 use super::handshake::{cannot_register, identify_joiner, itself, send_membership, was_removed};
 use super::leadership::not_leading;
 use super::plan::{Action, Verdict};
@@ -181,6 +182,7 @@ pub async fn join_node(
     let stranger = changes.local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
     let name = NodeName::parse(&info.name)?;
     let (incarnation, id) = (info.incarnation.clone(), name.clone());
+    skip_founder_ids(changes, consensus).await?;
     let op = Op::ClusterRegister { id, url: url.to_owned(), incarnation, description, replica };
     let (raft_id, existed) = match changes.writer.propose(op).await? {
         Answer::Member { raft_id, existed } => (raft_id, existed),

@@ -28,7 +28,6 @@ use self::write_fence::WriteFences;
 use super::local::clock::ClusterClock;
 use super::local::disk_guard::DiskGuard;
 use super::local::node::LocalNode;
-use super::local::split_brain::SplitBrainGuard;
 
 /// The components of the read and write paths.
 pub struct Routing {
@@ -39,16 +38,11 @@ pub struct Routing {
 }
 
 impl Routing {
-    pub fn new(
-        local: &Arc<LocalNode>,
-        disk: &Arc<DiskGuard>,
-        clock: &Arc<ClusterClock>,
-        split_brain: &Arc<SplitBrainGuard>,
-    ) -> Self {
+    pub fn new(local: &Arc<LocalNode>, disk: &Arc<DiskGuard>, clock: &Arc<ClusterClock>) -> Self {
         let forwarder = Forwarder::new(local);
         let reads = ReadBarrier::new(local, &forwarder);
         let fences = WriteFences::new(local, &forwarder);
-        let writer = Writer::new(local, disk, clock, split_brain, &forwarder, &reads, &fences);
+        let writer = Writer::new(local, disk, clock, &forwarder, &reads, &fences);
         Routing { reads, fences, writer, forwarder }
     }
 }

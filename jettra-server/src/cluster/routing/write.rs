@@ -17,7 +17,6 @@ use super::write_fence::WriteFences;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::local::split_brain::SplitBrainGuard;
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
@@ -32,7 +31,6 @@ pub struct Writer {
     local: Arc<LocalNode>,
     disk: Arc<DiskGuard>,
     clock: Arc<ClusterClock>,
-    split_brain: Arc<SplitBrainGuard>,
     forwarder: Arc<Forwarder>,
     reads: Arc<ReadBarrier>,
     fences: Arc<WriteFences>,
@@ -44,7 +42,6 @@ impl Writer {
         local: &Arc<LocalNode>,
         disk: &Arc<DiskGuard>,
         clock: &Arc<ClusterClock>,
-        split_brain: &Arc<SplitBrainGuard>,
         forwarder: &Arc<Forwarder>,
         reads: &Arc<ReadBarrier>,
         fences: &Arc<WriteFences>,
@@ -53,7 +50,6 @@ impl Writer {
             local: local.clone(),
             disk: disk.clone(),
             clock: clock.clone(),
-            split_brain: split_brain.clone(),
             forwarder: forwarder.clone(),
             reads: reads.clone(),
             fences: fences.clone(),
@@ -143,9 +139,6 @@ impl Writer {
         let by = call.by.as_ref().filter(|_| level >= feature::RIGHTS);
         let unstamped = command.encode_with_models(by, &models);
         command.check_readable(&unstamped)?;
-        if call.principal != NODE_PRINCIPAL {
-            self.split_brain.check_writable()?;
-        }
         if self.local.state()?.needs_preflight(&command.op) {
             Box::pin(self.preflight(call, command)).await?;
         }

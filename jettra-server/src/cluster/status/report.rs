@@ -58,6 +58,9 @@ pub struct Report {
     /// Wrong passwords that were sent to it in the last minute.
     #[serde(default)]
     pub wrong_passwords: u64,
+    /// The URLs in its `Peers` at which a node of another cluster responds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub foreign_peers: Vec<String>,
     /// Where its data lies.
     pub data_dir: String,
     /// How its certificate is, where it has one.
@@ -117,6 +120,7 @@ pub struct Reports {
     machines: Arc<MachineCache>,
     wrong_passwords: Arc<WindowCounter>,
     started: Instant,
+    foreign_peers: Mutex<Vec<String>>,
     /// The latest reports by Raft id.
     cache: Mutex<HashMap<u64, PeerReport>>,
 }
@@ -134,6 +138,7 @@ impl Reports {
             machines: machines.clone(),
             wrong_passwords,
             started: Instant::now(),
+            foreign_peers: Mutex::default(),
             cache: Mutex::default(),
         })
     }
@@ -159,9 +164,15 @@ impl Reports {
             raft: consensus.as_ref().map(|c| self.raft_report(c)),
             digest_index: consensus.and_then(|c| c.state().digest_checks().pop()).map(|check| check.index),
             wrong_passwords: self.wrong_passwords.within_a_minute(),
+            foreign_peers: self.foreign_peers.lock().clone(),
             data_dir: self.local.full_data_dir(),
             tls: self.local.tls.standing(),
         }
+    }
+
+    /// Sets [`Report::foreign_peers`].
+    pub fn set_foreign_peers(&self, urls: Vec<String>) {
+        *self.foreign_peers.lock() = urls;
     }
 
     fn raft_report(&self, consensus: &Consensus) -> RaftReport {

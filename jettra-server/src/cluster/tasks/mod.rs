@@ -13,6 +13,7 @@
 //! - `full_leader`: transfers leadership away from a full disk
 //! - `addresses`: stores the members' addresses
 //! - `health_check`: runs the doctor for the metrics; `progress`: tracks whether this node keeps up with the leader
+//! - `other_clusters`: finds other clusters among `Peers`, and relays their claims
 //!
 //! # Adding a task
 //!
@@ -32,6 +33,7 @@ mod full_leader;
 mod health_check;
 mod indexes;
 pub mod missing_backups;
+mod other_clusters;
 mod progress;
 mod promotion;
 mod roles;
@@ -55,6 +57,8 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, round_trips::Probes::default());
     runner::spawn(cx, consensus, promotion::Promotion::default());
     runner::spawn(cx, consensus, addresses::AddressRecorder::default());
+    runner::spawn(cx, consensus, other_clusters::ForeignPeers);
+    runner::spawn(cx, consensus, other_clusters::ClaimRelay);
     runner::spawn(cx, consensus, sampler::Sampler::default());
     runner::spawn(cx, consensus, indexes::Indexes::default());
     runner::spawn(cx, consensus, backups::Backups::default());

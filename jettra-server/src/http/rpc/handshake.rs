@@ -37,13 +37,14 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
         return Err(Error::bad_request("there is a session already"));
     };
     let cluster = &app.service.cluster;
-    if request.to == 0 {
-        // A node that has just started may be about to begin a cluster of its own.
+    if request.to == 0 && !request.cluster.is_empty() {
+        // A node that has just started may be about to begin a cluster of its own. Empty callers take part in
+        // that decision, so they must not wait for it.
         cluster.wait_for_membership(WHOSE).await;
     }
     let Some(secrets) = cluster.secrets() else {
         stranger.is_same_user().await?;
-        cluster.note_claim(&request);
+        cluster.note_claim(&request).await;
         return json_bytes(&ProveAnswer { proof: String::new(), removed: None, node: own_info(app)? });
     };
     let secret = match proved(app, &stranger, &secrets, &request).await {
@@ -51,7 +52,7 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
         Err(e) => {
             // This cluster has made its secret itself, so another one that was begun on this machine has another secret.
             if request.to != 0 && cluster.may_share_secret() && stranger.is_same_user().await.is_ok() {
-                cluster.note_claim(&request);
+                cluster.note_claim(&request).await;
             }
             return Err(e);
         }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{Caller, between_members, json_bytes, parse};
-use crate::cluster::JoinRequest;
+use crate::cluster::{ClaimNotice, FormationRequest, JoinRequest};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::raft::Envelope;
@@ -59,6 +59,18 @@ pub(super) async fn register_me(app: &Arc<App>, _: Caller, body: Bytes) -> Resul
     app.service.cluster.consensus()?;
     app.service.cluster.register_soon(call.body.url, call.body.voter)?;
     json_bytes(&Done { status: "asked" })
+}
+
+/// `formation`: an empty node asks whether this one has a cluster or is about to create one.
+pub(super) async fn formation(app: &Arc<App>, _: Caller, body: Bytes) -> Result<Vec<u8>> {
+    json_bytes(&app.service.cluster.formation_status(&parse::<FormationRequest>(&body)?))
+}
+
+/// `claimed`: a member reports that another cluster claims it.
+pub(super) async fn claimed(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
+    let (consensus, call) = between_members::<ClaimNotice>(app, caller.member()?, &body)?;
+    app.service.cluster.note_claim_on_member(&consensus, call.from, call.body).await;
+    json_bytes(&Done { status: "noted" })
 }
 
 /// `moved`: a member says where it is now.

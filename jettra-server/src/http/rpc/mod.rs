@@ -121,6 +121,8 @@ const CALLS: &[Call] = &[
     call!("prove", Unauthenticated, Little, handshake::prove),
     call!("join", SameUser, Little, joining::join),
     call!("register-me", SameUser, Little, joining::register_me),
+    call!("formation", SameUser, Little, joining::formation),
+    call!("claimed", Member, Little, joining::claimed),
     call!("moved", Member, Little, joining::moved),
     call!("removed", Member, Little, joining::removed),
     call!("stop", Member, Little, joining::stop),
@@ -213,6 +215,6 @@ mod tests {
         assert_eq!(names.len(), CALLS.len());
         let of = |who| CALLS.iter().filter(|call| call.who == who).map(|call| call.name).collect::<Vec<_>>();
         assert_eq!(of(Audience::Unauthenticated), ["identity", "prove"]);
-        assert_eq!(of(Audience::SameUser), ["join", "register-me"]);
+        assert_eq!(of(Audience::SameUser), ["join", "register-me", "formation"]);
     }
 }

@@ -169,7 +169,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     let NewCluster { identity, raft_id, url, at, has_secret } = new;
     let member = Member { name: identity.name.clone(), url: url.clone(), incarnation: identity.incarnation.clone() };
-    let membership = Membership { cluster_id: uuid::Uuid::new_v4().to_string(), raft_id };
+    let membership = Membership { cluster_id: crate::cluster::cluster_id::generate(), raft_id };
     let beginning = Beginning {
         at,
         cluster_id: membership.cluster_id.clone(),

@@ -170,15 +170,15 @@ impl Consensus {
         Ok(consensus)
     }
 
-    /// Makes this node the first and only member of a new cluster. Does nothing on a node that has state.
+    /// Starts the log of a new cluster with `voters`, by Raft id. Does nothing on a node that has state.
     ///
     /// # Errors
     /// What openraft says.
-    pub async fn initialize(&self, member: Member) -> std::result::Result<(), String> {
+    pub async fn initialize(&self, voters: BTreeMap<u64, Member>) -> std::result::Result<(), String> {
         if self.raft.is_initialized().await.map_err(|e| e.to_string())? {
             return Ok(());
         }
-        self.raft.initialize(BTreeMap::from([(self.id, member)])).await.map_err(|e| e.to_string())
+        self.raft.initialize(voters).await.map_err(|e| e.to_string())
     }
 
     /// This node's Raft id.

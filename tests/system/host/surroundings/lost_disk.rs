@@ -71,12 +71,12 @@ async fn a_second_cluster_takes_no_writes_once_the_first_one_calls_its_node() {
     .await;
     let message = refused.error("unavailable")["message"].as_str().unwrap().to_owned();
     let data = cluster.nodes[0].dir().join("data");
-    assert!(message.contains("rejects writes") && message.contains(data.to_str().unwrap()), "{message}");
+    assert!(message.contains("rejects writes") && message.contains("doctor"), "{message}");
     let registered = cluster.nodes[0].post("/api/cluster/register", json!({"url": "http://localhost:1"})).await;
     assert_eq!(registered.error_code(), "unavailable", "{}", registered.shown());
-    cluster.nodes[0].get("/api/doc?db=t&col=c&id=new").await.ok();
+    cluster.nodes[0].get("/api/doc?db=t&col=c&id=new").await.error("unavailable");
     let said = findings(&cluster.nodes[0]).await.unwrap();
-    assert!(said.contains("created its own cluster"), "{said}");
+    assert!(said.contains("created its own cluster") && said.contains(data.to_str().unwrap()), "{said}");
     eventually(LIMIT, "the others' doctor says so too, and they go on", async || {
         let said = findings(&cluster.nodes[1]).await?;
         if !said.contains("belongs to another cluster") {

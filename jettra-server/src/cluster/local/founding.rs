@@ -1,0 +1,96 @@
+//! `founding.json`: the cluster that this node has promised to found with others.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use super::identity::Identity;
+use crate::raft::Member;
+use crate::sys::fatal::FatalError;
+use crate::sys::{checksummed, files};
+
+/// A new cluster and its first voters.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FoundingPlan {
+    pub cluster_id: String,
+    /// The highest level that all founders support.
+    pub feature_level: u64,
+    /// In the order of their Raft ids, which start at 1.
+    pub founders: Vec<Member>,
+}
+
+impl FoundingPlan {
+    /// The Raft id of `node`, if its present data directory is that of a founder.
+    pub fn raft_id_of(&self, node: &Member) -> Option<u64> {
+        let is_node = |founder: &Member| founder.incarnation == node.incarnation && founder.name == node.name;
+        (1..).zip(&self.founders).find(|(_, founder)| is_node(founder)).map(|(id, _)| id)
+    }
+}
+
+/// Owns the promise. A promise is on disk before it becomes visible.
+pub struct PromiseStore {
+    data_dir: PathBuf,
+    plan: Mutex<Option<FoundingPlan>>,
+}
+
+fn path(data_dir: &Path) -> PathBuf {
+    data_dir.join("founding.json")
+}
+
+fn read(path: &Path) -> io::Result<Option<FoundingPlan>> {
+    let parse = |bytes: Vec<u8>| checksummed::read_json(&bytes).ok_or_else(|| checksummed::damaged(path));
+    checksummed::bytes_of(path)?.map(parse).transpose()
+}
+
+impl PromiseStore {
+    /// Reads the stored promise. Blocks.
+    ///
+    /// # Errors
+    /// The file is unreadable, and the Raft log does not hold the membership yet.
+    pub fn load(data_dir: &Path, identity: &Identity) -> Result<Self, String> {
+        let plan = match read(&path(data_dir)) {
+            Ok(plan) => plan,
+            Err(error) if identity.has_promised => {
+                tracing::warn!(%error, "ignoring founding.json, which this node no longer needs: remove the file");
+                None
+            }
+            Err(error) => {
+                return Err(format!(
+                    "cannot read {}: {error}: copy the file from another founder, or empty the data directory",
+                    path(data_dir).display()
+                ));
+            }
+        };
+        Ok(PromiseStore { data_dir: data_dir.to_owned(), plan: Mutex::new(plan) })
+    }
+
+    /// The promised plan.
+    pub fn get(&self) -> Option<FoundingPlan> {
+        self.plan.lock().clone()
+    }
+
+    /// The promised plan, if it is that of the cluster `cluster_id`.
+    pub fn of_cluster(&self, cluster_id: &str) -> Option<FoundingPlan> {
+        self.get().filter(|plan| plan.cluster_id == cluster_id)
+    }
+
+    /// Promises `plan` in place of any earlier one.
+    ///
+    /// # Errors
+    /// I/O errors, as one line.
+    pub async fn set(&self, plan: &FoundingPlan) -> Result<(), String> {
+        if self.get().as_ref() == Some(plan) {
+            return Ok(());
+        }
+        let (path, stored) = (path(&self.data_dir), plan.clone());
+        let written = tokio::task::spawn_blocking(move || files::write(&path, &checksummed::json(&stored)?)).await;
+        let written = written.map_err(|e| e.to_string())?;
+        written.map_err(|e| FatalError::io("failed to write founding.json", &e).told(&self.data_dir))?;
+        *self.plan.lock() = Some(plan.clone());
+        tracing::info!(cluster = plan.cluster_id, "promised to found a cluster");
+        Ok(())
+    }
+}
