@@ -37,6 +37,14 @@ pub const CLAIM_RELAY: u64 = 9;
 
 /// From this level on, a database may have the `bson` value model.
 pub const BSON: u64 = 8;
+/// From this level on, a document of a `bson` database may meet its size limit as BSON instead of as text, and `modify` may
+/// carry a BSON limit.
+pub const BSON_SIZES: u64 = 9;
+/// From this level on, a `bson` database records each write of a transaction, with the versions that the same command
+/// supersedes, and records the end of its collections before its own.
+pub const BSON_EVENTS: u64 = 9;
+/// From this level on, the updates that `apply` evaluates treat the fields of a DBRef as data.
+pub const DBREF_UPDATES: u64 = 9;
 
 /// From this level on, the cluster can store a SCRAM verifier for each user.
 pub const SCRAM: u64 = 8;

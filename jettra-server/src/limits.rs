@@ -44,6 +44,18 @@ pub const STREAMS: u32 = 64;
 /// has to reach every member, however that one is configured.
 pub const COMMAND: usize = 3 << 29;
 
+/// The longest stored text of a document that meets its size limit as BSON: three times the largest such limit. It fits the
+/// memory budgets of a query, of the watchers and of in-flight writes. `apply` decides by it.
+pub const DOCUMENT_TEXT: usize = 48 << 20;
+/// The size of a forwarded command or its result that every node accepts. A command may contain two versions of a document,
+/// and a result contains one as an escaped string.
+pub const FORWARDED: usize = 2 * DOCUMENT_TEXT + (8 << 20);
+
+/// The part of a memory budget that one write is charged at most, so that a larger write can run beside small ones.
+pub const fn largest_share(budget: usize) -> usize {
+    budget - budget / 4
+}
+
 /// Documents in one bulk request.
 pub const BULK_DOCUMENTS: usize = 10_000;
 /// Files that are imported at once.

@@ -10,7 +10,7 @@ use super::extended;
 use super::json::{Fields, push_string, unquote};
 use super::model::is_bson;
 use super::names::shown;
-use super::{DocumentId, json};
+use super::{DocumentId, json, zero_names};
 use crate::error::{Error, Result};
 
 /// A checked JSON object, compact, that may not have its `_id` yet.
@@ -41,6 +41,15 @@ impl Document {
         if body.len() > max_bytes {
             return Err(too_large(body.len(), max_bytes));
         }
+        let document = Document::parse_unlimited(body)?;
+        if is_bson() {
+            zero_names::check_added(&document.json, b"")?;
+        }
+        Ok(document)
+    }
+
+    /// Like [`Document::parse`], for a caller that checks the size and the field names itself.
+    pub fn parse_unlimited(body: &Bytes) -> Result<Document> {
         let json = checked_object(body, "the document")?;
         let mut document = Document { json, id_value: None, plain_id_value: None };
         for field in Fields::of_object(&document.json).map_err(not_json)? {

@@ -4,8 +4,9 @@ use std::collections::HashMap;
 
 use super::json::{MAX_DEPTH, push_string};
 use crate::error::{Error, Result};
+use crate::limits::DOCUMENT_TEXT;
 
-/// Bytes in the longest value that is put together.
+/// Bytes in the longest string or array that an operator builds.
 pub(crate) const LONGEST: usize = 16 << 20;
 
 /// Writes an object, member by member.
@@ -111,7 +112,7 @@ impl MergedObject {
             }
         }
         check_count(self.members.len())?;
-        check_length(self.length)
+        check_object_length(self.length)
     }
 
     /// Approximate memory use in bytes.
@@ -145,7 +146,7 @@ pub(crate) fn check_count(values: usize) -> Result<()> {
 /// # Errors
 /// `too_large` and `bad_request`.
 pub(crate) fn check(value: &[u8]) -> Result<()> {
-    check_length(value.len())?;
+    check_object_length(value.len())?;
     check_depth(value)
 }
 
@@ -179,10 +180,22 @@ pub(crate) fn check_depth(value: &[u8]) -> Result<()> {
 /// # Errors
 /// `too_large`.
 pub(crate) fn check_length(bytes: usize) -> Result<()> {
-    if bytes <= LONGEST {
+    check_within(bytes, LONGEST)
+}
+
+/// Checks the length of an object that is growing. It may be as long as a stored document.
+///
+/// # Errors
+/// `too_large`.
+pub(crate) fn check_object_length(bytes: usize) -> Result<()> {
+    check_within(bytes, DOCUMENT_TEXT)
+}
+
+fn check_within(bytes: usize, limit: usize) -> Result<()> {
+    if bytes <= limit {
         return Ok(());
     }
-    Err(Error::too_large(format!("a value would exceed {} MiB", LONGEST >> 20)))
+    Err(Error::too_large(format!("a value would exceed {} MiB", limit >> 20)))
 }
 
 #[cfg(test)]
@@ -210,6 +223,6 @@ mod tests {
         assert!(check(nested(101).as_bytes()).unwrap_err().message().contains("100 levels"));
         assert!(check(format!("[\"\\\"{}\",{}]", "[".repeat(300), nested(99)).as_bytes()).is_ok());
         assert!(check(format!("[{}]", vec!["[]"; 300].join(",")).as_bytes()).is_ok());
-        assert!(check(&vec![b'1'; LONGEST + 1]).unwrap_err().message().contains("16 MiB"));
+        assert!(check(&vec![b'1'; DOCUMENT_TEXT + 1]).unwrap_err().message().contains("48 MiB"));
     }
 }

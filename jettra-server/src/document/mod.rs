@@ -6,7 +6,7 @@
 //! - [`names`]: the names of databases, collections and nodes, and documents' ids
 //! - [`json`]: JSON that stays as it was written
 //! - [`model`]: the value model of a database; [`extended`]: BSON types as JSON; [`numeric`]: arithmetic in either model
-//! - `body`: a whole document on its way in
+//! - `body`: a whole document on its way in; [`size`]: its limits as text and as BSON; [`zero_names`]: names that BSON lacks
 //! - [`value`], [`number`]: what stands in it, in its one total order; [`decimal`]: arithmetic; [`date`]: moments
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
 //! - [`path`]: where something stands in it
@@ -49,6 +49,7 @@ pub mod projection;
 mod regex_cost;
 pub mod rule;
 pub mod schema;
+pub mod size;
 pub mod sort;
 pub mod statistics;
 pub mod steps;
@@ -56,6 +57,7 @@ pub mod table;
 pub mod update;
 pub mod value;
 mod work;
+pub mod zero_names;
 mod zone;
 
 pub use body::{Document, IdentifiedDocument, too_large};

@@ -33,6 +33,9 @@ impl MergePatch {
                 )));
             }
         }
+        if super::model::is_bson() {
+            super::zero_names::check_patch(&patch)?;
+        }
         Ok(MergePatch(patch))
     }
 

@@ -45,8 +45,7 @@ impl Path {
         if text.split('.').any(str::is_empty) {
             return wrong("there is no name between two dots, or at an end");
         }
-        // These are the fields of a DBRef.
-        let is_reference = |name: &str| is_bson() && matches!(name, "$ref" | "$id" | "$db");
+        let is_reference = |name: &str| is_bson() && super::extended::is_dbref_field(name);
         if text.split('.').any(|name| name.starts_with('$') && !is_reference(name)) {
             return wrong("a name in it starts with $");
         }

@@ -41,13 +41,14 @@ impl From<Bytes> for Body {
 }
 
 /// Reads a body of `limit` bytes at most, within what all bodies together may take: room is taken as
-/// the bytes arrive, so announcing them costs the others nothing.
+/// the bytes arrive, so announcing them costs the others nothing. Bytes beyond `max_charged` take no room.
 pub(super) async fn read(
     bodies: &Arc<Semaphore>,
     own: Option<Own<'_>>,
     headers: &HeaderMap,
     body: axum::body::Body,
     limit: usize,
+    max_charged: usize,
 ) -> Result<Body> {
     let declared = headers.get(CONTENT_LENGTH).and_then(|v| v.to_str().ok()).and_then(|v| v.parse::<usize>().ok());
     if declared == Some(0) || body.is_end_stream() {
@@ -69,7 +70,8 @@ pub(super) async fn read(
                 return Err(too_large(limit));
             }
             // By the KiB of all pieces together: many small ones take no more than a large one.
-            let needed = u32::try_from((first.len() + more.len() + piece.len()).div_ceil(1024)).unwrap_or(u32::MAX);
+            let needed = u32::try_from((first.len() + more.len() + piece.len()).min(max_charged).div_ceil(1024))
+                .unwrap_or(u32::MAX);
             let Ok(part) = bodies.clone().try_acquire_many_owned(needed - counted) else {
                 // Others may have the room meanwhile.
                 drop((room.take(), share.take(), std::mem::take(&mut first), std::mem::take(&mut more)));

@@ -116,7 +116,7 @@ async fn enter(
                 None if app.service.quotas.bodies.exempts(&principal) => None,
                 None => Some(body::Own { all: &app.service.quotas.bodies, of: &principal.name, free: body::SHORT }),
             };
-            let read = body::read(bodies, own, &parts.headers, body, limit).await;
+            let read = body::read(bodies, own, &parts.headers, body, limit, limit).await;
             whole = Some(read.map_err(|e| match e.code() {
                 ErrorCode::TooLarge if route.access == Access::Public => login_too_large(),
                 _ => e,

@@ -12,7 +12,7 @@ use crate::document::json::{MAX_DEPTH, push_string};
 use crate::error::{Error, Result};
 
 /// JSON can be several times as long as its BSON.
-const MAX_JSON_BYTES: usize = 24 << 20;
+const MAX_JSON_BYTES: usize = crate::limits::DOCUMENT_TEXT;
 /// The levels of JSON that a wrapped value may take.
 const WRAPPER_DEPTH: usize = 3;
 
@@ -49,13 +49,19 @@ pub fn to_json(value: RawBsonRef<'_>, target: Target) -> Result<Vec<u8>> {
     let _model = if target == Target::Bson { ValueModel::Bson } else { ValueModel::Json }.enter();
     let mut out = Vec::with_capacity(value.as_document().map_or(16, |document| document.as_bytes().len() + 32));
     write(value, target, 0, &mut out)?;
+    check_length(&out)?;
     Ok(out)
 }
 
-fn write(value: RawBsonRef<'_>, target: Target, depth: usize, out: &mut Vec<u8>) -> Result<()> {
-    if out.len() > MAX_JSON_BYTES {
+fn check_length(json: &[u8]) -> Result<()> {
+    if json.len() > MAX_JSON_BYTES {
         return Err(Error::too_large(format!("a document exceeds {} MiB as JSON", MAX_JSON_BYTES >> 20)));
     }
+    Ok(())
+}
+
+fn write(value: RawBsonRef<'_>, target: Target, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+    check_length(out)?;
     if depth + WRAPPER_DEPTH > MAX_DEPTH {
         return Err(fail(
             Cause::OVERFLOW,

@@ -6,6 +6,7 @@ use bson::RawBsonRef;
 
 use super::commands::{self, Command, Kind};
 use super::connection::Client;
+use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, recast, unsupported};
 use super::fields::Fields;
 use super::frame::Message;
@@ -50,6 +51,18 @@ pub fn index_of(time: RawBsonRef<'_>) -> Result<u64> {
     Ok(u64::from(time.time.saturating_sub(1)) << 32 | u64::from(time.increment))
 }
 
+/// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
+fn write_times(out: &mut Writer, operation_index: u64, latest_index: u64) {
+    out.document("$clusterTime");
+    out.scalar("clusterTime", timestamp(latest_index));
+    out.document("signature");
+    out.scalar("hash", Typed::Binary { subtype: 0, bytes: [0; 20].as_slice().into() });
+    out.scalar("keyId", Typed::Long(0));
+    out.end();
+    out.end();
+    out.scalar("operationTime", timestamp(operation_index));
+}
+
 /// What is known about a command for its reply, whether it succeeds or not.
 struct Progress {
     command: &'static str,
@@ -65,10 +78,10 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
     };
     let (started, mut progress) =
         (Instant::now(), Progress { command: "unknown", recovery: Recovery::None, transaction: None });
-    let (mut body, index, result) = match run(server, client, message, &fields, &mut progress).await {
-        Ok(Reply { mut body, index, .. }) => {
+    let (mut body, index, is_complete, result) = match run(server, client, message, &fields, &mut progress).await {
+        Ok(Reply { mut body, index, has_write_errors }) => {
             body.scalar("ok", Typed::Double(1.0));
-            (body, index, "ok")
+            (body, index, !has_write_errors, "ok")
         }
         Err(mut error) => {
             if is_user_changed(&error) {
@@ -79,11 +92,13 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
             }
             let text = |value: Option<RawBsonRef<'_>>| cut(value.and_then(RawBsonRef::as_str).unwrap_or_default());
             let namespace = format!("{}.{}", text(fields.get("$db")), text(fields.first().map(|(_, value)| value)));
-            (failure::reply(&error, &namespace, progress.recovery), 0, Cause::of(&error).name())
+            (failure::reply(&error, &namespace, progress.recovery), 0, false, Cause::of(&error).name())
         }
     };
-    if let (Some(_), Some(consensus)) = (fields.get("lsid"), server.service.cluster.running()) {
-        body.scalar("operationTime", timestamp(index.max(consensus.applied_index())));
+    if let Some(consensus) = server.service.cluster.running() {
+        // A change stream that starts at the time of a write must include it. Other replies may reflect anything applied.
+        let latest = index.max(consensus.applied_index());
+        write_times(&mut body, if is_complete && index > 0 { index } else { latest }, latest);
     }
     if let Some(id) = progress.transaction {
         body.document("recoveryToken");
@@ -184,6 +199,7 @@ fn context(
         is_step: false,
         models: AssumedModels::with_default(ValueModel::Bson),
     };
+    check_read_arguments(fields)?;
     let read_options =
         if command.kind == Kind::Read && !is_transaction { read_options(fields)? } else { ReadOptions::default() };
     Ok(Context {
@@ -193,13 +209,27 @@ fn context(
         transaction: None,
         read_options: Ok(read_options),
         idempotency_key: Ok(None),
+        max_bson_bytes: Some(server.max_document_bytes()),
     })
+}
+
+/// Rejects an unknown read concern or read preference, also for a command whose result does not depend on it.
+fn check_read_arguments(fields: &Fields<'_>) -> Result<()> {
+    const LEVELS: [&str; 5] = ["local", "available", "majority", "linearizable", "snapshot"];
+    const MODES: [&str; 5] = ["primary", "primaryPreferred", "secondary", "secondaryPreferred", "nearest"];
+    fields.nested("readConcern")?.check_known("readConcern", |name| matches!(name, "level" | "afterClusterTime"))?;
+    for (argument, field, known) in [("readConcern", "level", LEVELS), ("$readPreference", "mode", MODES)] {
+        if let Some(unknown) = fields.nested(argument)?.text(field)?.filter(|value| !known.contains(value)) {
+            let message = format!("{argument}.{field} must be one of {}, not '{}'", known.join(", "), cut(unknown));
+            return Err(fail(Cause::FAILED_TO_PARSE, message));
+        }
+    }
+    Ok(())
 }
 
 /// A read is linearizable unless the client prefers a secondary.
 fn read_options(fields: &Fields<'_>) -> Result<ReadOptions> {
     let concern = fields.nested("readConcern")?;
-    concern.check_known("readConcern", |name| matches!(name, "level" | "afterClusterTime"))?;
     let level = concern.text("level")?;
     if level == Some("snapshot") {
         return Err(unsupported("the read concern snapshot outside a transaction"));

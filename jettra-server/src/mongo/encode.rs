@@ -4,15 +4,11 @@ use std::io::Write;
 
 use bson::spec::ElementType;
 
-use crate::document::ValueModel;
 use crate::document::extended::Typed;
-use crate::document::number::Number;
 use crate::document::place::quoted;
 use crate::document::value::{self, Kind};
+use crate::document::{ValueModel, zero_names};
 use crate::error::{Error, Result};
-
-/// The binary subtype that repeats its length.
-const OLD_BINARY: u8 = 2;
 
 /// Writes a BSON document field by field. Names that the server chooses contain no zero byte.
 pub struct Writer {
@@ -31,6 +27,11 @@ impl Writer {
     pub fn finish(mut self) -> Vec<u8> {
         self.end();
         self.out
+    }
+
+    /// The bytes written so far.
+    pub fn bytes(&self) -> usize {
+        self.out.len()
     }
 
     fn name(&mut self, element_type: ElementType, name: impl std::fmt::Display) {
@@ -93,15 +94,19 @@ impl Writer {
     /// Writes a JSON value.
     ///
     /// # Errors
-    /// `bad_request` if a `json` database holds a name or a number that BSON cannot represent.
+    /// `bad_request` for a name or a number that BSON cannot represent. Nothing is written then.
     pub fn json(&mut self, name: impl std::fmt::Display, json: &[u8], model: ValueModel) -> Result<()> {
         let _model = model.enter();
-        self.value(&name, json)
+        let (bytes, depth) = (self.out.len(), self.open.len());
+        self.value(&name, json).inspect_err(|_| {
+            self.out.truncate(bytes);
+            self.open.truncate(depth);
+        })
     }
 
     fn fields(&mut self, object: &[u8]) -> Result<()> {
         value::members(object).try_for_each(|(name, json)| match name.contains('\0') {
-            true => Err(Error::bad_request("a field name contains a zero byte, which BSON cannot represent")),
+            true => Err(zero_names::error(&name)),
             false => self.value(&name, json),
         })
     }
@@ -125,7 +130,7 @@ impl Writer {
                 value::elements(json).enumerate().try_for_each(|(n, element)| self.value(&n, element))?;
                 self.end();
             }
-            _ => match scalar(json)
+            _ => match Typed::of_scalar(json, ValueModel::current())
                 .ok_or_else(|| Error::bad_request(format!("BSON cannot represent {}", quoted(json))))?
             {
                 Typed::Code { code, scope: Some(scope) } => {
@@ -159,9 +164,10 @@ impl Writer {
             Typed::Decimal(value) => put(ElementType::Decimal128, &[&value.bytes()]),
             Typed::ObjectId(id) => put(ElementType::ObjectId, &[&id.bytes()]),
             Typed::Date(ms) => put(ElementType::DateTime, &[&ms.to_le_bytes()]),
-            Typed::Binary { subtype: OLD_BINARY, bytes } => {
-                put(ElementType::Binary, &[&length(bytes.len() + 4), &[OLD_BINARY], &length(bytes.len()), &bytes])
-            }
+            Typed::Binary { subtype: Typed::OLD_BINARY, bytes } => put(
+                ElementType::Binary,
+                &[&length(bytes.len() + 4), &[Typed::OLD_BINARY], &length(bytes.len()), &bytes],
+            ),
             Typed::Binary { subtype, bytes } => put(ElementType::Binary, &[&length(bytes.len()), &[subtype], &bytes]),
             Typed::Timestamp { seconds, increment } => {
                 put(ElementType::Timestamp, &[&increment.to_le_bytes(), &seconds.to_le_bytes()])
@@ -182,15 +188,4 @@ impl Writer {
         };
         self.out[at] = element_type as u8;
     }
-}
-
-/// A number of a `json` database that an int64 or a double would change becomes a decimal128.
-fn scalar(json: &[u8]) -> Option<Typed<'_>> {
-    let typed = Typed::parse(json);
-    let is_exact =
-        |typed: &Typed<'_>| !matches!(typed, Typed::Double(_)) || Number::of(&typed.to_json()) == Number::of(json);
-    if !ValueModel::current().is_json() || typed.as_ref().is_some_and(is_exact) {
-        return typed;
-    }
-    std::str::from_utf8(json).ok()?.parse().ok().map(Typed::Decimal)
 }

@@ -64,6 +64,7 @@ causes! {
     VALIDATION_FAILED = "validation_failed", 121, "DocumentValidationFailure";
     PARALLEL_ARRAYS = "parallel_arrays", 171, "CannotIndexParallelArrays";
     NO_LEADER = "no_leader", 189, "PrimarySteppedDown";
+    INVALID_INDEX_OPTION = "invalid_index_option", 197, "InvalidIndexSpecificationOption";
     TRANSACTION_TOO_OLD = "transaction_too_old", 225, "TransactionTooOld";
     SNAPSHOT_TOO_OLD = "snapshot_too_old", 239, "SnapshotTooOld";
     CONVERSION_FAILURE = "conversion_failure", 241, "ConversionFailure";
@@ -193,9 +194,15 @@ pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
         ),
     }
     for (name, json) in ["keyPattern", "keyValue"].into_iter().filter_map(|name| Some((name, detail(name)?))) {
-        // Only a `bson` database adds these, and its values can always be encoded.
+        // Only a `bson` database adds these. A key that BSON cannot represent is omitted.
         out.json(name, json.as_bytes(), ValueModel::Bson).ok();
     }
+}
+
+/// Writes the code of an error with an empty message.
+pub fn write_brief_error(out: &mut Writer, error: &Error) {
+    out.scalar("code", Typed::Int(Cause::of(error).code));
+    out.string("errmsg", "");
 }
 
 /// The reply to a command that has failed.

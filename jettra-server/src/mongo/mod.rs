@@ -4,10 +4,11 @@
 //!
 //! - `server`, `connection`: the listener, and the messages of one connection
 //! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`
-//! - `decode`, `encode`: from BSON to the JSON of a value model, and back
+//! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`: error codes and labels
 
+mod batch;
 mod commands;
 mod connection;
 mod decode;
@@ -51,6 +52,7 @@ pub fn round_trip(bytes: &[u8]) {
         let mut writer = encode::Writer::new();
         writer.members(&text, ValueModel::Bson).expect("a stored document can be encoded");
         let encoded = writer.finish();
+        assert_eq!(crate::document::size::BsonSize::of(&text, ValueModel::Bson).bytes, encoded.len());
         let decoded = bson::RawDocument::from_bytes(&encoded).expect("valid BSON");
         assert_eq!(decode::to_json(bson::RawBsonRef::Document(decoded), decode::Target::Bson).ok(), Some(text));
     }

@@ -44,6 +44,13 @@ impl<'a> Request<'a> {
         catalog::ensure_database(self.service, &self.context, db).await
     }
 
+    /// The log index at which a write took effect: that of its revision, if it has one, since a retry has a later entry.
+    pub fn write_index(&self, rev: Option<u64>, entry: u64) -> u64 {
+        rev.filter(|rev| *rev > 0)
+            .zip(self.service.cluster.state().ok())
+            .map_or(entry, |(rev, state)| state.index_of(rev))
+    }
+
     /// A non-empty list of documents, sent as an array or as a document sequence.
     pub fn documents(&self, name: &str) -> Result<Vec<&'a RawDocument>> {
         let mut sequences = self.message.sequences.iter().filter(|(known, _)| *known == name);
@@ -71,7 +78,7 @@ pub fn collection(fields: &Fields<'_>) -> Result<CollectionName> {
 /// The result of a command that has succeeded, without the field `ok`.
 pub struct Reply {
     pub body: Writer,
-    /// The log index of a write, which this node may not have applied yet.
+    /// The log index of a write, which this node may not have applied yet; 0 for other commands.
     pub index: u64,
     /// Whether some statements have failed, which aborts a transaction.
     pub has_write_errors: bool,
@@ -87,31 +94,5 @@ impl Reply {
         let mut reply = Reply::empty();
         reply.body.members(fields.to_string().as_bytes(), ValueModel::Bson)?;
         Ok(reply)
-    }
-
-    /// A batch of a cursor. `name` is `firstBatch` or `nextBatch`, and `extra` is a JSON object of further fields.
-    pub fn cursor(
-        namespace: &str,
-        id: Option<i64>,
-        (name, rows): (&str, &[impl AsRef<[u8]>]),
-        model: ValueModel,
-        extra: &[u8],
-    ) -> Result<Reply> {
-        let mut reply = Reply::empty();
-        let out = &mut reply.body;
-        out.document("cursor");
-        out.array(name);
-        rows.iter().enumerate().try_for_each(|(n, row)| out.json(n, row.as_ref(), model))?;
-        out.end();
-        out.members(extra, model)?;
-        out.scalar("id", crate::document::extended::Typed::Long(id.unwrap_or(0)));
-        out.string("ns", namespace);
-        out.end();
-        Ok(reply)
-    }
-
-    /// A cursor whose only batch has all of the rows.
-    pub fn rows(namespace: &str, rows: &[impl AsRef<[u8]>], model: ValueModel) -> Result<Reply> {
-        Reply::cursor(namespace, None, ("firstBatch", rows), model, b"{}")
     }
 }

@@ -20,6 +20,8 @@ const TICK: Duration = Duration::from_millis(100);
 const EXPIRY_TICKS: u64 = 50;
 /// Room in a message for the command around its largest document.
 const COMMAND_BYTES: usize = 64 << 10;
+/// The bytes by which a result may exceed a document, as in MongoDB. A change event needs them.
+const RESULT_MARGIN_BYTES: usize = 16 << 10;
 const MAX_DOCUMENT_BYTES: usize = 16 << 20;
 
 /// The protocol's state on one node.
@@ -36,6 +38,11 @@ pub struct Server {
 impl Server {
     pub fn max_document_bytes(&self) -> usize {
         self.service.config.max_body_bytes.min(MAX_DOCUMENT_BYTES)
+    }
+
+    /// The size of the documents or values in one reply.
+    pub fn max_result_bytes(&self) -> usize {
+        self.max_document_bytes() + RESULT_MARGIN_BYTES
     }
 
     pub fn max_message_bytes(&self) -> usize {

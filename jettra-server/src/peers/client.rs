@@ -16,7 +16,7 @@ use super::{LINE, Line, NOT_LET_IN, NodeInfo, PEER_HEADER, PeerError, Receiver, 
 use crate::error::Error;
 
 /// Bytes that a proved node may answer.
-const ANSWER_BYTES: usize = 64 << 20;
+const ANSWER_BYTES: usize = crate::limits::FORWARDED;
 
 /// A line that this node has opened.
 pub type OwnLine = Line<ReadHalf<Upgraded>, WriteHalf<Upgraded>>;

@@ -10,7 +10,10 @@ use crate::state::Settings;
 
 /// The replicated settings, in the order of [`Settings`].
 const SETTINGS: &[(&str, &str)] = &[
-    ("maxDocumentBytes", "Maximum size of a document"),
+    (
+        "maxDocumentBytes",
+        "Maximum size of a document as JSON. A document of a `bson` database may meet it as BSON instead",
+    ),
     ("maxVersions", "Previous versions retained per document"),
     ("maxVersionBytes", "Total size of the previous versions of one document"),
     ("tombstoneMs", "Time for which a deleted document can be restored"),

@@ -42,6 +42,7 @@ const fn time(value: Duration) -> Figure {
 const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ("Documents and names", &[
         ("Nesting depth of a document", Count(Reported("documentDepth"))),
+        ("Extended JSON text of a document that meets `maxDocumentBytes` as BSON", Bytes(size(limits::DOCUMENT_TEXT))),
         ("Length of `_id`", Bytes(Reported("documentIdBytes"))),
         ("Characters in the name of a database, collection or node", Count(size(crate::document::names::MAX_NAME))),
         ("Size of the name of a database or collection", Bytes(size(crate::document::names::MAX_NAME_BYTES))),
@@ -99,6 +100,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Lifetime of a transaction", Time(Reported("transactionSeconds"))),
         ("Documents written", Count(Reported("transactionWrites"))),
         ("Size of the documents written", Bytes(Reported("transactionBytes"))),
+        ("Size of the documents written to `bson` databases, as text", Bytes(size(crate::transaction::BSON_WRITE_BYTES))),
         ("Distinct documents and ranges read", Count(Reported("transactionReads"))),
         ("Concurrent changes that a commit examines; more cause `conflict`", Count(Private("state/apply/commit.rs", "MOST_CHANGES"))),
         ("Time for which a node remembers the result of a commit", time(crate::transaction::REMEMBERED)),

@@ -40,6 +40,9 @@ pub struct BulkSummary {
     pub deleted: u64,
     /// The log index that the result reflects.
     pub index: u64,
+    /// The revision of the last successful operation, if it wrote. For a retry, it is that of the first attempt.
+    #[serde(skip)]
+    pub rev: Option<u64>,
 }
 
 /// The effect of a bulk write, and the operations that failed, by position.
@@ -56,7 +59,7 @@ impl BulkSummary {
 
     /// Counts one command of the update or delete at position `n`.
     fn add(&mut self, n: usize, is_delete: bool, done: UpdateResult) {
-        self.index = done.index;
+        (self.index, self.rev) = (done.index, done.rev);
         match done.upserted {
             Some(id) => self.upserted.push((n, id)),
             None if is_delete => self.deleted += done.matched,
@@ -163,8 +166,10 @@ impl Bulk {
         operations: Vec<Result<BulkOperation>>,
         result: &mut BulkResult,
     ) -> Result<()> {
+        let limit = service.document_limit(context, self.model)?;
         let parse = |json: &Bytes| {
-            self.model.scope(|| Document::parse(json, service.config.max_body_bytes)?.with_own_id(documents::fresh_id))
+            let document = self.model.scope(|| Document::parse_unlimited(json)?.with_own_id(documents::fresh_id))?;
+            limit.check(&document.json, None).map(|()| document)
         };
         let mut pending = Vec::new();
         for (n, operation) in operations.into_iter().enumerate() {
@@ -248,6 +253,7 @@ impl Bulk {
             match documents::write_batch(service, &context, batch.iter().map(write).collect()).await {
                 Ok(written) => {
                     result.summary.index = written.index;
+                    result.summary.rev = written.results.first().map(|saved| saved.rev);
                     result
                         .summary
                         .inserted

@@ -30,6 +30,8 @@ pub struct Context {
     /// Identifies retries of the same write. The fingerprint in it is stored, so a protocol must never change how it
     /// computes the fingerprint.
     pub idempotency_key: Result<Option<RequestKey>>,
+    /// For a client that receives documents as BSON: the size of the largest that it may write.
+    pub max_bson_bytes: Option<usize>,
 }
 
 impl Context {

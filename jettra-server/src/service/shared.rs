@@ -14,6 +14,8 @@ use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::config::Config;
+use crate::document::ValueModel;
+use crate::document::size::DocumentLimit;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::raft::Committed;
@@ -78,6 +80,12 @@ impl Service {
         let index = self.cluster.ready_to_read(&context.call, options.consistency(), options.min_index).await?;
         self.check_models(context)?;
         Ok(index)
+    }
+
+    /// The limits on the documents that a request writes.
+    pub(super) fn document_limit(&self, context: &Context, model: ValueModel) -> Result<DocumentLimit> {
+        let (feature_level, max_bytes) = (self.cluster.state()?.feature_level(), self.config.max_body_bytes);
+        Ok(DocumentLimit { model, feature_level, max_bytes, max_bson_bytes: context.max_bson_bytes })
     }
 
     /// Reads the state on a blocking thread, because the read may go to disk.

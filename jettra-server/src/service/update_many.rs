@@ -24,6 +24,7 @@ use super::update_one;
 use crate::dialect::Modification;
 use crate::document::ValueModel;
 use crate::document::projection::QueryProjection;
+use crate::document::size::DocumentLimit;
 use crate::document::update::UpdateTime;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort, value};
 use crate::error::{Error, Result};
@@ -116,6 +117,8 @@ pub struct UpdateSpec {
     pub(super) returning: Option<Returning>,
     /// The version of a single document to return.
     pub(super) image: Option<Image>,
+    /// The fields of that version that the caller receives.
+    pub(super) fields: QueryProjection,
     /// Whether more documents than fit into one command are changed in several, and so not atomically.
     pub(super) may_split: bool,
     /// The last document of the previous part.
@@ -124,7 +127,15 @@ pub struct UpdateSpec {
 
 impl UpdateSpec {
     pub fn new(model: ValueModel, modification: Modification) -> Self {
-        UpdateSpec { model, modification, returning: None, image: None, may_split: false, after: None }
+        UpdateSpec {
+            model,
+            modification,
+            returning: None,
+            image: None,
+            fields: QueryProjection::default(),
+            may_split: false,
+            after: None,
+        }
     }
 }
 
@@ -145,7 +156,8 @@ pub async fn find_and_modify(
             "the positional projection $ is not supported when a document is modified: use $elemMatch",
         ));
     }
-    let mut result = run(service, context, namespace, UpdateSpec { image: Some(image), ..spec }).await?;
+    let mut result =
+        run(service, context, namespace, UpdateSpec { image: Some(image), fields: fields.clone(), ..spec }).await?;
     if result.document.is_none() && (result.matched > 0 || (result.written > 0 && image == Image::After)) {
         let message = "an earlier attempt of this request was applied in the transaction, and its result was not stored: read the document";
         return Err(Error::conflict(message).with("applied", true));
@@ -201,7 +213,8 @@ async fn read_and_propose(
 ) -> Result<UpdateResult> {
     let (spec, mut attempts) = (Arc::new(spec), 0);
     if let Some(entered) = transactions::enter(service, context).await? {
-        let (now_ms, until, limit) = (service.cluster.time_ms(), context.call.deadline, service.config.max_body_bytes);
+        let (now_ms, until, limit) =
+            (service.cluster.time_ms(), context.call.deadline, service.document_limit(context, spec.model)?);
         let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
         let done = blocking(move || {
             let (session, place) = (entered.session(), (db, col));
@@ -254,7 +267,7 @@ async fn attempt(
     service.wait_until_readable(context).await?;
     let turn = service.scan_permit().await?;
     let (state, now_ms, until) = (service.cluster.state()?, service.cluster.time_ms(), context.call.deadline);
-    let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.config.max_body_bytes);
+    let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.document_limit(context, spec.model)?);
     let gathered = blocking(move || {
         let _turn = turn;
         let (pin, _model) = (state.pin(), task.model.enter());
@@ -347,8 +360,12 @@ impl UpdateSpec {
         (db, col): &(DatabaseName, CollectionName),
         time: UpdateTime,
         until: Instant,
-        max_bytes: usize,
+        document_limit: DocumentLimit,
     ) -> Result<Gathered> {
+        let max_bytes = document_limit.max_bytes;
+        let parse = |new: &Bytes, old: Option<&[u8]>| {
+            document_limit.check(new, old).and_then(|()| Document::parse_unlimited(new))
+        };
         let _model = self.model.enter();
         let late = || {
             Error::timeout(
@@ -400,15 +417,15 @@ impl UpdateSpec {
             let action = match changed {
                 None => Action::Delete { id },
                 Some(body) if body == found.body => Action::Check { id },
-                Some(body) if is_rewrite => Action::Rewrite(Document::parse(&body, max_bytes)?.with_id(id)?),
-                Some(body) => Action::Save(Document::parse(&body, max_bytes)?.with_id(id)?),
+                Some(body) if is_rewrite => Action::Rewrite(parse(&body, Some(&found.body))?.with_id(id)?),
+                Some(body) => Action::Save(parse(&body, Some(&found.body))?.with_id(id)?),
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
             if matches!(write.action, Action::Check { .. }) {
                 gathered.unchanged.push((write, found.body.len() as u64));
             } else {
                 bytes += write.action.document().map_or(64, Bytes::len);
-                if bytes > max_bytes {
+                if bytes > max_bytes && !gathered.writes.is_empty() {
                     if let Some(last) = &last {
                         return Ok(gathered.split_after(last, sort));
                     }
@@ -431,13 +448,16 @@ impl UpdateSpec {
             && let Some(editor) = &editor
         {
             let body = editor.upserted(condition.filter(), time.after(1))?;
-            let document = Document::parse(&body.into(), max_bytes)?.with_own_id(fresh_id)?;
+            let document = parse(&body.into(), None)?.with_own_id(fresh_id)?;
             if source.document(document.id.as_str())?.is_some() {
                 return Err(state::upsert_conflict(&document));
             }
             gathered.document = (self.image == Some(Image::After)).then(|| document.json.clone());
             let condition = Some(state::Condition::Absent);
             gathered.writes.push(Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition });
+        }
+        if let Some(document) = gathered.document.clone().filter(|_| document_limit.max_bson_bytes.is_some()) {
+            document_limit.check_returned(&project_match(&self.fields, condition.filter(), document)?)?;
         }
         Ok(gathered)
     }

@@ -4,8 +4,10 @@ use bytes::Bytes;
 
 use super::update_many::{UpdateResult, UpdateSpec};
 use super::{Context, Service};
+use crate::document::extended::is_dbref_field;
+use crate::document::size::DocumentLimit;
 use crate::document::update::Update;
-use crate::document::{CollectionName, DatabaseName, DocumentId, Filter};
+use crate::document::{CollectionName, DatabaseName, DocumentId, Filter, json, zero_names};
 use crate::error::Result;
 use crate::state::{Access, DECLINED, Modify, Op, RULES, State};
 use crate::{feature, query};
@@ -21,7 +23,8 @@ pub(super) async fn run(
         return Ok(None);
     }
     let state = service.cluster.state()?;
-    let Some(command) = spec.model.scope(|| command(&state, namespace, spec)) else { return Ok(None) };
+    let limit = service.document_limit(context, spec.model)?;
+    let Some(command) = spec.model.scope(|| command(&state, namespace, spec, &limit)) else { return Ok(None) };
     let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
     match UpdateResult::of_outcome(committed.outcome, committed.index) {
         Err(error) if error.detail(DECLINED).is_some() => Ok(None),
@@ -29,7 +32,12 @@ pub(super) async fn run(
     }
 }
 
-fn command(state: &State, (db, col): (&DatabaseName, &CollectionName), spec: &UpdateSpec) -> Option<Modify> {
+fn command(
+    state: &State,
+    (db, col): (&DatabaseName, &CollectionName),
+    spec: &UpdateSpec,
+    limit: &DocumentLimit,
+) -> Option<Modify> {
     let (modification, filter) = (&spec.modification, spec.modification.condition.filter());
     let is_plain = modification.condition.is_plain()
         && spec.returning.is_none()
@@ -39,10 +47,15 @@ fn command(state: &State, (db, col): (&DatabaseName, &CollectionName), spec: &Up
     if !is_plain || state.feature_level() < feature::MODIFY || col.as_str() == RULES {
         return None;
     }
+    let filter_json = Filter::to_json(filter);
     let update = match &modification.change {
         Some(change) => {
             let (update, array_filters) = change.as_operators()?;
             Update::parse_filtered(update, array_filters).ok().filter(Update::is_replicable)?;
+            let seed = if modification.is_upsert { &filter_json[..] } else { b"{}" };
+            if [update, array_filters, seed].into_iter().any(|json| has_special_names(json, limit)) {
+                return None;
+            }
             Some((Bytes::copy_from_slice(update), Bytes::copy_from_slice(array_filters)))
         }
         None => None,
@@ -62,10 +75,18 @@ fn command(state: &State, (db, col): (&DatabaseName, &CollectionName), spec: &Up
         db: db.clone(),
         col: col.clone(),
         model: spec.model,
-        filter: Filter::to_json(filter).into(),
+        filter: filter_json.into(),
         access,
         update,
         upsert_id: modification.is_upsert.then(DocumentId::generate).transpose().ok()?,
         returns: spec.image,
+        max_bson_bytes: limit.max_bson_bytes.filter(|_| limit.feature_level >= feature::BSON_SIZES),
     })
+}
+
+/// Whether a part of an update has field names that `apply` does not check, or does not understand at this feature level.
+fn has_special_names(part: &[u8], limit: &DocumentLimit) -> bool {
+    (limit.needs_bson_names() && zero_names::may_add(part))
+        || (limit.feature_level < feature::DBREF_UPDATES
+            && json::names(part).any(|name| name.split('.').any(is_dbref_field)))
 }

@@ -29,6 +29,8 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 pub use self::id::{begun_ms, is_on};
+#[cfg(test)]
+pub use self::work::BSON_WRITE_BYTES;
 use self::work::Work;
 pub use self::work::{READS, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
@@ -313,7 +315,7 @@ impl Transaction {
     pub async fn commit(&self) -> Result<Commit> {
         let mut work = self.work.lock().await;
         let is_retry = work.is_being_committed();
-        Ok(match work.commit(&self.id, self.by.as_ref(), self.rev())? {
+        Ok(match work.commit(&self.id, self.by.as_ref(), self.rev(), self.state.feature_level())? {
             Some(command) if is_retry => Commit::Retry(Box::new(command)),
             Some(command) => Commit::Write(Box::new(command)),
             None => Commit::Read(self.rev()),

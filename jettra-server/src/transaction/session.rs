@@ -8,9 +8,8 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::Entered;
 use super::work::{Read, Work};
-use super::writes::Place;
+use super::writes::{Place, WriteKind};
 use crate::document::extended::id::for_client;
-use crate::document::model::is_bson;
 use crate::document::names::shown;
 use crate::document::update::UpdateTime;
 use crate::document::{DatabaseName, ValueModel};
@@ -115,7 +114,8 @@ impl Session {
 
     fn write_one(&self, write: &Write) -> Result<WriteResult> {
         let (place, id) = ((write.db.clone(), write.col.clone()), write.action.id());
-        let _model = self.model(&write.db).enter();
+        let model = self.model(&write.db);
+        let _model = model.enter();
         let shown_id = for_client(id.as_str(), write.action.document().map(|json| &json[..])).into_owned();
         let must_be_read = write.condition.is_some() || matches!(write.action, Action::Update { .. });
         let old = if must_be_read { self.document(&place, id.as_str())? } else { None };
@@ -136,8 +136,14 @@ impl Session {
                 return Err(Error::bad_request("a version cannot be restored in a transaction: save it as a document"));
             }
         };
-        let is_update = is_bson() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
-        self.work.borrow_mut().write(&place, id.as_str(), body, is_update)?;
+        let is_update = !model.is_json() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
+        self.work.borrow_mut().write(
+            &place,
+            id.as_str(),
+            body,
+            WriteKind { model, is_update },
+            self.state.feature_level(),
+        )?;
         Ok(WriteResult { id: shown_id, rev: 0, existed })
     }
 }

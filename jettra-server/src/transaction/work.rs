@@ -6,16 +6,19 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
-use super::writes::{Entries, Place, Writes};
+use super::writes::{Entries, Place, WriteKind, Writes};
 use crate::document::{DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::source::Index;
 use crate::state::{Action, By, Command, Op, Range, Reads, RequestKey, Seen, Write, WriteResult};
+use crate::{feature, limits};
 
 /// Documents that one may write.
 pub const WRITES: usize = 10_000;
 /// Bytes that it may write.
 pub const WRITE_BYTES: usize = 16 << 20;
+/// Bytes that it may write to `bson` databases from [`feature::BSON_SIZES`] on: enough for the largest document and its id.
+pub const BSON_WRITE_BYTES: usize = limits::DOCUMENT_TEXT + (1 << 20);
 /// Documents and ranges that it may read.
 pub const READS: usize = 100_000;
 /// Bytes that their ids and bounds may have together.
@@ -153,21 +156,22 @@ impl Work {
         entries
     }
 
-    /// Writes a document, or deletes it. `is_update` marks the result of update operators in a `bson` database.
-    pub fn write(&mut self, place: &Place, id: &str, body: Option<Bytes>, is_update: bool) -> Result<()> {
+    /// Writes a document, or deletes it.
+    pub fn write(&mut self, place: &Place, id: &str, body: Option<Bytes>, kind: WriteKind, level: u64) -> Result<()> {
         self.check_open()?;
         let bytes = self.writes.bytes() + id.len() + body.as_ref().map_or(0, Bytes::len);
-        if self.writes.count() >= WRITES || bytes > WRITE_BYTES {
+        let limit = if kind.model.is_json() || level < feature::BSON_SIZES { WRITE_BYTES } else { BSON_WRITE_BYTES };
+        if self.writes.count() >= WRITES || bytes > limit {
             let message = format!(
                 "a transaction can write at most {WRITES} documents and {} MiB: commit it, and continue in a new \
                  transaction",
-                WRITE_BYTES >> 20
+                limit >> 20
             );
             return Err(Error::too_large(message).with("limit", WRITES as u64));
         }
         // Not a part of a request's body: that would keep all of it.
         let body = body.map(|body| Bytes::copy_from_slice(&body));
-        self.writes.push(place, id, body, is_update);
+        self.writes.push(place, id, body, kind);
         self.measure();
         Ok(())
     }
@@ -203,22 +207,21 @@ impl Work {
     ///
     /// # Errors
     /// `too_large` where it has read too much; `not_found` once it was rolled back.
-    pub fn commit(&mut self, id: &str, by: Option<&By>, since: u64) -> Result<Option<Command>> {
+    pub fn commit(&mut self, id: &str, by: Option<&By>, since: u64, level: u64) -> Result<Option<Command>> {
         if self.command.is_none() {
             self.check_open()?;
         }
         if self.command.is_none() && self.writes.count() > 0 {
             self.check_reads()?;
-            let command = Command { request: Some(key(id, by)), op: self.op(since) };
+            let command = Command { request: Some(key(id, by)), op: self.op(since, level) };
             self.command = Some(command);
         }
         Ok(self.command.clone())
     }
 
-    fn op(&mut self, since: u64) -> Op {
-        // A document that was written more than once is written once, as it is in the end.
+    fn op(&mut self, since: u64, level: u64) -> Op {
         let mut writes = Vec::new();
-        for ((db, col), id, body, is_update) in self.writes.last_writes() {
+        for ((db, col), id, body, is_update) in self.writes.to_commit(level) {
             // It was an id when it was written.
             let Ok(id) = DocumentId::parse(id) else { continue };
             let action = match body {

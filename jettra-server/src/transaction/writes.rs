@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::document::{CollectionName, DatabaseName};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::feature;
 use crate::query::source::Index;
 
 /// A collection.
@@ -45,8 +46,15 @@ struct Logged {
     body: Option<Bytes>,
     /// The transaction's previous write of this document, if any.
     previous: Option<Option<Bytes>>,
-    /// Whether it is the result of update operators.
-    is_update: bool,
+    kind: WriteKind,
+}
+
+/// What the change feed needs to know about a write.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct WriteKind {
+    pub model: ValueModel,
+    /// Whether it is the result of update operators in a `bson` database.
+    pub is_update: bool,
 }
 
 #[derive(Debug, Default)]
@@ -89,10 +97,10 @@ impl Writes {
     }
 
     /// Saves a document, or deletes it if `body` is `None`.
-    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>, is_update: bool) {
+    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>, kind: WriteKind) {
         let documents = Arc::make_mut(self.documents.entry(place.clone()).or_default());
         let previous = documents.insert(id.to_owned(), body.clone());
-        let write = Logged { place: place.clone(), id: id.to_owned(), body, previous, is_update };
+        let write = Logged { place: place.clone(), id: id.to_owned(), body, previous, kind };
         self.bytes += write.bytes();
         self.log.push(write);
     }
@@ -155,18 +163,20 @@ impl Writes {
         *change
     }
 
-    /// The last write of each document, in the order of those writes, with whether all of its writes were updates.
-    pub fn last_writes(&self) -> Vec<(&Place, &str, Option<&Bytes>, bool)> {
+    /// The writes to commit, in order, each with whether it is an update. Writes to one document are merged into the last,
+    /// which is an update if all of them were, unless the change feed reports each.
+    pub fn to_commit(&self, feature_level: u64) -> Vec<(&Place, &str, Option<&Bytes>, bool)> {
         let replaced: HashSet<_> =
-            self.log.iter().filter(|write| !write.is_update).map(|write| (&write.place, &write.id)).collect();
-        let mut later = HashSet::new();
-        let last = self.log.iter().rev().filter(|write| later.insert((&write.place, &write.id)));
-        let mut last: Vec<_> = last
-            .map(|write| {
-                (&write.place, write.id.as_str(), write.body.as_ref(), !replaced.contains(&(&write.place, &write.id)))
-            })
-            .collect();
-        last.reverse();
-        last
+            self.log.iter().filter(|write| !write.kind.is_update).map(|write| (&write.place, &write.id)).collect();
+        let (mut later, mut writes) = (HashSet::new(), Vec::new());
+        for Logged { place, id, body, kind, .. } in self.log.iter().rev() {
+            if !kind.model.is_json() && feature_level >= feature::BSON_EVENTS {
+                writes.push((place, id.as_str(), body.as_ref(), kind.is_update));
+            } else if later.insert((place, id)) {
+                writes.push((place, id.as_str(), body.as_ref(), !replaced.contains(&(place, id))));
+            }
+        }
+        writes.reverse();
+        writes
     }
 }

@@ -14,8 +14,10 @@ pub mod code {
     pub const AUTHENTICATION_FAILED: i64 = 18;
     pub const CURSOR_NOT_FOUND: i64 = 43;
     pub const WRITE_CONFLICT: i64 = 112;
+    pub const INVALID_INDEX_OPTION: i64 = 197;
     pub const TRANSACTION_TOO_OLD: i64 = 225;
     pub const NO_SUCH_TRANSACTION: i64 = 251;
+    pub const TOO_LARGE: i64 = 10_334;
     pub const DUPLICATE_KEY: i64 = 11_000;
 }
 

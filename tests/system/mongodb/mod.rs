@@ -7,20 +7,24 @@
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps
 //! - `cursors`: snapshots and ownership
+//! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
 
 #[path = "../../common/mongo/mod.rs"]
 pub mod wire;
 
 mod access;
+mod arguments;
 mod cursors;
 mod framing;
 mod late_copies;
 mod login;
 mod sessions;
+mod sizes;
+mod streams;
 mod update_many;
 mod user_changes;
 
-use bson::{Document, doc};
+use bson::{Bson, Document, doc};
 use serde_json::json;
 
 use crate::common::{LIMIT, Node, eventually};
@@ -80,4 +84,19 @@ async fn contents(connection: &mut Connection, db: &str, collection: &str) -> Ve
     let (cursor, documents) = connection.run(db, doc! { "find": collection, "sort": { "_id": 1 } }).await.batch();
     assert_eq!(cursor, 0);
     documents
+}
+
+fn insert(document: Document) -> Document {
+    doc! { "insert": "items", "documents": [document] }
+}
+
+fn update(id: impl Into<Bson>, change: impl Into<Bson>) -> Document {
+    doc! { "update": "items", "updates": [{ "q": { "_id": id.into() }, "u": change.into() }] }
+}
+
+/// Opens a change stream on a collection of `shop`, or with 1 on all. Returns the command that reads its next events.
+async fn watch(connection: &mut Connection, target: impl Into<Bson>, options: Document) -> Document {
+    let open =
+        doc! { "aggregate": target.into(), "pipeline": [{ "$changeStream": options }], "cursor": { "batchSize": 0 } };
+    doc! { "getMore": connection.run("shop", open).await.batch().0, "collection": "items" }
 }

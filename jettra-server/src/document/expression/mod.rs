@@ -186,7 +186,7 @@ impl Node {
                     if let Some(value) = node.evaluate(scope)? {
                         let out = object.key(key);
                         out.extend_from_slice(&value);
-                        compose::check_length(out.len())?;
+                        compose::check_object_length(out.len())?;
                     }
                 }
                 object.end();

@@ -50,7 +50,7 @@ pub(crate) fn check(json: &[u8]) -> Result<()> {
         let message = format!("_id cannot be an array, a regular expression or undefined: {}", quoted(json));
         return Err(caused_by(Error::bad_request(message), "invalid_id"));
     }
-    match value::members(json).find(|(name, _)| name.starts_with('$') && !matches!(&**name, "$ref" | "$id" | "$db")) {
+    match value::members(json).find(|(name, _)| name.starts_with('$') && !super::is_dbref_field(name)) {
         Some((name, _)) => {
             Err(caused_by(Error::bad_request(format!("_id cannot contain the field {name}")), "dollar_field"))
         }

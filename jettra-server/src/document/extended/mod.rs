@@ -17,5 +17,5 @@ mod typed;
 mod types;
 
 pub(crate) use normalize::{check_name, normalize};
-pub(crate) use typed::{Typed, UNDEFINED, number_text, wrapped_kind};
+pub(crate) use typed::{Typed, UNDEFINED, is_dbref_field, is_wrapped, number_text, wrapped_kind};
 pub(crate) use types::BsonType;

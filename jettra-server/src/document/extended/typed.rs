@@ -10,7 +10,7 @@ use bson::oid::ObjectId;
 
 use crate::document::date::Moment;
 use crate::document::json::{Fields, push_string, unquote};
-use crate::document::model::is_bson;
+use crate::document::model::{ValueModel, is_bson};
 use crate::document::number::Number;
 use crate::document::value::Kind;
 
@@ -89,6 +89,16 @@ pub(crate) fn wrapped_kind(value: &[u8]) -> Option<Kind> {
     if value.get(2) == Some(&b'$') && is_bson() { dollar_key(value).and_then(kind_of_key) } else { None }
 }
 
+/// Whether Extended JSON begins with a wrapped value.
+pub(crate) fn is_wrapped(json: &[u8]) -> bool {
+    dollar_key(json).and_then(kind_of_key).is_some()
+}
+
+/// Whether a name is that of a field of a DBRef, which is data although it begins with `$`.
+pub(crate) fn is_dbref_field(name: &str) -> bool {
+    matches!(name, "$ref" | "$id" | "$db")
+}
+
 /// The digits of a wrapped number, or `NaN`, `Infinity` or `-Infinity`.
 pub(crate) fn number_text(value: &[u8]) -> &[u8] {
     value.split(|byte| *byte == b'"').nth(3).unwrap_or_default()
@@ -128,6 +138,22 @@ fn c_string(json: &[u8]) -> Option<Cow<'_, str>> {
 }
 
 impl<'a> Typed<'a> {
+    /// The binary subtype that repeats its length.
+    pub const OLD_BINARY: u8 = 2;
+
+    /// The BSON form of a number or a wrapped value. A number of a `json` database that an int64 or a double would change
+    /// becomes a decimal128.
+    pub fn of_scalar(json: &'a [u8], model: ValueModel) -> Option<Typed<'a>> {
+        let typed = Typed::parse(json);
+        let is_exact =
+            |typed: &Typed<'_>| !matches!(typed, Typed::Double(_)) || Number::of(&typed.to_json()) == Number::of(json);
+        if !model.is_json() || !matches!(json.first(), Some(b'-' | b'0'..=b'9')) || typed.as_ref().is_some_and(is_exact)
+        {
+            return typed;
+        }
+        std::str::from_utf8(json).ok()?.parse().ok().map(Typed::Decimal)
+    }
+
     /// Parses a number or a wrapped value, in canonical or relaxed Extended JSON. `None` if it is neither, or malformed.
     pub fn parse(value: &'a [u8]) -> Option<Typed<'a>> {
         let Some(key) = dollar_key(value) else { return Typed::of_bare_number(value) };

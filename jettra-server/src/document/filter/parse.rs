@@ -175,7 +175,9 @@ impl Parser {
                 name if table::find(FIELD, name).is_some() => {
                     return Err(here.error(format!("{name} must be below a path: {{\"path\":{{\"{name}\":…}}}}")));
                 }
-                name if name.starts_with('$') => return Err(unknown(name, at, &here, &table::names(LOGICAL))),
+                name if name.starts_with('$') && !is_dbref_path(name, at) => {
+                    return Err(unknown(name, at, &here, &table::names(LOGICAL)));
+                }
                 name => {
                     let path = Path::parse(name).map_err(|error| here.error(error.message()))?;
                     let condition = self.condition(operand, &here)?;
@@ -239,7 +241,9 @@ impl Parser {
     }
 
     fn element(&mut self, json: &[u8], at: &Place) -> Result<ElementTest> {
-        let of_filters = value::members(json).next().is_some_and(|(name, _)| table::find(LOGICAL, &name).is_some());
+        let of_filters = value::members(json)
+            .next()
+            .is_some_and(|(name, _)| table::find(LOGICAL, &name).is_some() || is_dbref_path(&name, at));
         Ok(if (is_operators(json) && !of_filters) || value::kind(json) == Kind::Regex {
             ElementTest::Value(self.condition(json, at)?)
         } else {
@@ -253,6 +257,11 @@ impl ElementTest {
     pub fn parse(json: &[u8], at: &Place) -> Result<ElementTest> {
         Parser { conditions: 0 }.element(json, at)
     }
+}
+
+/// Whether a name is a field of a DBRef. The grammar of replicated filters has no path that begins with one.
+fn is_dbref_path(name: &str, at: &Place) -> bool {
+    crate::document::extended::is_dbref_field(name) && is_bson() && !at.is_replicated
 }
 
 /// Whether an object's first member is an operator.

@@ -183,6 +183,20 @@ pub(crate) fn skip_string(json: &[u8], at: usize) -> Option<usize> {
     }
 }
 
+/// The field names of checked, compact JSON, at any depth.
+pub(crate) fn names(json: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
+    let mut at = 0;
+    std::iter::from_fn(move || {
+        loop {
+            let start = at + json[at..].iter().position(|byte| *byte == b'"')?;
+            at = skip_string(json, start)?;
+            if json.get(at) == Some(&b':') {
+                return unquote(&json[start..at]);
+            }
+        }
+    })
+}
+
 /// Where the first of eight bytes is that equals `a` or `b`, without a look at each (Mycroft's test for a zero byte).
 fn first_of(eight: [u8; 8], a: u8, b: u8) -> Option<usize> {
     const ONES: u64 = u64::from_le_bytes([1; 8]);

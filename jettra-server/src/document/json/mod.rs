@@ -8,7 +8,7 @@ mod fields;
 mod scan;
 mod text;
 
-pub(crate) use fields::{Fields, check_for_tree, is_object, parse_u64, skip_string, skip_value};
+pub(crate) use fields::{Fields, check_for_tree, is_object, names, parse_u64, skip_string, skip_value};
 pub(crate) use scan::{MAX_DEPTH, compact, compact_plain};
 pub(crate) use text::{push_string, unquote};
 

@@ -8,6 +8,7 @@ use super::BitOperation;
 use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays};
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
+use crate::document::extended::is_dbref_field;
 use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
 use crate::document::model::{CAUSE, caused_by, is_bson};
@@ -193,7 +194,11 @@ impl Change {
             }
             Change::Inside(changes) => changes,
         };
-        if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| value::kind(old) != Kind::Array)) {
+        let is_positional =
+            |name: &str| name.starts_with('$') && (context.update.rejects_dbref_paths || !is_dbref_field(name));
+        if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| value::kind(old) != Kind::Array))
+            && changes.list.iter().any(|(name, _)| is_positional(name))
+        {
             let found = old.map_or_else(|| "missing".to_owned(), quoted);
             return Err(self.error(format!("a positional operator requires an array, but {path} is {found}")));
         }

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::{MAX_OPERANDS, Outcome};
 use crate::document::compose::ArrayWriter;
+use crate::document::extended::is_dbref_field;
 use crate::document::filter::{ElementTest, Place, quoted};
 use crate::document::sort::ElementOrder;
 use crate::document::value::{self, Kind};
@@ -90,7 +91,7 @@ fn each(json: &[u8], at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
             Ok(Some(value::elements(values).map(Into::into).collect()))
         }
         Some(other) => Err(at.below("$each").error(format!("$each takes a list of values, not {}", quoted(other)))),
-        None => match value::members(json).find(|(name, _)| name.starts_with('$')) {
+        None => match value::members(json).find(|(name, _)| name.starts_with('$') && !is_dbref_field(name)) {
             Some((name, _)) => Err(at.below(&name).error(format!("{name} requires $each: write {{\"$each\":[…]}}"))),
             None => Ok(None),
         },
@@ -134,7 +135,9 @@ impl Addition {
         let stored = has_date.then(|| date_literal::stored(json)).transpose().map_err(|message| at.error(message))?;
         let json = stored.as_deref().unwrap_or(json);
         let mut values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
-        if let Some((other, _)) = value::members(json).find(|(name, _)| name.starts_with('$') && name != "$each") {
+        if value::member(json, "$each").is_some()
+            && let Some((other, _)) = value::members(json).find(|(name, _)| name.starts_with('$') && name != "$each")
+        {
             return Err(at.below(&other).error(format!("$addToSet supports only $each, not {other}")));
         }
         let mut places = HashMap::new();

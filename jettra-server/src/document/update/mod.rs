@@ -39,6 +39,7 @@ use super::steps::Shape;
 use super::value;
 use super::{compose, date_literal};
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// Paths of one operator, and values of one `$each`. Parsed, each takes far more memory than its text.
 const MAX_OPERANDS: usize = 100_000;
@@ -52,6 +53,8 @@ pub struct Update {
     bytes: usize,
     /// Whether all of its operators are among those that `apply` evaluates.
     has_replicated_operators: bool,
+    /// Whether a field of a DBRef in a path counts as a positional operator, as below [`feature::DBREF_UPDATES`].
+    rejects_dbref_paths: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -161,6 +164,12 @@ impl Update {
         self.applied(document, filter, time, false)
     }
 
+    /// The update as `apply` evaluates it at a feature level.
+    #[must_use]
+    pub fn at_level(self, level: u64) -> Update {
+        Update { rejects_dbref_paths: level < feature::DBREF_UPDATES, ..self }
+    }
+
     /// Whether it is a whole new document.
     pub fn is_replacement(&self) -> bool {
         matches!(self.form, Form::Replacement(_))
@@ -183,7 +192,13 @@ impl Update {
     }
 
     fn of(form: Form) -> Update {
-        Update { form, array_filters: ArrayFilters::default(), bytes: 0, has_replicated_operators: true }
+        Update {
+            form,
+            array_filters: ArrayFilters::default(),
+            bytes: 0,
+            has_replicated_operators: true,
+            rejects_dbref_paths: false,
+        }
     }
 
     /// The document from which an upsert starts: the equalities of its filter.
@@ -211,7 +226,8 @@ impl Update {
         for (path, value) in fixed {
             changes.insert(path.text(), "filter", Action::Set(value))?;
         }
-        let start = Update::of(Form::Changes(changes)).applied(b"{}", &Filter::all(), time, true)?;
+        let seed = Update { rejects_dbref_paths: self.rejects_dbref_paths, ..Update::of(Form::Changes(changes)) };
+        let start = seed.applied(b"{}", &Filter::all(), time, true)?;
         self.applied(&start, &Filter::all(), time, true)
     }
 

@@ -139,7 +139,13 @@ impl Update {
             }
         }
         array_filters.check_used(&used, &top.below("arrayFilters"))?;
-        Ok(Update { form: Form::Changes(changes), array_filters, bytes, has_replicated_operators })
+        Ok(Update {
+            form: Form::Changes(changes),
+            array_filters,
+            bytes,
+            has_replicated_operators,
+            rejects_dbref_paths: false,
+        })
     }
 }
 

@@ -200,7 +200,7 @@ fn end_if_removed(app: &App, from: u64) -> Result<()> {
 
 /// Bytes that one append may have. A command is its documents with names and ids around them.
 pub(super) fn append_bytes(app: &App) -> usize {
-    app.service.config.max_body_bytes.saturating_mul(2).max(32 << 20)
+    app.service.config.max_body_bytes.saturating_mul(2).max(limits::FORWARDED)
 }
 
 /// Whose name of a session it is shows when it is opened: until this connection has been a member's, its bodies are
@@ -211,7 +211,8 @@ async fn read_members(app: &App, bound: Bound, headers: &HeaderMap, body: Body, 
         Bound::Request | Bound::Replication => append_bytes(app),
     };
     if bound == Bound::Request || !is_known {
-        return body::read(&app.service.request_budget, None, headers, body, limit).await;
+        let max_charged = limits::largest_share(app.service.config.max_in_flight_bytes);
+        return body::read(&app.service.request_budget, None, headers, body, limit, max_charged).await;
     }
     let read = tokio::time::timeout(limits::BODY, axum::body::to_bytes(body, limit)).await;
     let read = read.map_err(|_| not_let_in("unreadable", Error::bad_request("the call did not arrive within 60 s")))?;

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::arguments::Parser;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
+use crate::mongo::batch::Batch;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request};
@@ -18,7 +19,12 @@ fn done(index: u64) -> Reply {
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let (db, name) = request.namespace()?;
     access::check_schema_change(&request.context.principal, &db, &name)?;
-    request.fields.nested("idIndex")?.check_known("idIndex", |name| matches!(name, "v" | "key" | "name" | "ns"))?;
+    let id_index = request.fields.nested("idIndex")?;
+    id_index.check_known("idIndex", |name| matches!(name, "v" | "key" | "name" | "ns"))?;
+    super::indexes::check_primary(&id_index)?;
+    if request.fields.flag("autoIndexId")? == Some(false) {
+        return Err(unsupported("a collection without an _id index"));
+    }
     request.ensure_database(&db).await?;
     catalog::create_collection(request.service, &request.context, db, name).await.map(done)
 }
@@ -74,7 +80,7 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
     };
     let collections = catalog::sizes(request.service, &request.context, &db).await?;
     let rows = filtered(request, collections.iter().map(|collection| entry(collection.name.as_str())))?;
-    Reply::rows(&format!("{db}.$cmd.listCollections"), &rows, ValueModel::Bson)
+    Batch::whole(request.server, &format!("{db}.$cmd.listCollections"), &rows, ValueModel::Bson)
 }
 
 pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {

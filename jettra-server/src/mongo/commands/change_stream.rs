@@ -16,6 +16,7 @@ use crate::document::json::push_string;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel, value};
 use crate::error::{Error, Result};
+use crate::mongo::batch::Batch;
 use crate::mongo::dispatch::{index_of, timestamp};
 use crate::mongo::failure::{Cause, fail, recast, unsupported};
 use crate::mongo::fields::Fields;
@@ -123,12 +124,12 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u
         },
         token: start(request, options, now)?,
     };
-    let (rows, name) = (stream.next_events(request, size, Instant::now()).await?, stream.name());
-    let token = stream.token;
+    let batch = stream.next_events(request, Batch::first(request.server), size, Instant::now()).await?;
+    let (token, name) = (stream.token, stream.name());
     let id = (token.phase != Phase::Invalidated)
         .then(|| request.server.streams.insert(&request.context.principal, stream))
         .transpose()?;
-    reply(&name, id, ("firstBatch", &rows), token)
+    reply(&name, id, batch, token)
 }
 
 fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Result<Token> {
@@ -163,22 +164,16 @@ fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Result<T
 pub async fn more(request: &Request<'_>, (id, stream): (i64, &Mutex<ChangeStream>), size: usize) -> Result<Reply> {
     let mut stream = stream.try_lock().map_err(|_| Error::busy(format!("cursor {id} is in use by another request")))?;
     let wait = request.fields.count("maxTimeMS")?.map_or(WAIT, |ms| Duration::from_millis(ms as u64).min(MAX_WAIT));
-    let rows = stream.next_events(request, size, Instant::now() + wait).await;
-    let stays_open = rows.is_ok() && stream.token.phase != Phase::Invalidated;
+    let batch = stream.next_events(request, Batch::next(request.server), size, Instant::now() + wait).await;
+    let stays_open = batch.is_ok() && stream.token.phase != Phase::Invalidated;
     if !stays_open {
         request.server.streams.remove(&request.context.principal, id);
     }
-    reply(&stream.name(), stays_open.then_some(id), ("nextBatch", &rows?), stream.token)
+    reply(&stream.name(), stays_open.then_some(id), batch?, stream.token)
 }
 
-fn reply(name: &str, id: Option<i64>, batch: (&str, &[Bytes]), token: Token) -> Result<Reply> {
-    Reply::cursor(
-        name,
-        id,
-        batch,
-        ValueModel::Bson,
-        format!(r#"{{"postBatchResumeToken":{}}}"#, token.to_json()).as_bytes(),
-    )
+fn reply(name: &str, id: Option<i64>, batch: Batch, token: Token) -> Result<Reply> {
+    batch.finish(name, id, format!(r#"{{"postBatchResumeToken":{}}}"#, token.to_json()).as_bytes())
 }
 
 fn history_lost() -> Error {
@@ -193,15 +188,22 @@ impl ChangeStream {
         format!("{}.{}", self.db, self.col.as_ref().map_or("$cmd.aggregate", CollectionName::as_str))
     }
 
-    /// Up to `size` events. Waits for the first one until `until`.
-    async fn next_events(&mut self, request: &Request<'_>, size: usize, until: Instant) -> Result<Vec<Bytes>> {
+    /// Adds up to `size` events to an empty batch. Waits for the first one until `until`.
+    async fn next_events(
+        &mut self,
+        request: &Request<'_>,
+        mut batch: Batch,
+        size: usize,
+        until: Instant,
+    ) -> Result<Batch> {
         // A node without a leader would never see another change. The error makes the driver resume elsewhere.
         if !request.server.has_leader() {
             return Err(Error::no_leader("this node has no leader: resume the stream on another node"));
         }
-        let (mut rows, mut bytes, mut pending) = (Vec::new(), 0, VecDeque::new());
+        let (mut bytes, mut pending) = (0, VecDeque::new());
         let mut through = None;
-        while rows.len() < size && bytes < BATCH_BYTES && self.token.phase != Phase::Invalidated {
+        while batch.rows() < size && bytes < BATCH_BYTES && self.token.phase != Phase::Invalidated {
+            let before = self.token;
             let fields = if self.token.phase == Phase::Ending {
                 self.token.phase = Phase::Invalidated;
                 vec![("operationType", br#""invalidate""#.to_vec())]
@@ -209,7 +211,7 @@ impl ChangeStream {
                 self.describe(request, &changed).await?
             } else {
                 self.token.position = through.unwrap_or(self.token.position);
-                if through.is_some() && (!rows.is_empty() || Instant::now() >= until) {
+                if through.is_some() && (batch.rows() > 0 || Instant::now() >= until) {
                     break;
                 }
                 let polled = changes::poll(
@@ -226,12 +228,18 @@ impl ChangeStream {
                 (pending, through) = (changes.into(), Some(position));
                 continue;
             };
-            for row in self.event(request, fields)? {
-                bytes += row.len();
-                rows.push(row);
+            let Some(row) = self.event(request, fields)?.pop() else { continue };
+            match batch.add(&row, ValueModel::Bson) {
+                Ok(true) => bytes += row.len(),
+                Err(error) if batch.rows() == 0 => return Err(error),
+                // The earlier events are delivered first, also if this one will fail.
+                Ok(false) | Err(_) => {
+                    self.token = before;
+                    break;
+                }
             }
         }
-        Ok(rows)
+        Ok(batch)
     }
 
     /// The event at the current token, unless it has no fields or the pipeline drops it.
@@ -305,9 +313,12 @@ impl ChangeStream {
         (id, operation): (&str, &str),
     ) -> Result<Option<Bytes>> {
         let or_null = |document: Option<Bytes>| Some(document.unwrap_or(Bytes::from_static(b"null")));
+        let superseded =
+            changed.detail.as_ref().and_then(|detail| Some(detail.slice_ref(value::member(detail, "doc")?)));
+        let written = superseded.or_else(|| changed.doc.clone());
         match (operation, self.full_document) {
             ("delete", _) | ("update", FullDocument::None) => Ok(None),
-            ("update", FullDocument::WhenAvailable) => Ok(or_null(changed.doc.clone())),
+            ("update", FullDocument::WhenAvailable) => Ok(or_null(written)),
             ("update", FullDocument::Lookup) => {
                 // This node has applied the change, so its own state is recent enough.
                 let mut context = request.context.clone();
@@ -317,7 +328,7 @@ impl ChangeStream {
                 let found = documents::get(request.service, &context, namespace, DocumentId::parse(id)?).await?;
                 Ok(or_null(found.document.map(|found| found.body)))
             }
-            _ => changed.doc.clone().map(Some).ok_or_else(history_lost),
+            _ => written.map(Some).ok_or_else(history_lost),
         }
     }
 }

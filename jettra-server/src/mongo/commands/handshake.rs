@@ -12,6 +12,8 @@ use crate::sys::clock::now_ms;
 const VERSION: &str = "7.0.0";
 const WIRE_VERSION: u32 = 21;
 const SESSION_MINUTES: u32 = 30;
+/// The room that a reply needs for the error or the generated id of one statement.
+const REPLY_BYTES_PER_WRITE: usize = 128;
 
 fn now() -> Value {
     json!({ "$date": now_ms() })
@@ -33,7 +35,7 @@ pub async fn hello(request: &Request<'_>) -> Result<Reply> {
         "topologyVersion": { "processId": { "$oid": request.server.process_id.to_hex() }, "counter": { "$numberLong": "0" } },
         "maxBsonObjectSize": request.server.max_document_bytes(),
         "maxMessageSizeBytes": request.server.max_message_bytes(),
-        "maxWriteBatchSize": MAX_DOCUMENTS,
+        "maxWriteBatchSize": MAX_DOCUMENTS.min(request.server.max_message_bytes() / REPLY_BYTES_PER_WRITE),
         "localTime": now(),
         "logicalSessionTimeoutMinutes": SESSION_MINUTES,
         "connectionId": request.client.id,

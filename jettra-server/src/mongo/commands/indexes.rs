@@ -11,6 +11,7 @@ use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
 use crate::document::{Filter, IndexDefinition, Sort, ValueModel, value};
 use crate::error::{Error, Result};
+use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};
@@ -42,12 +43,29 @@ fn keys(fields: &Fields<'_>, name: &str) -> Result<Sort> {
     }
 }
 
+/// Rejects a specification that does not describe the index on `_id`.
+pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
+    let keys = keys(fields, "key")?;
+    if keys.0.len() > 1 || !keys.is_by_id() {
+        return Err(Error::bad_request("the key of the _id index must be {_id: 1}"));
+    }
+    let given = ["expireAfterSeconds", "partialFilterExpression"].into_iter().find(|name| fields.get(name).is_some());
+    match given.or(fields.is_set("sparse")?.then_some("sparse")) {
+        Some(name) => {
+            Err(fail(Cause::INVALID_INDEX_OPTION, format!("the option {name} is not valid for the _id index")))
+        }
+        None => Ok(()),
+    }
+}
+
 /// `None` stands for the index on `_id`.
 fn definition(fields: &Fields<'_>, model: ValueModel) -> Result<Option<IndexDefinition>> {
     fields.check_known("an index", |name| OPTIONS.contains(&name))?;
     let keys = keys(fields, "key")?;
-    if keys.0.len() == 1 && keys.is_by_id() {
-        return Ok(None);
+    if matches!(&keys.0[..], [part] if part.path.is_id())
+        || (!keys.0.is_empty() && fields.text("name")? == Some(PRIMARY))
+    {
+        return check_primary(fields).map(|()| None);
     }
     let (filter, _model) = (fields.json("partialFilterExpression", Target::query(model))?, model.enter());
     let index = Index {
@@ -148,7 +166,7 @@ pub async fn list(request: &Request<'_>) -> Result<Reply> {
     let secondary = existing(request, &request.context, &namespace).await?;
     let rows: Vec<_> =
         std::iter::once(primary().to_string().into_bytes()).chain(secondary.iter().map(describe)).collect();
-    Reply::rows(&format!("{}.{}", namespace.0, namespace.1), &rows, request.model(&namespace.0).await)
+    Batch::whole(request.server, &format!("{}.{}", namespace.0, namespace.1), &rows, request.model(&namespace.0).await)
 }
 
 fn describe(index: &IndexDefinition) -> Vec<u8> {

@@ -10,10 +10,12 @@ use crate::dialect::{Find, Statement};
 use crate::document::extended::Typed;
 use crate::document::path::Path;
 use crate::document::projection::QueryProjection;
+use crate::document::size::bson_bytes_over;
 use crate::document::value::{self, Kind};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
@@ -90,8 +92,10 @@ fn find_as_pipeline(parser: &Parser, fields: &Fields<'_>, projection: &[u8]) -> 
 
 async fn open(request: &Request<'_>, query: Query, size: usize, is_single_batch: bool) -> Result<Reply> {
     let name = format!("{}.{}", query.namespace.0, query.namespace.1);
-    let batch = cursors::open(request.service, &request.context, query, size, is_single_batch).await?;
-    Reply::cursor(&name, batch.cursor, ("firstBatch", &batch.rows), batch.model, b"{}")
+    let mut batch = Batch::first(request.server);
+    let sink = &mut |row: &[u8], model| batch.add(row, model);
+    let cursor = cursors::open(request.service, &request.context, query, size, is_single_batch, sink).await?;
+    batch.finish(&name, cursor, b"{}")
 }
 
 pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
@@ -133,8 +137,10 @@ pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
     }
     let name =
         format!("{}.{}", request.database()?, request.fields.text("collection")?.ok_or_else(|| missing("collection"))?);
-    let batch = cursors::more(request.service, &request.context, id, size).await?;
-    Reply::cursor(&name, batch.cursor, ("nextBatch", &batch.rows), batch.model, b"{}")
+    let mut batch = Batch::next(request.server);
+    let cursor =
+        cursors::more(request.service, &request.context, id, size, &mut |row, model| batch.add(row, model)).await?;
+    batch.finish(&name, cursor, b"{}")
 }
 
 pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
@@ -188,7 +194,7 @@ pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
         path: parser.model.scope(|| Path::parse(key))?,
         filter: parser.filter(fields, "query")?,
     };
-    let values = collect(request, run(request, (db, parser.model), statement).await?).await?;
+    let values = collect(request, parser.model, run(request, (db, parser.model), statement).await?).await?;
     let mut reply = Reply::empty();
     reply.body.json("values", &values, parser.model)?;
     Ok(reply)
@@ -211,7 +217,7 @@ pub async fn explain(request: &Request<'_>) -> Result<Reply> {
     reply.body.string("namespace", &format!("{db}.{collection}"));
     let mut find = parse_find(&parser, collection, &fields, (filter, b"{}"))?;
     find.is_explained = true;
-    let plan = collect(request, run(request, (db, parser.model), Statement::Find(find)).await?).await?;
+    let plan = collect(request, parser.model, run(request, (db, parser.model), Statement::Find(find)).await?).await?;
     reply.body.json("winningPlan", &plan, parser.model)?;
     reply.body.end();
     Ok(reply)
@@ -230,18 +236,24 @@ fn unexpected() -> Error {
 }
 
 /// The JSON of a result that must fit into one reply.
-async fn collect(request: &Request<'_>, result: StatementResult<Output>) -> Result<Bytes> {
+async fn collect(request: &Request<'_>, model: ValueModel, result: StatementResult<Output>) -> Result<Bytes> {
+    let too_large =
+        || Error::too_large("the result does not fit into one reply: use aggregate, which returns a cursor");
+    let checked = |json: Bytes| match bson_bytes_over(&json, model, request.server.max_result_bytes()) {
+        Some(_) => Err(too_large()),
+        None => Ok(json),
+    };
     let (StatementResult::Rows(output) | StatementResult::Value(output)) = result else { return Err(unexpected()) };
     let (mut chunks, mut json) = match output.value {
-        Output::Complete(json) => return Ok(json),
+        Output::Complete(json) => return checked(json),
         Output::Stream(chunks) => (chunks, BytesMut::new()),
     };
-    while json.len() <= request.server.max_document_bytes() {
+    while json.len() <= limits::DOCUMENT_TEXT {
         match chunks.next().await {
             Some(Chunk::Bytes(bytes)) => json.extend_from_slice(&bytes),
-            Some(Chunk::End) => return Ok(json.freeze()),
+            Some(Chunk::End) => return checked(json.freeze()),
             Some(Chunk::Aborted(_)) | None => return Err(Error::internal("the query was aborted")),
         }
     }
-    Err(Error::too_large("the result does not fit into one reply: use aggregate, which returns a cursor"))
+    Err(too_large())
 }

@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use super::catalog::find_collection;
 use crate::document::ValueModel;
 use crate::error::Result;
+use crate::mongo::batch::Batch;
 use crate::mongo::request::{Reply, Request};
 use crate::query::Budget;
 use crate::query::aggregate::Pipeline;
@@ -70,5 +71,5 @@ pub async fn stage(request: &Request<'_>, later_stages: &[u8]) -> Result<Reply> 
         Pipeline::parse(later_stages)?
             .run_on_rows(&[row.to_string().into()], &Budget::until(request.context.call.deadline))
     })?;
-    Reply::rows(row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
+    Batch::whole(request.server, row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
 }

@@ -10,7 +10,7 @@ use crate::document::{ValueModel, value};
 use crate::error::{Error, Result};
 use crate::mongo::decode::{self, Target};
 use crate::mongo::encode::Writer;
-use crate::mongo::failure::{Cause, fail, write_error};
+use crate::mongo::failure::{Cause, fail, write_brief_error, write_error};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
 use crate::service::bulk_write::{Bulk, BulkResult};
@@ -124,7 +124,7 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
         returns,
     )
     .await?;
-    let mut reply = Reply { index: result.index, ..Reply::empty() };
+    let mut reply = Reply { index: request.write_index(result.rev, result.index), ..Reply::empty() };
     let out = &mut reply.body;
     out.document("lastErrorObject");
     out.count("n", result.matched + u64::from(result.upserted.is_some()));
@@ -204,16 +204,18 @@ async fn run(
         may_split: true,
     };
     let result = bulk.run(request.service, &request.context, operations).await?;
-    let mut reply =
-        Reply { index: result.summary.index, has_write_errors: !result.errors.is_empty(), ..Reply::empty() };
+    let index = request.write_index(result.summary.rev, result.summary.index);
+    let mut reply = Reply { index, has_write_errors: !result.errors.is_empty(), ..Reply::empty() };
     if reply.has_write_errors {
         let (out, name) = (&mut reply.body, format!("{}.{}", bulk.namespace.0, bulk.namespace.1));
         out.array("writeErrors");
         for (n, (index, error)) in result.errors.iter().enumerate() {
             out.document(n);
             out.count("index", *index as u64);
-            let brief = (n >= MAX_ERROR_MESSAGES).then(|| fail(Cause::of(error), ""));
-            write_error(out, brief.as_ref().unwrap_or(error), &name);
+            match n < MAX_ERROR_MESSAGES && out.bytes() < request.server.max_message_bytes() / 8 {
+                true => write_error(out, error, &name),
+                false => write_brief_error(out, error),
+            }
             out.end();
         }
         out.end();

@@ -68,6 +68,8 @@ pub struct Consensus {
     cluster: String,
     applied: watch::Receiver<u64>,
     in_flight: Arc<Semaphore>,
+    /// The bytes of `in_flight` that one command takes at most.
+    max_charged: usize,
     commits: Arc<Commits>,
     election_min: Duration,
     election_max: Duration,
@@ -155,6 +157,7 @@ impl Consensus {
             id,
             cluster: cluster.to_owned(),
             applied,
+            max_charged: crate::limits::largest_share(settings.in_flight_bytes),
             in_flight: Arc::new(Semaphore::new((settings.in_flight_bytes / KIB).min(Semaphore::MAX_PERMITS))),
             commits: Arc::default(),
             peers,

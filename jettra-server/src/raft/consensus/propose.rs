@@ -50,7 +50,7 @@ impl Consensus {
         if command.len() > limits::COMMAND {
             return Err(Error::too_large("the request is too large for one log entry: split it into smaller requests"));
         }
-        let size = u32::try_from(command.len().div_ceil(KIB)).unwrap_or(u32::MAX);
+        let size = u32::try_from(command.len().min(self.max_charged).div_ceil(KIB)).unwrap_or(u32::MAX);
         let Ok(room) = self.in_flight.clone().try_acquire_many_owned(size) else {
             return Err(Error::busy("too many bytes of writes are in flight: try again in a moment"));
         };

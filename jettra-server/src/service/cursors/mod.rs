@@ -64,13 +64,8 @@ pub struct Query {
     pub rows: Rows,
 }
 
-/// Some rows of a query, as JSON.
-pub struct Batch {
-    pub rows: Vec<Bytes>,
-    pub model: ValueModel,
-    /// The cursor that has the remaining rows, if there are any.
-    pub cursor: Option<i64>,
-}
+/// Receives the rows of a batch as JSON. It returns false to leave a row for the next batch, but never for the first.
+pub type RowSink<'a> = &'a mut (dyn FnMut(&[u8], ValueModel) -> Result<bool> + Send);
 
 struct Cursor {
     query: Arc<Query>,
@@ -90,7 +85,7 @@ struct Position {
     is_at_end: bool,
 }
 
-/// Runs a query and returns up to `size` rows. A cursor stays open for the others, unless `is_single_batch`.
+/// Runs a query and passes up to `size` rows to `sink`. Returns the cursor that has the others, unless `is_single_batch`.
 ///
 /// # Errors
 /// Those of the query, and `busy` if too many cursors are open.
@@ -100,7 +95,8 @@ pub async fn open(
     query: Query,
     size: usize,
     is_single_batch: bool,
-) -> Result<Batch> {
+    sink: RowSink<'_>,
+) -> Result<Option<i64>> {
     let model = query.model;
     if let Rows::Find(find) = &query.rows
         && (size > 0 && find.skip == 0 && context.transaction.is_none())
@@ -109,7 +105,8 @@ pub async fn open(
         let found = documents::get(service, context, query.namespace.clone(), id).await?.document;
         let row =
             model.scope(|| found.map(|found| project_match(&find.fields, &find.filter, found.body)).transpose())?;
-        return Ok(Batch { rows: row.into_iter().collect(), model, cursor: None });
+        row.map(|row| sink(&row, model)).transpose()?;
+        return Ok(None);
     }
     let mut cursor = Cursor {
         query: Arc::new(query),
@@ -119,17 +116,29 @@ pub async fn open(
         buffer: VecDeque::new(),
         _memory: None,
     };
-    let rows = cursor.next_rows(service, context, size).await?;
+    let mut taken = cursor.next_rows(service, context, size, sink).await?;
+    // The only batch gets as many rows as the sink takes.
+    while is_single_batch && taken < size {
+        match cursor.next_rows(service, context, size - taken, sink).await? {
+            0 => break,
+            more => taken += more,
+        }
+    }
     let stays_open = !is_single_batch && !cursor.is_exhausted();
-    let cursor = stays_open.then(|| service.cursors.open.insert(&context.principal, cursor)).transpose()?;
-    Ok(Batch { rows, model, cursor })
+    stays_open.then(|| service.cursors.open.insert(&context.principal, cursor)).transpose()
 }
 
-/// Returns up to `size` more rows. The cursor is closed at its end, and after an error of its query.
+/// Passes up to `size` more rows to `sink`. The cursor is closed at its end, and after an error of its query.
 ///
 /// # Errors
 /// `not_found`, with the detail [`CURSOR_ID`], if this user has no such cursor.
-pub async fn more(service: &Service, context: &Context, id: i64, size: usize) -> Result<Batch> {
+pub async fn more(
+    service: &Service,
+    context: &Context,
+    id: i64,
+    size: usize,
+    sink: RowSink<'_>,
+) -> Result<Option<i64>> {
     let unknown = || {
         Error::not_found(format!("cursor {id} is not open on this node: it has ended or expired; run the query again"))
             .with(CURSOR_ID, id)
@@ -142,12 +151,12 @@ pub async fn more(service: &Service, context: &Context, id: i64, size: usize) ->
             "cursor {id} must be read in the transaction that opened it, and in no other"
         )));
     }
-    let rows = cursor.next_rows(service, context, size).await;
+    let rows = cursor.next_rows(service, context, size, sink).await;
     let stays_open = rows.is_ok() && !cursor.is_exhausted();
     if !stays_open {
         close(service, context, id);
     }
-    Ok(Batch { rows: rows?, model: cursor.query.model, cursor: stays_open.then_some(id) })
+    rows.map(|_| stays_open.then_some(id))
 }
 
 /// Closes a cursor of this user, and returns whether it was open.
@@ -160,7 +169,13 @@ impl Cursor {
         self.position.is_at_end && self.buffer.is_empty()
     }
 
-    async fn next_rows(&mut self, service: &Service, context: &Context, size: usize) -> Result<Vec<Bytes>> {
+    async fn next_rows(
+        &mut self,
+        service: &Service,
+        context: &Context,
+        size: usize,
+        sink: RowSink<'_>,
+    ) -> Result<usize> {
         if self.buffer.is_empty() && !self.position.is_at_end {
             let (query, mut position) = (self.query.clone(), self.position.clone());
             let scope = Scope { pin: self.pin.clone(), ..Scope::parsed_in(query.model, query.namespace.clone()) };
@@ -170,17 +185,19 @@ impl Cursor {
             let (rows, position, pin) = read.await?.value;
             (self.buffer, self.position, self.pin) = (rows, position, self.transaction.is_none().then_some(pin));
         }
-        let (mut rows, mut bytes) = (Vec::new(), 0);
-        while let Some(row) = self.buffer.pop_front_if(|_| rows.len() < size && bytes < BATCH_BYTES) {
-            bytes += row.len();
-            rows.push(row);
+        let (mut rows, mut bytes) = (0, 0);
+        while let Some(row) = self.buffer.front().filter(|_| rows < size && bytes < BATCH_BYTES)
+            && sink(row, self.query.model)?
+        {
+            (rows, bytes) = (rows + 1, bytes + row.len());
+            self.buffer.pop_front();
         }
         self._memory = None;
         if !self.buffer.is_empty() {
             self._memory =
                 service.cursors.read_ahead.try_acquire(self.buffer.iter().map(|row| row.len() + ROW_OVERHEAD).sum());
             if self._memory.is_none() {
-                // Only a pipeline reads ahead, and it finds its place by counting rows.
+                // The query finds its place again by counting rows.
                 self.position = Position { rows: self.position.rows - self.buffer.len(), ..Position::default() };
                 self.buffer = VecDeque::new();
             }
@@ -200,7 +217,7 @@ impl Query {
                 let left = find.limit.map_or(usize::MAX, |limit| limit - position.rows);
                 let after = position.last.take();
                 let query = engine::Find {
-                    offset: if after.is_none() { find.skip } else { 0 },
+                    offset: if after.is_none() { find.skip.saturating_add(position.rows) } else { 0 },
                     limit: Some(left.min(size.saturating_add(1))),
                     after: after.as_ref(),
                     ..engine::Find::of(&find.filter, &find.sort)

@@ -39,6 +39,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         transaction: Some(transaction.clone()),
         read_options,
         idempotency_key,
+        max_bson_bytes: None,
     };
     let collector = &mut Collector::default();
     match operation {

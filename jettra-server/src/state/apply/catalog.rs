@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::namespaces::{collection_doc, collection_for_writing, database_doc, new_database, save_doc};
 use super::{indexes, journal, rules, users};
 use crate::document::ValueModel;
+use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
@@ -46,7 +47,12 @@ fn drop_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<Answer> {
     let Some(database) = Arc::make_mut(&mut stage.core.catalog).remove_database(name.as_str()) else {
         return Ok(UNCHANGED);
     };
-    for (col, collection) in &database.collections {
+    let mut collections: Vec<_> = database.collections.iter().collect();
+    if !database.model.is_json() && stage.core.feature_level >= feature::BSON_EVENTS {
+        // A change stream ends with the standard collections, which stand for the database.
+        collections.sort_by_key(|(col, _)| STANDARD_COLLECTIONS.contains(&col.as_str()));
+    }
+    for (col, collection) in collections {
         drop_collection(stage, name, col, *collection)?;
     }
     stage.remove(system::CATALOG, &id_text(database.id))?;

@@ -1,6 +1,7 @@
 //! `save`, `update`, `delete`, `restore_version`, `batch` and `load`: one path.
 
 use std::borrow::Borrow;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -15,8 +16,9 @@ use crate::document::compose::ObjectWriter;
 use crate::document::extended::id::{self, for_client};
 use crate::document::json::push_string;
 use crate::document::names::shown;
+use crate::document::size::{self, DocumentLimit};
 use crate::document::steps::Shape;
-use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, too_large};
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument};
 use crate::document::{ValueModel, value};
 use crate::error::Error;
 use crate::feature;
@@ -37,7 +39,8 @@ const DIFFERENCE_BYTE_STEPS: u64 = 16;
 /// Carries the writes out in order; the first error is the answer to all of them.
 pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
     let mut results = Vec::with_capacity(writes.len());
-    in_order(stage, writes.iter(), |result| results.push(result))?;
+    let superseded = superseded(stage, writes.iter().map(|write| (&write.db, &write.col, write.action.id())));
+    in_order(stage, writes.iter(), &superseded, |result| results.push(result))?;
     Ok(Answer::Written(results))
 }
 
@@ -50,21 +53,40 @@ pub(super) fn load(
 ) -> Result<Answer, AnswerOrHalt> {
     let save = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None };
     let mut replaced = 0;
-    in_order(stage, documents.iter().cloned().map(save), |result| replaced += u64::from(result.existed))?;
+    let superseded = superseded(stage, documents.iter().map(|document| (db, col, &document.id)));
+    in_order(stage, documents.iter().cloned().map(save), &superseded, |result| replaced += u64::from(result.existed))?;
     let counts = stage.core.feature_level >= feature::LOAD_COUNTS;
     Ok(if counts { Answer::Loaded { replaced } } else { Answer::Done { changed: true } })
+}
+
+/// The positions of the writes to `bson` databases whose document the command names again later. The history keeps one
+/// version for each revision, so the change record of such a write carries the document.
+fn superseded<'a>(
+    stage: &Stage<'_>,
+    writes: impl ExactSizeIterator<Item = (&'a DatabaseName, &'a CollectionName, &'a DocumentId)>,
+) -> BTreeSet<usize> {
+    if writes.len() < 2 || stage.core.feature_level < feature::BSON_EVENTS {
+        return BTreeSet::new();
+    }
+    let mut latest = HashMap::new();
+    writes
+        .enumerate()
+        .filter(|(_, (db, ..))| stage.core.catalog.model(db.as_str()) != Some(ValueModel::Json))
+        .filter_map(|(n, (db, col, id))| latest.insert((db.as_str(), col.as_str(), id.as_str()), n))
+        .collect()
 }
 
 fn in_order(
     stage: &mut Stage<'_>,
     writes: impl ExactSizeIterator<Item: Borrow<Write>>,
+    superseded: &BTreeSet<usize>,
     mut tell: impl FnMut(WriteResult),
 ) -> Result<(), AnswerOrHalt> {
     let (mut touched, are_many) = (0, writes.len() > 1);
     let (mut claims, mut references) = (Claims::default(), References::new(stage));
     let rules_before = Arc::clone(&stage.core.rules);
     for (n, write) in writes.enumerate() {
-        match one(stage, write.borrow(), n, (&mut claims, &mut references), &mut touched) {
+        match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut touched) {
             Ok(result) => tell(result),
             Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with("operation", n as u64).into()),
             Err(stop) => return Err(stop),
@@ -93,7 +115,7 @@ pub(super) fn delete(
     let id = id.to_owned();
     let change = if is_expired { Change::Expired { id } } else { Change::Deleted { id } };
     let is_bson = stage.core.catalog.model(db) == Some(ValueModel::Bson);
-    let detail = old.body().filter(|_| is_bson).map(|old| detail("delete", old, stage.now_ms(), None));
+    let detail = old.body().filter(|_| is_bson).map(|old| detail("delete", old, stage.now_ms(), None, false));
     stage.note_with_detail(collection, (db, col), &change, detail.as_deref());
     Ok(Some(old.body().map_or(0, Bytes::len)))
 }
@@ -101,7 +123,7 @@ pub(super) fn delete(
 fn one(
     stage: &mut Stage<'_>,
     write: &Write,
-    n: usize,
+    (n, is_superseded): (usize, bool),
     (claims, references): (&mut Claims, &mut References),
     touched: &mut u64,
 ) -> Result<WriteResult, AnswerOrHalt> {
@@ -190,10 +212,7 @@ fn one(
         (Action::RestoreVersion { version, .. }, None) => return Err(no_version(id, *version).into()),
         (Action::Save(_) | Action::Rewrite(_) | Action::Update { .. }, None) => return Err(absent(id).into()),
     };
-    let limit = stage.core.settings.max_document_bytes;
-    if body.len() as u64 > limit {
-        return Err(too_large(body.len(), limit as usize).into());
-    }
+    check_size(stage, &body, model)?;
     let place = (write.db.as_str(), write.col.as_str());
     rules::keep(stage, (place.0, place.1, id.as_str()), (live.map(|(_, old)| &old[..]), Some(&body)), n, references)?;
     if write.col.as_str() == RULES {
@@ -213,9 +232,17 @@ fn one(
         }
         (Some(_), _) => ("replace", None),
     };
-    let detail = detail(operation, &body, stage.now_ms(), update);
+    let detail = detail(operation, &body, stage.now_ms(), update, is_superseded);
     stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail));
     Ok(written)
+}
+
+fn check_size(stage: &Stage<'_>, body: &[u8], model: ValueModel) -> Result<(), Error> {
+    let (feature_level, max_bytes) = (stage.core.feature_level, stage.core.settings.max_document_bytes as usize);
+    if body.len() > max_bytes && feature_level >= feature::BSON_SIZES {
+        stage.budget.charge(size::BYTE_STEPS * body.len() as u64)?;
+    }
+    DocumentLimit { model, feature_level, max_bytes, max_bson_bytes: None }.check_stored(body)
 }
 
 /// Rejects a write that was prepared for the other value model, because its node did not know the database yet.
@@ -240,13 +267,16 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
 }
 
 /// See [`Changed::detail`](crate::state::Changed::detail).
-fn detail(operation: &str, document: &[u8], now_ms: u64, update: Option<Vec<u8>>) -> Vec<u8> {
+fn detail(operation: &str, document: &[u8], now_ms: u64, update: Option<Vec<u8>>, keeps_document: bool) -> Vec<u8> {
     let mut out = Vec::with_capacity(96);
     let mut object = ObjectWriter::new(&mut out);
     push_string(object.key("op"), operation);
     object.key("_id").extend_from_slice(value::member(document, "_id").unwrap_or(b"null"));
     object.key("time").extend(now_ms.to_string().bytes());
     update.into_iter().for_each(|update| object.key("update").extend(update));
+    if keeps_document {
+        object.key("doc").extend_from_slice(document);
+    }
     object.end();
     out
 }

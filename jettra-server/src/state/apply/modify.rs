@@ -9,6 +9,7 @@ use super::{LOOKUP_STEPS, documents};
 use crate::document::index::duplicate_id;
 use crate::document::index_key::KEPT;
 use crate::document::names::shown;
+use crate::document::size::{self, BsonSize, bson_bytes_over};
 use crate::document::steps::{Shape, StepBudget};
 use crate::document::update::{Update, UpdateTime};
 use crate::document::{Document, DocumentId, Filter, IdentifiedDocument};
@@ -56,6 +57,7 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
     search.filter = Filter::parse_replicated(&command.filter, stage.core.feature_level).map_err(|_| declined())?;
     let update =
         command.update.as_ref().map(|(update, filters)| Update::parse_filtered(update, filters)).transpose()?;
+    let update = update.map(|update| update.at_level(stage.core.feature_level));
     if search.filter.has_regex() || update.as_ref().is_some_and(|update| !update.is_replicable()) {
         return Err(declined());
     }
@@ -84,6 +86,15 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
         (Image::After, Some(action)) => action.document(),
         _ => old,
     });
+    if let Some(limit) = command.max_bson_bytes {
+        let new = action.as_ref().and_then(Action::document);
+        stage.budget.charge(new.into_iter().chain(document).map(|json| size::BYTE_STEPS * json.len() as u64).sum())?;
+        if new.is_some_and(|new| bson_bytes_over(new, command.model, limit).is_some())
+            || document.is_some_and(|returned| !BsonSize::of(returned, command.model).fits(limit))
+        {
+            return Err(declined());
+        }
+    }
     let document = document.map(|json| String::from_utf8_lossy(json).into_owned());
     let write =
         action.map(|action| Write { db: command.db.clone(), col: command.col.clone(), action, condition: None });
@@ -105,7 +116,7 @@ fn upserted(
     fresh: &DocumentId,
 ) -> Result<IdentifiedDocument> {
     let json = update.upserted(filter, time(stage))?;
-    let document = Document::parse(&json.into(), usize::MAX)?.with_own_id(|| Ok(fresh.clone()))?;
+    let document = Document::parse_unlimited(&json.into())?.with_own_id(|| Ok(fresh.clone()))?;
     let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
     if collection.map(|collection| stage.live(collection, document.id.as_str())).transpose()?.flatten().is_some() {
         return Err(upsert_conflict(&document).into());

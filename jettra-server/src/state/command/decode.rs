@@ -215,6 +215,7 @@ fn modify(record: &Record<'_>) -> Result<Modify> {
         update: update.transpose()?,
         upsert_id: record.optional_text("upsert_id")?.map(|id| DocumentId::parse(&id)).transpose()?,
         returns: record.find("returns").map(|_| record.value("returns")).transpose()?,
+        max_bson_bytes: record.find("max_bson_bytes").map(|_| record.value("max_bson_bytes")).transpose()?,
     })
 }
 

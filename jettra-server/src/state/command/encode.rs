@@ -298,6 +298,7 @@ fn modify_fields(modify: &Modify, object: &mut Object<'_>) {
     }
     object.optional_text("upsert_id", modify.upsert_id.as_ref().map(|id| id.as_str()));
     modify.returns.iter().for_each(|image| object.value("returns", image));
+    modify.max_bson_bytes.iter().for_each(|bytes| object.value("max_bson_bytes", bytes));
 }
 
 fn batch(writes: &[Write], object: &mut Object<'_>) {

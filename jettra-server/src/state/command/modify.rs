@@ -29,6 +29,8 @@ pub struct Modify {
     pub upsert_id: Option<DocumentId>,
     /// The version of the document that the answer contains.
     pub returns: Option<Image>,
+    /// The command is declined unless the documents that it writes and returns fit into this many bytes of BSON.
+    pub max_bson_bytes: Option<usize>,
 }
 
 /// The candidates of a [`Modify`].

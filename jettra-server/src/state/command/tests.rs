@@ -55,6 +55,7 @@ fn commands() -> Vec<Command> {
         update: Some((r#"{"$inc":{"n":1}}"#.into(), "[]".into())),
         upsert_id: Some(id("u1")),
         returns: Some(Image::After),
+        max_bson_bytes: None,
     };
     let mut commands = vec![
         Command { request: Some(key), op: Op::Write(write(save("u1"), Some(Condition::Absent))) },

@@ -61,7 +61,8 @@ pub struct Changed {
     /// keeps what came last.
     pub doc: Option<Bytes>,
     /// For a document of a `bson` database, `{"op":…,"_id":…,"time":…,"update":…}`: `insert`, `update`, `replace` or `delete`,
-    /// the exact `_id`, cluster time in milliseconds, and for an update the fields that it changed.
+    /// the exact `_id`, cluster time in milliseconds, and for an update the fields that it changed. If the same revision writes
+    /// the document again, `doc` is the version that this change wrote.
     pub detail: Option<Bytes>,
 }
 

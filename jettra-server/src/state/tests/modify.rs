@@ -14,6 +14,7 @@ fn modify(filter: &'static str, access: Access, update: &'static str) -> Modify 
         update: Some((update.into(), "[]".into())),
         upsert_id: None,
         returns: Some(Image::After),
+        max_bson_bytes: None,
     }
 }
 

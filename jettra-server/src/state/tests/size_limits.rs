@@ -154,6 +154,7 @@ fn modify(update: &Value) -> Op {
         update: Some((update.to_string().into(), "[]".into())),
         upsert_id: None,
         returns: Some(Image::After),
+        max_bson_bytes: None,
     }))
 }
 
