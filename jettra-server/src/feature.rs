@@ -26,12 +26,25 @@ pub const LEVEL: u64 = 9;
 
 /// From this level on, `apply` finds and changes a single document itself.
 pub const MODIFY: u64 = 8;
+/// From this level on, `$currentDate` gives each updated document its own BSON timestamp.
+pub const DISTINCT_TIMESTAMPS: u64 = 9;
 
 /// From this level on, every member accepts the `forward-batch` call.
 pub const FORWARD_BATCHES: u64 = 8;
 
+/// From this level on, every member accepts the `claimed` call.
+pub const CLAIM_RELAY: u64 = 9;
+
 /// From this level on, a database may have the `bson` value model.
 pub const BSON: u64 = 8;
+/// From this level on, a document of a `bson` database may meet its size limit as BSON instead of as text, and `modify` may
+/// carry a BSON limit.
+pub const BSON_SIZES: u64 = 9;
+/// From this level on, a `bson` database records each write of a transaction, with the versions that the same command
+/// supersedes, and records the end of its collections before its own.
+pub const BSON_EVENTS: u64 = 9;
+/// From this level on, the updates that `apply` evaluates treat the fields of a DBRef as data.
+pub const DBREF_UPDATES: u64 = 9;
 
 /// From this level on, the cluster can store a SCRAM verifier for each user.
 pub const SCRAM: u64 = 8;
@@ -43,12 +56,20 @@ pub const MULTIKEY_CONFLICTS: u64 = 8;
 pub const DATES: u64 = 8;
 /// From this level on, the last command of a restore verifies the staging database.
 pub const VERIFIED_RESTORES: u64 = 8;
+/// From this level on, dropping a collection leaves a record for point-in-time restores.
+pub const DROP_RECORDS: u64 = 9;
 /// From this level on, rules, indexes and read validation are charged against the step budget of a command.
 pub const APPLY_BUDGET: u64 = 8;
+/// From this level on, `apply` limits the size of update descriptions, rules, index definitions, index build steps and errors.
+pub const SIZE_LIMITS: u64 = 9;
 /// Raising a cluster to this level creates the indexes that its stored rules lack.
 pub const RULE_INDEXES: u64 = 8;
 /// From this level on, sessions in use are evicted after idle ones even while cluster time stands still.
 pub const SESSION_EVICTION: u64 = 8;
+/// From this level on, `apply` checks the session's number at every step of a request.
+pub const SESSION_STEPS: u64 = 9;
+/// From this level on, a command carries the value models for which it was prepared.
+pub const CARRIED_MODELS: u64 = 9;
 /// The level from which on entries say by which right they were asked for, and tokens are ended before their time.
 pub const RIGHTS: u64 = 2;
 /// The level from which on each login is kept, to be listed.

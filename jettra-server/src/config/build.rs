@@ -15,6 +15,8 @@ use super::{Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
 use crate::storage::EngineKind;
 
 const DEFAULT_PORT: u16 = 8080;
+/// The default of `DrainMs` in a cluster: enough for a readiness probe that runs every second.
+const CLUSTER_DRAIN: Duration = Duration::from_secs(2);
 const MIB: usize = 1 << 20;
 /// What a key wants that names a certificate or its key.
 const PEM: &str = "a PEM file, such as certs/db1/cert.pem";
@@ -51,6 +53,7 @@ pub(super) fn defaults() -> Config {
         distributed: false,
         node_id: None,
         bootstrap: false,
+        bootstrap_expect: 0,
         voter: true,
         peers: Vec::new(),
         advertise_url: NodeUrl::localhost(DEFAULT_PORT),
@@ -70,6 +73,7 @@ pub(super) fn defaults() -> Config {
         inactive_after: timings.inactive_after,
         request_timeout: Duration::from_secs(10),
         send_timeout: Duration::from_secs(30),
+        drain: Duration::ZERO,
         max_body_bytes: 16 * MIB,
         max_connections: 1_000,
         max_connections_per_address: 500,
@@ -96,6 +100,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
     let advertise_url = advertise_url(values, &host, port, tls_cert.is_some())?;
     let max_body_bytes = values.number(keys::MAX_BODY_BYTES, default.max_body_bytes)?;
     let max_connections = values.number(keys::MAX_CONNECTIONS, default.max_connections)?;
+    let default_drain = if values.switch(keys::DISTRIBUTED)? == Some(true) { CLUSTER_DRAIN } else { default.drain };
     Ok(Config {
         mongo_port: Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0),
         data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
@@ -104,6 +109,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         distributed: values.switch(keys::DISTRIBUTED)?.unwrap_or(default.distributed),
         node_id: parsed(values, keys::NODE_ID)?,
         bootstrap: values.switch(keys::BOOTSTRAP)?.unwrap_or(default.bootstrap),
+        bootstrap_expect: bootstrap_expect(values, &advertise_url)?,
         voter: voter(values)?,
         peers: peers(values, &advertise_url)?,
         admin_password: secret(values, keys::ADMIN_PASSWORD)?,
@@ -122,6 +128,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         inactive_after: timings.inactive_after,
         request_timeout: milliseconds(values, keys::REQUEST_TIMEOUT_MS, default.request_timeout)?,
         send_timeout: milliseconds(values, keys::SEND_TIMEOUT_MS, default.send_timeout)?,
+        drain: milliseconds(values, keys::DRAIN_MS, default_drain)?,
         max_connections,
         max_connections_per_address: values.number(keys::MAX_CONNECTIONS_PER_ADDRESS, max_connections.div_ceil(2))?,
         max_in_flight_bytes: max_in_flight_bytes(values, max_body_bytes, default.max_in_flight_bytes)?,
@@ -190,6 +197,32 @@ fn voter(values: &Values) -> Result<bool, ConfigError> {
         return Err(values.wrong(keys::VOTER, "true if Bootstrap is true: the node that creates a cluster is a voter"));
     }
     Ok(voter)
+}
+
+/// `Peers` names the founders. A founder may omit itself, and a node that is added later lists only the founders.
+fn bootstrap_expect(values: &Values, own: &NodeUrl) -> Result<usize, ConfigError> {
+    let expected = values.number(keys::BOOTSTRAP_EXPECT, 0)?;
+    if expected == 0 {
+        return Ok(0);
+    }
+    if values.switch(keys::DISTRIBUTED)? != Some(true) {
+        return Err(values.wrong(keys::DISTRIBUTED, "true if BootstrapExpect is set"));
+    }
+    if values.switch(keys::BOOTSTRAP)? == Some(true) {
+        return Err(values.wrong(keys::BOOTSTRAP, "false if BootstrapExpect is set: remove one of the two keys"));
+    }
+    let others = peers(values, own)?.len();
+    let is_listed = values.list(keys::PEERS)?.iter().any(|url| url.parse::<NodeUrl>().is_ok_and(|url| url == *own));
+    let is_founder = others + 1 == expected;
+    if !is_founder && (is_listed || others != expected) {
+        return Err(
+            values.wrong(keys::PEERS, format!("the URLs of exactly {expected} founders, as BootstrapExpect says"))
+        );
+    }
+    if is_founder && !voter(values)? {
+        return Err(values.wrong(keys::VOTER, "true on a founder of BootstrapExpect"));
+    }
+    Ok(expected)
 }
 
 /// The peers without this node itself and without repetitions, in the order given: the same list may

@@ -61,7 +61,9 @@ keys! {
     NODE_ID = "NodeID", "JETTRA_NODE_ID", Some("node-id"), Kind::Text,
         "Unique name of this node [default: generated at the first start]";
     BOOTSTRAP = "Bootstrap", "JETTRA_BOOTSTRAP", Some("bootstrap"), Kind::Switch,
-        "Create a new cluster if the data directory is empty; set it on exactly one node [default: false]";
+        "Create a new cluster if the data directory is empty and no reachable peer has one [default: false]";
+    BOOTSTRAP_EXPECT = "BootstrapExpect", "JETTRA_BOOTSTRAP_EXPECT", Some("bootstrap-expect"), Kind::Number(0..=9),
+        "Number of founders in Peers, which create a cluster only if all are empty; safe to leave on every node; 0 is off [default: 0]";
     VOTER = "Voter", "JETTRA_VOTER", Some("voter"), Kind::Switch,
         "Join through Peers as a voter; false joins as a read replica [default: true]";
     PEERS = "Peers", "JETTRA_PEERS", Some("peers"), Kind::List,
@@ -100,6 +102,8 @@ keys! {
         "Timeout in milliseconds for requests that do not specify one [default: 10000]";
     SEND_TIMEOUT_MS = "SendTimeoutMs", "JETTRA_SEND_TIMEOUT_MS", Some("send-timeout-ms"), Kind::Number(100..=MS_MAX),
         "Close a connection if the client reads no response data for this many milliseconds [default: 30000]";
+    DRAIN_MS = "DrainMs", "JETTRA_DRAIN_MS", Some("drain-ms"), Kind::Number(0..=MS_MAX),
+        "Before a graceful stop, fail /readyz but keep serving for this many milliseconds [default: 2000 if distributed, else 0]";
     MAX_BODY_BYTES = "MaxBodyBytes", "JETTRA_MAX_BODY_BYTES", Some("max-body-bytes"), Kind::Number(1_024..=1 << 30),
         "Maximum size of a request body in bytes [default: 16777216]";
     MAX_CONNECTIONS = "MaxConnections", "JETTRA_MAX_CONNECTIONS", Some("max-connections"), Kind::Number(16..=1_000_000),

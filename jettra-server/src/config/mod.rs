@@ -60,6 +60,8 @@ pub struct Config {
     pub node_id: Option<NodeName>,
     /// Whether this node begins a new cluster, if there is none yet.
     pub bootstrap: bool,
+    /// The number of founders that must all be empty for a cluster to be created; 0 turns this off.
+    pub bootstrap_expect: usize,
     /// Whether it is to vote once its peers have registered it; else it is a read replica.
     pub voter: bool,
     /// Nodes to ask for registration, in this order; without this node's own URL.
@@ -104,6 +106,9 @@ pub struct Config {
     /// How long a client may take nothing of its answer before it is cut off.
     #[serde(rename = "SendTimeoutMs", serialize_with = "milliseconds")]
     pub send_timeout: Duration,
+    /// How long the node keeps serving after it was asked to stop, while it sends clients to other nodes.
+    #[serde(rename = "DrainMs", serialize_with = "milliseconds")]
+    pub drain: Duration,
     /// The longest request body, in bytes.
     pub max_body_bytes: usize,
     /// How many connections are served at once.

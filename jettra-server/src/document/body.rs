@@ -10,7 +10,7 @@ use super::extended;
 use super::json::{Fields, push_string, unquote};
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
-use super::{DocumentId, json};
+use super::{DocumentId, json, zero_names};
 use crate::error::{Error, Result};
 
 /// A checked JSON object, compact, that may not have its `_id` yet.
@@ -42,6 +42,15 @@ impl Document {
         if body.len() > max_bytes {
             return Err(too_large(body.len(), max_bytes));
         }
+        let document = Document::parse_unlimited(body, model)?;
+        if model.is_bson() {
+            zero_names::check_added(&document.json, b"")?;
+        }
+        Ok(document)
+    }
+
+    /// Like [`Document::parse`], for a caller that checks the size and the field names itself.
+    pub fn parse_unlimited(body: &Bytes, model: ValueModel) -> Result<Document> {
         let json = checked_object(body, "the document", model)?;
         let mut document = Document { json, id_value: None, plain_id_value: None, model };
         for field in Fields::of_object(&document.json).map_err(not_json)? {

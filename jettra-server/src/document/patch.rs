@@ -35,6 +35,9 @@ impl MergePatch {
                 )));
             }
         }
+        if model.is_bson() {
+            super::zero_names::check_patch(model.value(&patch))?;
+        }
         Ok(MergePatch(patch))
     }
 

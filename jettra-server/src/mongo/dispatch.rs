@@ -6,14 +6,16 @@ use bson::RawBsonRef;
 
 use super::commands::{self, Command, Kind};
 use super::connection::Client;
+use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, recast, unsupported};
 use super::fields::Fields;
 use super::frame::Message;
 use super::request::{Reply, Request};
 use super::server::Server;
 use super::sessions::Session;
-use crate::auth::Principal;
-use crate::cluster::Call;
+use crate::auth::{Principal, is_user_changed};
+use crate::cluster::{AssumedModels, Call};
+use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::place::cut;
 use crate::error::Result;
@@ -49,6 +51,18 @@ pub fn index_of(time: RawBsonRef<'_>) -> Result<u64> {
     Ok(u64::from(time.time.saturating_sub(1)) << 32 | u64::from(time.increment))
 }
 
+/// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
+fn write_times(out: &mut Writer, operation_index: u64, latest_index: u64) {
+    out.document("$clusterTime");
+    out.scalar("clusterTime", timestamp(latest_index));
+    out.document("signature");
+    out.scalar("hash", Typed::Binary { subtype: 0, bytes: [0; 20].as_slice().into() });
+    out.scalar("keyId", Typed::Long(0));
+    out.end();
+    out.end();
+    out.scalar("operationTime", timestamp(operation_index));
+}
+
 /// What is known about a command for its reply, whether it succeeds or not.
 struct Progress {
     command: &'static str,
@@ -70,19 +84,27 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
     };
     let (started, mut progress) =
         (Instant::now(), Progress { command: "unknown", recovery: Recovery::None, transaction: None });
-    let (mut body, index, result) = match run(server, client, message, &fields, &mut progress).await {
-        Ok(Reply { mut body, index, .. }) => {
+    let (mut body, index, is_complete, result) = match run(server, client, message, &fields, &mut progress).await {
+        Ok(Reply { mut body, index, has_write_errors }) => {
             body.scalar("ok", Typed::Double(1.0));
-            (body, index, "ok")
+            (body, index, !has_write_errors, "ok")
         }
-        Err(error) => {
+        Err(mut error) => {
+            if is_user_changed(&error) {
+                let (service, limit) = (&server.service, server.service.config.request_timeout);
+                let explained =
+                    Box::pin(service.auth.error_for_changed_user(&error, limit, client.principal(service))).await;
+                error = explained;
+            }
             let text = |value: Option<RawBsonRef<'_>>| cut(value.and_then(RawBsonRef::as_str).unwrap_or_default());
             let namespace = format!("{}.{}", text(fields.get("$db")), text(fields.first().map(|(_, value)| value)));
-            (failure::reply(&error, &namespace, progress.recovery), 0, Cause::of(&error).name())
+            (failure::reply(&error, &namespace, progress.recovery), 0, false, Cause::of(&error).name())
         }
     };
-    if let (Some(_), Some(consensus)) = (fields.get("lsid"), server.service.cluster.running()) {
-        body.scalar("operationTime", timestamp(index.max(consensus.applied_index())));
+    if let Some(consensus) = server.service.cluster.running() {
+        // A change stream that starts at the time of a write must include it. Other replies may reflect anything applied.
+        let latest = index.max(consensus.applied_index());
+        write_times(&mut body, if is_complete && index > 0 { index } else { latest }, latest);
     }
     if let Some(id) = progress.transaction {
         body.document("recoveryToken");
@@ -105,7 +127,7 @@ async fn run(
     let name = fields.first().map_or("", |(name, _)| name);
     let command = commands::find(name)
         .ok_or_else(|| fail(Cause::COMMAND_NOT_FOUND, format!("no such command: '{}'", cut(name))))?;
-    if message.is_legacy && !matches!(command.name, "hello" | "isMaster") {
+    if message.is_legacy && !commands::is_hello(name) {
         return Err(unsupported("OP_QUERY for a command other than isMaster"));
     }
     let session = Session::parse(fields)?;
@@ -116,10 +138,14 @@ async fn run(
         Kind::EndTransaction => Recovery::RetryWrite,
         _ if is_transaction => Recovery::RetryTransaction,
         Kind::Write if session.is_some() => Recovery::RetryWrite,
+        // The write that opened the connection fails with the error of the handshake, and drivers add no label to it.
+        Kind::Public => Recovery::RetryWrite,
         _ if command.name == "getMore" => Recovery::ResumeStream,
         _ => Recovery::None,
     };
     let service = &server.service;
+    // Covers `hello` and the buffered rows of a cursor, which need no state.
+    service.cluster.check_not_fenced()?;
     let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
     if command.kind != Kind::Public {
         fields.check_known(command.name, |field| {
@@ -137,7 +163,10 @@ async fn run(
             context.transaction = Some(server.transactions.enter(service, &context, session).await?);
             progress.transaction.clone_from(&context.transaction);
         }
-        (Some(session), Kind::Write) => context.idempotency_key = Ok(Some(session.key(&context.principal))),
+        (Some(session), Kind::Write) => {
+            server.transactions.check_number(&context, session)?;
+            context.idempotency_key = Ok(Some(session.key(&context.principal)));
+        }
         (Some(_), Kind::EndTransaction) | (None, _) => {}
         (Some(_), _) if is_transaction => {
             return Err(fail(Cause::NOT_IN_TRANSACTION, format!("{} cannot run in a transaction", command.name)));
@@ -145,7 +174,7 @@ async fn run(
         (Some(_), _) => return Err(fail(Cause::INVALID_OPTIONS, format!("{} is not a retryable write", command.name))),
     }
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
-    let result = (command.run)(&request).await;
+    let result = service.with_current_models(&request.context, || (command.run)(&request)).await;
     if let Some(id) =
         request.context.transaction.as_ref().filter(|_| !result.as_ref().is_ok_and(|reply| !reply.has_write_errors))
     {
@@ -174,7 +203,9 @@ fn context(
         id: String::new(),
         address: Some(client.origin.address),
         is_step: false,
+        models: AssumedModels::with_default(ValueModel::Bson),
     };
+    check_read_arguments(fields)?;
     let read_options =
         if command.kind == Kind::Read && !is_transaction { read_options(fields)? } else { ReadOptions::default() };
     Ok(Context {
@@ -184,13 +215,27 @@ fn context(
         transaction: None,
         read_options: Ok(read_options),
         idempotency_key: Ok(None),
+        max_bson_bytes: Some(server.max_document_bytes()),
     })
+}
+
+/// Rejects an unknown read concern or read preference, also for a command whose result does not depend on it.
+fn check_read_arguments(fields: &Fields<'_>) -> Result<()> {
+    const LEVELS: [&str; 5] = ["local", "available", "majority", "linearizable", "snapshot"];
+    const MODES: [&str; 5] = ["primary", "primaryPreferred", "secondary", "secondaryPreferred", "nearest"];
+    fields.nested("readConcern")?.check_known("readConcern", |name| matches!(name, "level" | "afterClusterTime"))?;
+    for (argument, field, known) in [("readConcern", "level", LEVELS), ("$readPreference", "mode", MODES)] {
+        if let Some(unknown) = fields.nested(argument)?.text(field)?.filter(|value| !known.contains(value)) {
+            let message = format!("{argument}.{field} must be one of {}, not '{}'", known.join(", "), cut(unknown));
+            return Err(fail(Cause::FAILED_TO_PARSE, message));
+        }
+    }
+    Ok(())
 }
 
 /// A read is linearizable unless the client prefers a secondary.
 fn read_options(fields: &Fields<'_>) -> Result<ReadOptions> {
     let concern = fields.nested("readConcern")?;
-    concern.check_known("readConcern", |name| matches!(name, "level" | "afterClusterTime"))?;
     let level = concern.text("level")?;
     if level == Some("snapshot") {
         return Err(unsupported("the read concern snapshot outside a transaction"));

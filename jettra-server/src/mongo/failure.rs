@@ -9,6 +9,7 @@ use crate::document::extended::Typed;
 use crate::document::model::CAUSE;
 use crate::error::Error;
 use crate::service::cursors::CURSOR_ID;
+use crate::state::KeyRejection;
 
 /// The name of a code that has only a number.
 const LOCATION: &str = "Location";
@@ -57,11 +58,13 @@ causes! {
     INVALID_NAMESPACE = "invalid_namespace", 73, "InvalidNamespace";
     INDEX_OPTIONS_CONFLICT = "index_options_conflict", 85, "IndexOptionsConflict";
     INDEX_KEYS_CONFLICT = "index_keys_conflict", 86, "IndexKeySpecsConflict";
+    SHUTTING_DOWN = "shutting_down", 91, "ShutdownInProgress";
     WRITE_CONFLICT = "write_conflict", 112, "WriteConflict";
     NOT_SUPPORTED = "not_supported", 115, "CommandNotSupported";
     VALIDATION_FAILED = "validation_failed", 121, "DocumentValidationFailure";
     PARALLEL_ARRAYS = "parallel_arrays", 171, "CannotIndexParallelArrays";
     NO_LEADER = "no_leader", 189, "PrimarySteppedDown";
+    INVALID_INDEX_OPTION = "invalid_index_option", 197, "InvalidIndexSpecificationOption";
     TRANSACTION_TOO_OLD = "transaction_too_old", 225, "TransactionTooOld";
     SNAPSHOT_TOO_OLD = "snapshot_too_old", 239, "SnapshotTooOld";
     CONVERSION_FAILURE = "conversion_failure", 241, "ConversionFailure";
@@ -109,6 +112,7 @@ impl Cause {
             })
         };
         named.copied().or_else(located).unwrap_or(match error.code() {
+            _ if KeyRejection::of(error) == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,
@@ -136,7 +140,7 @@ impl Cause {
 
     /// Whether the same command may succeed later or on another node.
     fn is_temporary(self) -> bool {
-        matches!(self, Cause::BUSY | Cause::NO_LEADER | Cause::TIMEOUT)
+        matches!(self, Cause::BUSY | Cause::NO_LEADER | Cause::SHUTTING_DOWN | Cause::TIMEOUT)
     }
 }
 
@@ -190,9 +194,15 @@ pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
         ),
     }
     for (name, json) in ["keyPattern", "keyValue"].into_iter().filter_map(|name| Some((name, detail(name)?))) {
-        // Only a `bson` database adds these, and its values can always be encoded.
+        // Only a `bson` database adds these. A key that BSON cannot represent is omitted.
         out.json(name, json.as_bytes(), ValueModel::Bson).ok();
     }
+}
+
+/// Writes the code of an error with an empty message.
+pub fn write_brief_error(out: &mut Writer, error: &Error) {
+    out.scalar("code", Typed::Int(Cause::of(error).code));
+    out.string("errmsg", "");
 }
 
 /// The reply to a command that has failed.

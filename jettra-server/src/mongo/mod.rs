@@ -3,11 +3,12 @@
 //! Each node presents itself as a router, since it forwards writes and serves linearizable reads.
 //!
 //! - `server`, `connection`: the listener, and the messages of one connection
-//! - `frame`: OP_MSG and OP_QUERY
-//! - `decode`, `encode`: from BSON to the JSON of a value model, and back
+//! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`
+//! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`: error codes and labels
 
+mod batch;
 mod commands;
 mod connection;
 mod decode;
@@ -17,6 +18,7 @@ mod expression_codes;
 mod failure;
 mod fields;
 mod frame;
+mod monitoring;
 mod request;
 mod server;
 mod sessions;
@@ -53,6 +55,7 @@ pub fn round_trip(bytes: &[u8]) {
         let mut writer = encode::Writer::new();
         writer.members(&text, ValueModel::Bson).expect("a stored document can be encoded");
         let encoded = writer.finish();
+        assert_eq!(crate::document::size::BsonSize::of(&text, ValueModel::Bson).bytes, encoded.len());
         let decoded = bson::RawDocument::from_bytes(&encoded).expect("valid BSON");
         assert_eq!(decode::to_json(bson::RawBsonRef::Document(decoded), decode::Target::Bson).ok(), Some(text));
     }

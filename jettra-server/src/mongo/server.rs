@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bson::oid::ObjectId;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -19,6 +20,8 @@ const TICK: Duration = Duration::from_millis(100);
 const EXPIRY_TICKS: u64 = 50;
 /// Room in a message for the command around its largest document.
 const COMMAND_BYTES: usize = 64 << 10;
+/// The bytes by which a result may exceed a document, as in MongoDB. A change event needs them.
+const RESULT_MARGIN_BYTES: usize = 16 << 10;
 const MAX_DOCUMENT_BYTES: usize = 16 << 20;
 
 /// The protocol's state on one node.
@@ -27,6 +30,8 @@ pub struct Server {
     pub transactions: Transactions,
     pub streams: Registry<ChangeStream>,
     pub started: Instant,
+    /// Tells drivers that the node has restarted.
+    pub process_id: ObjectId,
     leader_seen: Mutex<Option<Instant>>,
 }
 
@@ -35,14 +40,21 @@ impl Server {
         self.service.config.max_body_bytes.min(MAX_DOCUMENT_BYTES)
     }
 
+    /// The size of the documents or values in one reply.
+    pub fn max_result_bytes(&self) -> usize {
+        self.max_document_bytes() + RESULT_MARGIN_BYTES
+    }
+
     pub fn max_message_bytes(&self) -> usize {
         self.max_document_bytes() + COMMAND_BYTES
     }
 
-    /// Whether this node knows a leader, or knew one so recently that an election may still be running.
+    /// Whether this node keeps up with a leader, or did so recently that an election may still be running.
     pub fn has_leader(&self) -> bool {
         let mut seen = self.leader_seen.lock();
-        if self.service.cluster.running().is_some_and(|consensus| consensus.standing().1.is_some()) {
+        if self.service.cluster.is_current()
+            && self.service.cluster.running().is_some_and(|consensus| consensus.standing().1.is_some())
+        {
             *seen = Some(Instant::now());
         }
         seen.is_some_and(|at| at.elapsed() < self.service.config.election_max)
@@ -69,6 +81,7 @@ pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: Cancellation
         transactions: Transactions::default(),
         streams: Registry::default(),
         started: Instant::now(),
+        process_id: ObjectId::from_bytes(crate::sys::random::bytes()),
         leader_seen: Mutex::default(),
     });
     let mut connections = JoinSet::new();

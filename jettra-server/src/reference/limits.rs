@@ -43,6 +43,7 @@ const fn time(value: Duration) -> Figure {
 const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ("Documents and names", &[
         ("Nesting depth of a document", Count(Reported("documentDepth"))),
+        ("Extended JSON text of a document that meets `maxDocumentBytes` as BSON", Bytes(size(limits::DOCUMENT_TEXT))),
         ("Length of `_id`", Bytes(Reported("documentIdBytes"))),
         ("Characters in the name of a database, collection or node", Count(size(crate::document::names::MAX_NAME))),
         ("Size of the name of a database or collection", Bytes(size(crate::document::names::MAX_NAME_BYTES))),
@@ -50,6 +51,9 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Stored documents that one write reads or replaces", Bytes(Constant(crate::state::TOUCHED))),
         ("Steps in the [work budget](../guarantees.md#work-limit) of a write", Count(Constant(crate::document::steps::MAX_STEPS))),
         ("Rules in one document of `_rules`", Count(Private("document/rule", "MOST"))),
+        ("[Estimated memory](../guarantees.md#size-limits) of the rules of one database", Bytes(Private("state/apply/size_limits.rs", "MAX_DATABASE_RULE_BYTES"))),
+        ("Estimated memory of the rules of all databases", Bytes(Constant(crate::document::rule::MAX_RULE_BYTES))),
+        ("Error message of a write; a longer one is truncated", Bytes(Private("state/apply/size_limits.rs", "MAX_ERROR_BYTES"))),
         ("Size of a JSON Schema", Bytes(Reported("schemaBytes"))),
     ]),
     ("Requests", &[
@@ -92,6 +96,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ]),
     ("Indexes", &[
         ("Indexes per collection", Count(Private("state/apply/indexes.rs", "MOST"))),
+        ("Estimated memory of all index definitions, including filters", Bytes(Private("state/apply/size_limits.rs", "MAX_DEFINITION_BYTES"))),
         ("Entries of one document in one index", Count(Private("document/index_key.rs", "MOST"))),
         ("Stored length of a key; longer keys are truncated, and results stay exact", Bytes(size(crate::document::index_key::CUT))),
         ("Concurrent index builds", Count(Reported("indexBuilds"))),
@@ -104,6 +109,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Lifetime of a transaction", Time(Reported("transactionSeconds"))),
         ("Documents written", Count(Reported("transactionWrites"))),
         ("Size of the documents written", Bytes(Reported("transactionBytes"))),
+        ("Size of the documents written to `bson` databases, as text", Bytes(size(crate::transaction::BSON_WRITE_BYTES))),
         ("Distinct documents and ranges read", Count(Reported("transactionReads"))),
         ("Concurrent changes that a commit examines; more cause `conflict`", Count(Private("state/apply/commit.rs", "MOST_CHANGES"))),
         ("Time for which a node remembers the result of a commit", time(crate::transaction::REMEMBERED)),
@@ -139,7 +145,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Size of the audit log", Bytes(Private("state/model/audit.rs", "MOST_BYTES"))),
         ("Cluster events in one response", Count(size(limits::EVENTS))),
         ("Wait for a registration or promotion before it continues in the background", time(limits::JOIN)),
-        ("Graceful shutdown", time(limits::STOP_PROMISED)),
+        ("Graceful shutdown, after `DrainMs`", time(limits::STOP_PROMISED)),
     ]),
 ];
 

@@ -30,6 +30,8 @@ pub struct Context {
     /// Identifies retries of the same write. The fingerprint in it is stored, so a protocol must never change how it
     /// computes the fingerprint.
     pub idempotency_key: Result<Option<RequestKey>>,
+    /// For a client that receives documents as BSON: the size of the largest that it may write.
+    pub max_bson_bytes: Option<usize>,
 }
 
 impl Context {
@@ -40,6 +42,11 @@ impl Context {
             context.call.deadline = std::time::Instant::now() + service.config.request_timeout;
         }
         context
+    }
+
+    /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
+    pub(super) fn step(&self, service: &super::Service, label: &str) -> Context {
+        Context { idempotency_key: self.key().map(|key| key.map(|key| key.step(label))), ..self.renewed(service) }
     }
 
     /// The idempotency key, for an operation that uses it.

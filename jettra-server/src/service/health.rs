@@ -1,6 +1,7 @@
 //! The health of the node and the cluster: readiness, gauges, the doctor and the event log.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use jettra_client::wire::Diagnosis;
@@ -13,8 +14,8 @@ use crate::cluster::EventQuery;
 use crate::error::Result;
 use crate::raft::ServerState;
 
-/// A node with more committed entries than this left to apply is not ready.
-const MAX_APPLY_LAG: u64 = 10_000;
+/// How long a probe waits for a node that is not known to have caught up.
+const CATCH_UP_WAIT: Duration = Duration::from_millis(250);
 
 /// The members whose lag is exported as a gauge.
 static LAGS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
@@ -29,17 +30,22 @@ pub struct Check {
 }
 
 /// Checks whether this node can serve requests.
-pub fn readiness(service: &Service) -> Vec<Check> {
+pub async fn readiness(service: &Service) -> Vec<Check> {
     let mut checks = Vec::new();
     let mut add = |name, is_required, result| checks.push(Check { name, is_required, result });
     let cluster = &service.cluster;
     let consensus = match cluster.consensus() {
         Ok(consensus) => consensus,
         Err(error) => {
-            add("member", true, Err(error.message().to_owned()));
+            add(
+                if cluster.check_not_fenced().is_ok() { "member" } else { "cluster" },
+                true,
+                Err(error.message().to_owned()),
+            );
             return checks;
         }
     };
+    let is_current = cluster.confirm_current(&consensus, CATCH_UP_WAIT).await;
     let status = consensus.picture();
     let member = if status.member(consensus.id()).is_none() && !status.voters().is_empty() {
         Err("this node was removed from the cluster".to_owned())
@@ -49,12 +55,11 @@ pub fn readiness(service: &Service) -> Vec<Check> {
         Ok(format!("raft id {} of cluster {}", consensus.id(), consensus.cluster()))
     };
     add("member", true, member);
+    if cluster.is_draining() {
+        add("shutdown", true, Err("this node is draining and will stop: use another node".to_owned()));
+    }
     if service.auth.is_being_set() {
         add("administrator", true, Err("the configured password is not set yet".to_owned()));
-    }
-    if cluster.claim().is_some() {
-        let problem = "this node has bootstrapped its own cluster, but another cluster lists it as a member";
-        add("cluster", true, Err(problem.to_owned()));
     }
     let disk = if cluster.is_disk_full() {
         Err("nearly full: only writes that free space are accepted".to_owned())
@@ -74,7 +79,9 @@ pub fn readiness(service: &Service) -> Vec<Check> {
     }
     let lag = status.committed.saturating_sub(consensus.applied_index());
     let applied = format!("index {} applied, {lag} behind", consensus.applied_index());
-    add("state", true, if lag <= MAX_APPLY_LAG { Ok(applied) } else { Err(applied) });
+    // Without a leader the lag is unknown, and the check of the leader has failed.
+    let is_behind = !is_current && status.believed.is_some();
+    add("state", true, if is_behind { Err(format!("{applied}: catching up with the leader")) } else { Ok(applied) });
     checks
 }
 
@@ -110,6 +117,9 @@ pub async fn update_gauges(service: &Service) {
     for (part, bytes) in tokio::task::spawn_blocking(measure).await.into_iter().flatten() {
         // A node that waits to be registered has neither yet.
         metrics::gauge!("jettra_data_bytes", "part" => part).set(bytes.unwrap_or(0) as f64);
+    }
+    if let Some(ms) = service.cluster.tls.earliest_expiry() {
+        metrics::gauge!("jettra_tls_expiry_timestamp_seconds").set((ms / 1000) as f64);
     }
     update_raft_gauges(service);
 }

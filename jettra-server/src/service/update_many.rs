@@ -22,14 +22,17 @@ use crate::query::{Budget, Database};
 use super::update_one;
 use crate::dialect::Modification;
 use crate::document::ValueModel;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId};
+use crate::document::size::DocumentLimit;
+use crate::document::update::UpdateTime;
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::query::Cursor;
 use crate::query::logical::{FindProjection, Scan};
+use crate::query::source::Found;
 use crate::state::Image;
-use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, RequestKey, Search, State, Write};
+use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, Search, State, Write};
 
 /// Between two attempts at documents that somebody else has changed.
 const RETRY_DELAY: Duration = Duration::from_millis(5);
@@ -70,12 +73,10 @@ pub struct UpdateResult {
     /// The rows of `RETURNING`; `None` if the result is that of an earlier attempt.
     #[serde(skip)]
     pub rows: Option<Vec<Bytes>>,
-    /// The version of the document that was asked for.
+    /// The version of the document that was asked for, or the position at which a split update continues, as a JSON string.
+    /// A retry gets it from the stored result.
     #[serde(skip)]
     pub document: Option<Bytes>,
-    /// Where an update that was split continues.
-    #[serde(skip)]
-    next: Option<Cursor>,
 }
 
 impl UpdateResult {
@@ -90,7 +91,6 @@ impl UpdateResult {
             index,
             rows: None,
             document: None,
-            next: None,
         }
     }
 
@@ -115,6 +115,8 @@ pub struct UpdateSpec {
     pub(super) returning: Option<Returning>,
     /// The version of a single document to return.
     pub(super) image: Option<Image>,
+    /// The fields of that version that the caller receives.
+    pub(super) fields: FindProjection,
     /// Whether more documents than fit into one command are changed in several, and so not atomically.
     pub(super) may_split: bool,
     /// The last document of the previous part.
@@ -123,7 +125,15 @@ pub struct UpdateSpec {
 
 impl UpdateSpec {
     pub fn new(model: ValueModel, modification: Modification) -> Self {
-        UpdateSpec { model, modification, returning: None, image: None, may_split: false, after: None }
+        UpdateSpec {
+            model,
+            modification,
+            returning: None,
+            image: None,
+            fields: FindProjection::whole(model),
+            may_split: false,
+            after: None,
+        }
     }
 }
 
@@ -144,7 +154,8 @@ pub async fn find_and_modify(
             "the positional projection $ is not supported when a document is modified: use $elemMatch",
         ));
     }
-    let mut result = run(service, context, namespace, UpdateSpec { image: Some(image), ..spec }).await?;
+    let mut result =
+        run(service, context, namespace, UpdateSpec { image: Some(image), fields: fields.clone(), ..spec }).await?;
     if result.document.is_none() && (result.matched > 0 || (result.written > 0 && image == Image::After)) {
         let message = "an earlier attempt of this request was applied in the transaction, and its result was not stored: read the document";
         return Err(Error::conflict(message).with("applied", true));
@@ -153,22 +164,27 @@ pub async fn find_and_modify(
     Ok(result)
 }
 
-/// Like [`run`], in as many commands as the matching documents need. Only the first uses the idempotency key.
+/// Like [`run`], in as many commands as the matching documents need. `applied` gets the result of each command, which
+/// stays applied if a later one fails.
 pub(super) async fn run_in_parts(
     service: &Service,
     context: &Context,
     namespace: Namespace,
     spec: UpdateSpec,
-) -> Result<UpdateResult> {
+    mut applied: impl FnMut(UpdateResult),
+) -> Result<()> {
     let mut spec = UpdateSpec { may_split: context.transaction.is_none(), ..spec };
-    let mut total = run(service, context, namespace.clone(), spec.clone()).await?;
-    while let Some(after) = total.next.take() {
+    let (mut step, mut parts) = (context.clone(), 0_u64);
+    loop {
+        let mut part = run(service, &step, namespace.clone(), spec.clone()).await?;
+        let continuation = part.document.take();
+        applied(part);
+        let Some(token) = continuation else { return Ok(()) };
+        let after = Cursor::parse(&spec.model.value(&token).text(), &Filter::all(spec.model), &spec.modification.sort)?;
         (spec.after, spec.modification.is_upsert) = (Some(after), false);
-        let context = Context { idempotency_key: Ok(None), ..context.renewed(service) };
-        let part = run(service, &context, namespace.clone(), spec.clone()).await?;
-        total = UpdateResult { matched: total.matched + part.matched, written: total.written + part.written, ..part };
+        parts += 1;
+        step = context.step(service, &format!("part {parts}"));
     }
-    Ok(total)
 }
 
 /// Updates or deletes the documents that `spec` selects, atomically.
@@ -194,15 +210,21 @@ async fn read_and_propose(
     let (spec, mut attempts) = (Arc::new(spec), 0);
     if let Some(entered) = transactions::enter(service, context).await? {
         let (now_ms, budget, limit) =
-            (service.cluster.time_ms(), search_budget(service, context), service.config.max_body_bytes);
+            (service.cluster.time_ms(), search_budget(service, context), service.document_limit(context, spec.model)?);
         let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
         let done = blocking(move || {
             let (session, place) = (entered.session(), (db, col));
             let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
             let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
-                let gathered =
-                    task.gather(session.database(place.0.clone(), task.model), &rev_of, &place, now_ms, budget, limit)?;
+                let gathered = task.gather(
+                    session.database(place.0.clone(), task.model),
+                    &rev_of,
+                    &place,
+                    session.update_time(now_ms),
+                    budget,
+                    limit,
+                )?;
                 (rows, document) = (Some(gathered.rows), gathered.document);
                 Ok((gathered.matched, session.write(&gathered.writes)?))
             })?;
@@ -247,7 +269,7 @@ async fn attempt(
     let turn = service.scan_permit(context.call.left()).await?;
     let (state, now_ms, budget) =
         (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context));
-    let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.config.max_body_bytes);
+    let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.document_limit(context, spec.model)?);
     let gathered = blocking(move || {
         let _turn = turn;
         let pin = state.pin();
@@ -263,7 +285,7 @@ async fn attempt(
             Database::at(state.clone(), place.0.clone(), pin.clone(), task.model),
             &rev_of,
             &place,
-            now_ms,
+            UpdateTime::at(now_ms, pin.rev(), state.feature_level()),
             budget,
             limit,
         )?;
@@ -274,15 +296,15 @@ async fn attempt(
         Ok((gathered, search))
     });
     let key = context.key()?;
-    let (Gathered { matched, writes, rows, document, next, .. }, search) = match gathered.await {
+    let (Gathered { matched, writes, rows, document, .. }, search) = match gathered.await {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.
-        Err(error) => return earlier_result(service, key).await?.ok_or(error),
+        Err(error) => return earlier_result(service, context).await?.ok_or(error),
     };
     // With a key it is the log that says whether this was done before, and found something then.
     if writes.is_empty() && key.is_none() {
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
-        return Ok(UpdateResult { rows: Some(rows), document, next, ..UpdateResult::new(matched, &[], index) });
+        return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });
     }
     rules::prepare_new(service, &context.call, &writes).await?;
     let is_stored = key.is_some() && service.cluster.state()?.feature_level() >= feature::MODIFY;
@@ -290,7 +312,7 @@ async fn attempt(
     let done = service.cluster.write(&context.call, &Command { request: key, op }).await?;
     let is_retry = done.outcome.replayed;
     let result = UpdateResult::of_outcome(done.outcome, done.index)?;
-    Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, next, ..result } })
+    Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, ..result } })
 }
 
 fn search_budget(service: &Service, context: &Context) -> Budget {
@@ -313,13 +335,18 @@ struct Gathered {
     unchanged: Vec<(Write, u64)>,
     /// The rows of `RETURNING`.
     rows: Vec<Bytes>,
-    /// The version of a single document that is returned.
+    /// See [`UpdateResult::document`].
     document: Option<Bytes>,
-    /// The last document, if the update was split after it.
-    next: Option<Cursor>,
+    /// Whether further documents match, and are left to the next command.
+    has_more: bool,
 }
 
 impl Gathered {
+    fn split_after(self, last: &Found, sort: &Sort) -> Self {
+        let token = Cursor::of(last, sort).token(&Filter::all(sort.model()), sort);
+        Gathered { document: Some(format!("\"{token}\"").into()), has_more: true, ..self }
+    }
+
     /// Makes the writes conditional on the unchanged documents too, as far as one command may read them: they are counted
     /// in the response. Without writes there is nothing to add, because the update takes effect at the revision it read.
     fn add_checks(&mut self) {
@@ -342,10 +369,14 @@ impl UpdateSpec {
         database: Database,
         rev_of: &dyn Fn(&str) -> Result<u64>,
         (db, col): &(DatabaseName, CollectionName),
-        now_ms: u64,
+        time: UpdateTime,
         budget: Budget,
-        max_bytes: usize,
+        document_limit: DocumentLimit,
     ) -> Result<Gathered> {
+        let max_bytes = document_limit.max_bytes;
+        let parse = |new: &Bytes, old: Option<&[u8]>| {
+            document_limit.check(new, old).and_then(|()| Document::parse_unlimited(new, self.model))
+        };
         let source = database.source(col.as_str());
         let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
@@ -367,16 +398,23 @@ impl UpdateSpec {
             after: self.after.clone(),
             ..Scan::new(col.as_str(), condition.filter().clone())
         };
+        // The previous match, if the update may be split after it.
+        let mut last: Option<Found> = None;
         for found in executor.scan(&scan)? {
             let found = found?;
             if !condition.holds(&found.body)? {
                 continue;
             }
-            gathered.matched += 1;
-            check_count(gathered.matched as usize)?;
+            let is_full = gathered.matched as usize == limits::BULK_DOCUMENTS
+                || bytes.max(gathered.stored_bytes as usize) > max_bytes / 2;
+            if let Some(last) = last.as_ref().filter(|_| is_full) {
+                return Ok(gathered.split_after(last, sort));
+            }
+            check_count(gathered.matched as usize + 1)?;
             let id = DocumentId::parse(&found.id)?;
             let rev = rev_of(&found.id)?;
-            let changed = editor.as_ref().map(|editor| editor.apply(&found.body, condition.filter(), now_ms));
+            let time = time.after(gathered.matched + 1);
+            let changed = editor.as_ref().map(|editor| editor.apply(&found.body, condition.filter(), time));
             let changed = changed.transpose()?.map(Bytes::from);
             if let Some(returning) = &self.returning {
                 gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), &budget)?);
@@ -389,17 +427,18 @@ impl UpdateSpec {
             let action = match changed {
                 None => Action::Delete { id },
                 Some(body) if body == found.body => Action::Check { id },
-                Some(body) if is_rewrite => {
-                    Action::Rewrite(Document::parse(&body, max_bytes, self.model)?.with_id(id)?)
-                }
-                Some(body) => Action::Save(Document::parse(&body, max_bytes, self.model)?.with_id(id)?),
+                Some(body) if is_rewrite => Action::Rewrite(parse(&body, Some(&found.body))?.with_id(id)?),
+                Some(body) => Action::Save(parse(&body, Some(&found.body))?.with_id(id)?),
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
             if matches!(write.action, Action::Check { .. }) {
                 gathered.unchanged.push((write, found.body.len() as u64));
             } else {
                 bytes += write.action.document().map_or(64, Bytes::len);
-                if bytes > max_bytes {
+                if bytes > max_bytes && !gathered.writes.is_empty() {
+                    if let Some(last) = &last {
+                        return Ok(gathered.split_after(last, sort));
+                    }
                     let message = format!(
                         "the changed documents exceed {max_bytes} bytes, the limit of one atomic write: split the statement, for example by ranges of _id"
                     );
@@ -408,28 +447,27 @@ impl UpdateSpec {
                 gathered.stored_bytes += found.body.len() as u64;
                 gathered.writes.push(write);
             }
+            gathered.matched += 1;
             if !self.modification.is_many {
                 break;
             }
-            let is_full = gathered.matched as usize == limits::BULK_DOCUMENTS
-                || bytes.max(gathered.stored_bytes as usize) > max_bytes / 2;
-            if self.may_split && is_full {
-                gathered.next = Some(Cursor::of(&found, sort));
-                break;
-            }
+            last = self.may_split.then_some(found);
         }
         if gathered.matched == 0
             && self.modification.is_upsert
             && let Some(editor) = &editor
         {
-            let body = editor.upserted(condition.filter(), now_ms)?;
-            let document = Document::parse(&body.into(), max_bytes, self.model)?.with_own_id(fresh_id)?;
+            let body = editor.upserted(condition.filter(), time.after(1))?;
+            let document = parse(&body.into(), None)?.with_own_id(fresh_id)?;
             if source.document(document.id.as_str())?.is_some() {
                 return Err(state::upsert_conflict(&document, self.model));
             }
             gathered.document = (self.image == Some(Image::After)).then(|| document.json.clone());
             let condition = Some(state::Condition::Absent);
             gathered.writes.push(Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition });
+        }
+        if let Some(document) = gathered.document.clone().filter(|_| document_limit.max_bson_bytes.is_some()) {
+            document_limit.check_returned(&self.fields.apply(document, condition.filter())?)?;
         }
         Ok(gathered)
     }
@@ -443,7 +481,7 @@ impl UpdateSpec {
         gathered: &Gathered,
         rev: u64,
     ) -> Result<Option<Search>> {
-        let is_split = self.after.is_some() || gathered.next.is_some();
+        let is_split = self.after.is_some() || gathered.has_more;
         let is_for_all = (self.modification.is_many && !is_split) || gathered.matched == 0;
         // With a sort, a document that was written meanwhile may come before the one that was found.
         if (!is_for_all && self.modification.sort.parts.is_empty())
@@ -476,10 +514,8 @@ impl UpdateSpec {
 }
 
 /// The result of an earlier attempt of the same request, if one was applied.
-async fn earlier_result(service: &Service, key: Option<RequestKey>) -> Result<Option<UpdateResult>> {
-    let Some(key) = key else { return Ok(None) };
-    let now_ms = service.cluster.time_ms();
-    let outcome = service.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
+async fn earlier_result(service: &Service, context: &Context) -> Result<Option<UpdateResult>> {
+    let outcome = service.earlier_outcome(context).await?;
     let state = service.cluster.state()?;
     outcome
         .map(|outcome| (state.index_of(outcome.rev), outcome))

@@ -20,7 +20,7 @@ mod tests;
 mod work;
 mod writes;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -30,9 +30,12 @@ use tokio::sync::OwnedMutexGuard;
 
 pub use self::id::{begun_ms, is_on};
 pub use self::session::Session;
+#[cfg(test)]
+pub use self::work::BSON_WRITE_BYTES;
 use self::work::Work;
 pub use self::work::{READS, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{By, Command, Pin, State};
 
@@ -289,6 +292,17 @@ impl Transaction {
         self.pin.rev()
     }
 
+    /// The value model of a database in its snapshot.
+    pub fn value_model(&self, db: &DatabaseName) -> Option<ValueModel> {
+        self.state.value_model_at(db, &self.pin)
+    }
+
+    /// The value model of each database that it has written to.
+    pub async fn written_models(&self) -> BTreeMap<String, ValueModel> {
+        let _turn = self.turn.lock().await;
+        self.work.lock().models.clone()
+    }
+
     fn is_of(&self, by: Option<&By>) -> bool {
         let who = |by: Option<&By>| by.map(|by| (by.user.clone(), by.rev));
         who(self.by.as_ref()) == who(by)
@@ -320,7 +334,7 @@ impl Transaction {
         open_scans.iter().filter_map(std::sync::Weak::upgrade).for_each(|record| record());
         let mut work = self.work.lock();
         let is_retry = work.is_being_committed();
-        Ok(match work.commit(&self.id, self.by.as_ref(), self.rev())? {
+        Ok(match work.commit(&self.id, self.by.as_ref(), self.rev(), self.state.feature_level())? {
             Some(command) if is_retry => Commit::Retry(Box::new(command)),
             Some(command) => Commit::Write(Box::new(command)),
             None => Commit::Read(self.rev()),

@@ -1,5 +1,6 @@
 //! The HTTP API on healthy nodes.
 
+mod body_fields;
 mod bson;
 mod budget;
 mod commands;
@@ -17,6 +18,7 @@ mod requests;
 mod rules;
 mod serializability;
 mod settings;
+mod size_limits;
 mod statements;
 mod transactions;
 mod watch;

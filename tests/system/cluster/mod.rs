@@ -1,6 +1,8 @@
 //! Replication, membership, failover and cluster status.
 
+mod drain;
 mod failover;
+mod formation;
 mod health;
 mod membership;
 mod network;

@@ -2,21 +2,30 @@
 //!
 //! - `framing`: valid and invalid messages
 //! - `login`: SCRAM, throttling and password changes
+//! - `user_changes`: running requests of a user who is changed or deleted
 //! - `access`: each command without a login, with each role, and on another user's database
-//! - `sessions`: retryable writes and transactions
+//! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
+//! - `update_many`: updates in several steps
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
+//! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
 
 #[path = "../../common/mongo/mod.rs"]
 pub mod wire;
 
 mod access;
+mod arguments;
 mod cursors;
 mod framing;
+mod late_copies;
 mod login;
 mod sessions;
+mod sizes;
+mod streams;
 mod suspended;
+mod update_many;
+mod user_changes;
 
-use bson::{Document, doc};
+use bson::{Bson, Document, doc};
 use serde_json::json;
 
 use crate::common::{LIMIT, Node, eventually};
@@ -49,6 +58,23 @@ async fn node_with_password() -> Node {
     node
 }
 
+/// A node at the feature level of release 0.2.0, and an administrator's connection to it.
+async fn node_at_level_8(root: &std::path::Path) -> (Node, Connection) {
+    let mut node = crate::compatibility::levels::node_at_level(root, 8).await;
+    node.configure("MongoPort", crate::common::free_ports(1));
+    node.restart().await;
+    node.catch_up().await;
+    add_user(&node, "driver", "admin", "*").await;
+    let connection = eventually(LIMIT, "the user can log in with SCRAM", async || {
+        node.post("/api/login", json!({ "username": "driver", "password": PASSWORD })).await.success()?;
+        let mut connection = connect(&node).await;
+        let reply = connection.login("driver", PASSWORD).await.unwrap();
+        if reply.is_ok() { Ok(connection) } else { Err(reply.to_string()) }
+    })
+    .await;
+    (node, connection)
+}
+
 async fn add_user(node: &Node, name: &str, role: &str, database: &str) {
     let user = json!({ "username": name, "password": PASSWORD, "role": role, "allowed_dbs": [database] });
     node.post("/api/users", user).await.ok();
@@ -59,4 +85,19 @@ async fn contents(connection: &mut Connection, db: &str, collection: &str) -> Ve
     let (cursor, documents) = connection.run(db, doc! { "find": collection, "sort": { "_id": 1 } }).await.batch();
     assert_eq!(cursor, 0);
     documents
+}
+
+fn insert(document: Document) -> Document {
+    doc! { "insert": "items", "documents": [document] }
+}
+
+fn update(id: impl Into<Bson>, change: impl Into<Bson>) -> Document {
+    doc! { "update": "items", "updates": [{ "q": { "_id": id.into() }, "u": change.into() }] }
+}
+
+/// Opens a change stream on a collection of `shop`, or with 1 on all. Returns the command that reads its next events.
+async fn watch(connection: &mut Connection, target: impl Into<Bson>, options: Document) -> Document {
+    let open =
+        doc! { "aggregate": target.into(), "pipeline": [{ "$changeStream": options }], "cursor": { "batchSize": 0 } };
+    doc! { "getMore": connection.run("shop", open).await.batch().0, "collection": "items" }
 }

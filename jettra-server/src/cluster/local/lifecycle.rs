@@ -1,4 +1,4 @@
-//! Whether this node is starting, running or stopping.
+//! Whether this node is starting, running, draining or stopping.
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use crate::raft::Consensus;
 use crate::sys::fatal::FatalError;
@@ -29,6 +30,8 @@ pub struct Lifecycle {
     started: watch::Sender<bool>,
     opened: OnceLock<Instant>,
     fetch_status: Mutex<Option<String>>,
+    drain: CancellationToken,
+    founding_status: Mutex<Option<String>>,
     stop: watch::Sender<Stop>,
 }
 
@@ -40,6 +43,8 @@ impl Lifecycle {
             started: watch::Sender::new(false),
             opened: OnceLock::new(),
             fetch_status: Mutex::default(),
+            drain: CancellationToken::new(),
+            founding_status: Mutex::default(),
             stop: watch::Sender::new(Stop::Running),
         }
     }
@@ -70,6 +75,25 @@ impl Lifecycle {
     /// Sets or clears the [fetch status](Self::fetch_status).
     pub fn set_fetch_status(&self, status: Option<String>) {
         *self.fetch_status.lock() = status;
+    }
+
+    /// The reason why an empty node with `BootstrapExpect` has not founded a cluster.
+    pub fn founding_status(&self) -> Option<String> {
+        self.founding_status.lock().clone()
+    }
+
+    /// Sets or clears the [founding status](Self::founding_status).
+    pub fn set_founding_status(&self, status: Option<String>) {
+        *self.founding_status.lock() = status;
+    }
+
+    /// Awaits `work`, unless the node stops first.
+    pub async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut stopped = self.stopped();
+        tokio::select! {
+            result = work => Some(result),
+            _ = stopped.wait_for(|stop| *stop != Stop::Running) => None,
+        }
     }
 
     /// Publishes Raft after it has opened.
@@ -103,8 +127,24 @@ impl Lifecycle {
         *self.stop.borrow() == Stop::Asked
     }
 
+    /// Asks the process to send its clients away while it still serves them, and then to end.
+    pub fn request_drain(&self) {
+        self.drain.cancel();
+    }
+
+    /// Whether a drain or a stop was requested.
+    pub fn is_draining(&self) -> bool {
+        self.drain.is_cancelled()
+    }
+
+    /// Completes when a drain or a stop is requested.
+    pub async fn draining(&self) {
+        self.drain.cancelled().await;
+    }
+
     /// Asks the process to end.
     pub fn request_stop(&self) {
+        self.request_drain();
         self.stop.send_if_modified(|stop| {
             let running = *stop == Stop::Running;
             if running {

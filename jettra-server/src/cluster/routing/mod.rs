@@ -1,12 +1,14 @@
 //! How reads and writes reach the leader.
 //!
 //! - `call`: a request's principal and deadline; `permission`: checks that the principal is still authorized
+//! - `assumed_models`: the value models in which a request was parsed
 //! - `messages`, `cluster_call`: the work that a node sends to the leader
 //! - `forward`: runs work here if this node leads, and otherwise on the leader; `forward_batch`: lets concurrent writes share a call
 //! - `consistency`: waits until a read is as fresh as requested
 //! - `write_fence`: delays other writes to a collection during a multi-document update
 //! - `write`: checks and proposes commands
 
+pub mod assumed_models;
 pub mod call;
 pub mod cluster_call;
 pub mod consistency;
@@ -26,7 +28,6 @@ use self::write_fence::WriteFences;
 use super::local::clock::ClusterClock;
 use super::local::disk_guard::DiskGuard;
 use super::local::node::LocalNode;
-use super::local::split_brain::SplitBrainGuard;
 
 /// The components of the read and write paths.
 pub struct Routing {
@@ -37,16 +38,11 @@ pub struct Routing {
 }
 
 impl Routing {
-    pub fn new(
-        local: &Arc<LocalNode>,
-        disk: &Arc<DiskGuard>,
-        clock: &Arc<ClusterClock>,
-        split_brain: &Arc<SplitBrainGuard>,
-    ) -> Self {
+    pub fn new(local: &Arc<LocalNode>, disk: &Arc<DiskGuard>, clock: &Arc<ClusterClock>) -> Self {
         let forwarder = Forwarder::new(local);
         let reads = ReadBarrier::new(local, &forwarder);
         let fences = WriteFences::new(local, &forwarder);
-        let writer = Writer::new(local, disk, clock, split_brain, &forwarder, &reads, &fences);
+        let writer = Writer::new(local, disk, clock, &forwarder, &reads, &fences);
         Routing { reads, fences, writer, forwarder }
     }
 }

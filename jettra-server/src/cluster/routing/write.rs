@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
+use tokio::sync::Semaphore;
 
 use super::call::{Call, NODE_PRINCIPAL, Requester};
 use super::consistency::{Consistency, ReadBarrier};
@@ -16,22 +17,24 @@ use super::write_fence::WriteFences;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::local::split_brain::SplitBrainGuard;
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
-use crate::state::{Answer, Command, Op, RequestKey, stamp};
+use crate::state::{Answer, Command, Models, Op, RequestKey, stamp};
+
+/// Commands whose size limits are checked concurrently. Each check may hold several large documents.
+const MAX_PREFLIGHTS: usize = 4;
 
 /// Proposes commands.
 pub struct Writer {
     local: Arc<LocalNode>,
     disk: Arc<DiskGuard>,
     clock: Arc<ClusterClock>,
-    split_brain: Arc<SplitBrainGuard>,
     forwarder: Arc<Forwarder>,
     reads: Arc<ReadBarrier>,
     fences: Arc<WriteFences>,
+    preflights: Arc<Semaphore>,
 }
 
 impl Writer {
@@ -39,7 +42,6 @@ impl Writer {
         local: &Arc<LocalNode>,
         disk: &Arc<DiskGuard>,
         clock: &Arc<ClusterClock>,
-        split_brain: &Arc<SplitBrainGuard>,
         forwarder: &Arc<Forwarder>,
         reads: &Arc<ReadBarrier>,
         fences: &Arc<WriteFences>,
@@ -48,10 +50,10 @@ impl Writer {
             local: local.clone(),
             disk: disk.clone(),
             clock: clock.clone(),
-            split_brain: split_brain.clone(),
             forwarder: forwarder.clone(),
             reads: reads.clone(),
             fences: fences.clone(),
+            preflights: Arc::new(Semaphore::new(MAX_PREFLIGHTS)),
         })
     }
 
@@ -64,7 +66,19 @@ impl Writer {
     /// Proposes a command, and returns the recorded outcome if it is a retry that is rejected before it reaches the log.
     pub async fn submit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         self.protect_restores(call, command)?;
-        match self.commit(call, command).await {
+        let done = match &command.request {
+            Some(RequestKey::Step { principal, key, .. })
+                if self.local.state()?.feature_level() < feature::SESSION_STEPS =>
+            {
+                let key = RequestKey::Key { principal: principal.clone(), key: key.clone(), hash: String::new() };
+                Box::pin(self.commit_step_as(key, call, command)).await
+            }
+            _ => self.commit(call, command).await,
+        };
+        if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.result.is_ok()) {
+            call.models.make_final();
+        }
+        match done {
             // These errors say that the request was not applied, which is untrue if an earlier attempt was.
             Err(error)
                 if command.request.is_some() && matches!(error.code(), ErrorCode::StorageFull | ErrorCode::Busy) =>
@@ -72,6 +86,15 @@ impl Writer {
                 Box::pin(self.recorded(call, command, &error)).await.ok_or(error)
             }
             done => done,
+        }
+    }
+
+    /// Below [`feature::SESSION_STEPS`], this node checks the session's number, and the log gets only the step's `key`.
+    async fn commit_step_as(self: &Arc<Self>, key: RequestKey, call: &Call, command: &Command) -> Result<Committed> {
+        self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
+        match self.local_outcome(command).await {
+            Some(decided) => Ok(decided),
+            None => self.commit(call, &Command { request: Some(key), op: command.op.clone() }).await,
         }
     }
 
@@ -94,6 +117,10 @@ impl Writer {
         if rejection.code() == ErrorCode::StorageFull {
             self.reads.ready_to_read(call, Consistency::Linearizable, None).await.ok();
         }
+        self.local_outcome(command).await
+    }
+
+    async fn local_outcome(&self, command: &Command) -> Option<Committed> {
         let (state, key, now_ms) = (self.local.state().ok()?, command.request.clone()?, self.clock.time_ms());
         let read = tokio::task::spawn_blocking(move || {
             let outcome = state.outcome_of(&key, now_ms).ok()??;
@@ -105,12 +132,16 @@ impl Writer {
     /// Proposes `command` on the leader and waits until it is applied there, without an audit entry.
     pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         self.check_feature_level(call, &command.op).await?;
+        let level = self.local.state()?.feature_level();
+        let has_models = level >= feature::CARRIED_MODELS && command.op.depends_on_model();
+        let models = if has_models { call.models.get() } else { Models::default() };
         // A version of a lower level would not look at it; there only the leader does.
-        let in_entry = self.local.state()?.feature_level() >= feature::RIGHTS;
-        let unstamped = command.encode_unstamped(call.by.as_ref().filter(|_| in_entry));
+        let by = call.by.as_ref().filter(|_| level >= feature::RIGHTS);
+        let unstamped = command.encode_with_models(by, &models);
         command.check_readable(&unstamped)?;
-        if call.principal != NODE_PRINCIPAL {
-            self.split_brain.check_writable()?;
+
+        if self.local.state()?.needs_preflight(&command.op) {
+            Box::pin(self.preflight(call, command)).await?;
         }
         let own = call.principal == NODE_PRINCIPAL;
         let node = self.clone();
@@ -164,6 +195,31 @@ impl Writer {
         .with("featureLevel", level))
     }
 
+    /// Rejects a command that exceeds a size limit which `apply` does not enforce yet.
+    async fn preflight(&self, call: &Call, command: &Command) -> Result<()> {
+        match self.preflight_locally(call, command).await {
+            // This node's state may be old.
+            Err(error) if error.code() == ErrorCode::TooLarge => {
+                self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
+                self.preflight_locally(call, command).await
+            }
+            result => result,
+        }
+    }
+
+    async fn preflight_locally(&self, call: &Call, command: &Command) -> Result<()> {
+        let permit = tokio::time::timeout(call.left(), self.preflights.clone().acquire_owned()).await;
+        let permit = permit.map_err(|_| Error::busy("too many large updates are in progress: try again"))?;
+        let (state, command, now_ms) = (self.local.state()?, command.clone(), self.clock.time_ms());
+        let check = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            // The retry of an applied command only returns the recorded outcome.
+            let is_retry = command.request.is_some_and(|key| matches!(state.outcome_of(&key, now_ms), Ok(Some(_))));
+            if is_retry || !state.needs_preflight(&command.op) { Ok(()) } else { state.preflight(&command.op) }
+        });
+        check.await.map_err(|e| Error::internal(e.to_string()))?
+    }
+
     /// Proposes a command that another node forwarded, if this node leads.
     pub async fn propose_forwarded(
         &self,
@@ -180,6 +236,10 @@ impl Writer {
             check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
             self.disk.check_leader_space(consensus, command.op.brings_in())?;
         }
+        // The sender may run a version that does not check.
+        if consensus.state().needs_preflight(&command.op) {
+            Box::pin(self.preflight(&Call::internal(limit), &command)).await?;
+        }
         self.fences.pass(&command.op).await;
         let stamped = stamp(raw.get().as_bytes(), self.clock.time_ms())?;
         let done = consensus.propose(stamped, limit).await;
@@ -192,7 +252,7 @@ impl Writer {
 fn anew(command: &Command, attempt: u64) -> Result<String> {
     let mut command = command.clone();
     match &mut command.request {
-        Some(RequestKey::Key { key, .. }) => key.push_str(&format!("+{attempt}")),
+        Some(RequestKey::Key { key, .. } | RequestKey::Step { key, .. }) => key.push_str(&format!("+{attempt}")),
         Some(RequestKey::Session { sequence, .. }) => *sequence += attempt,
         None => {}
     }

@@ -58,6 +58,9 @@ pub struct Report {
     /// Wrong passwords that were sent to it in the last minute.
     #[serde(default)]
     pub wrong_passwords: u64,
+    /// The URLs in its `Peers` at which a node of another cluster responds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub foreign_peers: Vec<String>,
     /// Where its data lies.
     pub data_dir: String,
     /// How its certificate is, where it has one.
@@ -84,6 +87,8 @@ pub struct RaftReport {
     pub log_alarm_bytes: u64,
     /// Why the node cannot store the snapshot that it is being sent.
     pub snapshot_error: Option<String>,
+    /// Whether the node is about to stop.
+    pub is_draining: bool,
 }
 
 /// The network path to another member.
@@ -115,6 +120,7 @@ pub struct Reports {
     machines: Arc<MachineCache>,
     wrong_passwords: Arc<WindowCounter>,
     started: Instant,
+    foreign_peers: Mutex<Vec<String>>,
     /// The latest reports by Raft id.
     cache: Mutex<HashMap<u64, PeerReport>>,
 }
@@ -132,6 +138,7 @@ impl Reports {
             machines: machines.clone(),
             wrong_passwords,
             started: Instant::now(),
+            foreign_peers: Mutex::default(),
             cache: Mutex::default(),
         })
     }
@@ -157,9 +164,15 @@ impl Reports {
             raft: consensus.as_ref().map(|c| self.raft_report(c)),
             digest_index: consensus.and_then(|c| c.state().digest_checks().pop()).map(|check| check.index),
             wrong_passwords: self.wrong_passwords.within_a_minute(),
+            foreign_peers: self.foreign_peers.lock().clone(),
             data_dir: self.local.full_data_dir(),
             tls: self.local.tls.standing(),
         }
+    }
+
+    /// Sets [`Report::foreign_peers`].
+    pub fn set_foreign_peers(&self, urls: Vec<String>) {
+        *self.foreign_peers.lock() = urls;
     }
 
     fn raft_report(&self, consensus: &Consensus) -> RaftReport {
@@ -179,6 +192,7 @@ impl Reports {
             log_bytes: consensus.log().disk_bytes(),
             log_alarm_bytes: log_alarm_bytes(self.local.options().retain_bytes),
             snapshot_error: consensus.contact().snapshot_error(),
+            is_draining: self.local.lifecycle.is_draining(),
         }
     }
 
@@ -189,13 +203,10 @@ impl Reports {
             if self.cache.lock().get(&doc.raft_id).is_some_and(|told| told.asked.elapsed() < FRESH) {
                 continue;
             }
-            let (peer, id) = (self.local.peers.member(doc.raft_id, &doc.url), doc.raft_id);
-            let call =
-                Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
-            let limit = self.local.peers.round_trips.timeout(id, ASK);
+            let (id, report) = (doc.raft_id, fetch_report(&self.local, consensus, doc.raft_id, &doc.url));
             asked.spawn(async move {
                 let (sent, started) = (now_ms(), Instant::now());
-                let report = peer.call_json::<Report>("/raft/rpc/report", &call, limit).await.ok();
+                let report = report.await;
                 // It read its clock about half way.
                 let then = sent + u64::try_from(started.elapsed().as_millis() / 2).unwrap_or(0);
                 (id, report, then)
@@ -219,4 +230,16 @@ impl Reports {
         all.insert(consensus.id(), mine);
         all
     }
+}
+
+/// Requests the report of member `id`, bypassing the cache. Yields `None` if the member does not respond in time.
+pub fn fetch_report(
+    local: &LocalNode,
+    consensus: &Consensus,
+    id: u64,
+    url: &str,
+) -> impl Future<Output = Option<Report>> + use<> {
+    let (peer, limit) = (local.peers.member(id, url), local.peers.round_trips.timeout(id, ASK));
+    let call = Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
+    async move { peer.call_json::<Report>("/raft/rpc/report", &call, limit).await.ok() }
 }

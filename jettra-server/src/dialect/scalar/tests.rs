@@ -29,7 +29,11 @@ fn change(assignments: &str, model: ValueModel) -> Result<Change> {
 
 fn value(expression: &str, model: ValueModel) -> Result<String> {
     let change = change(&format!("v = {expression}"), model)?;
-    let document = change.editor(model)?.apply(&Bytes::from(TYPED), &Filter::all(model), 0)?;
+    let document = change.editor(model)?.apply(
+        &Bytes::from(TYPED),
+        &Filter::all(model),
+        crate::document::update::UpdateTime::of_ms(0),
+    )?;
     Ok(text(&model.value(&document).member("v").unwrap()))
 }
 

@@ -18,5 +18,5 @@ mod types;
 
 pub(crate) use normalize::{check_name, normalize};
 pub(super) use typed::wrapper_kind;
-pub(crate) use typed::{Typed, UNDEFINED, number_text};
+pub(crate) use typed::{Typed, UNDEFINED, is_dbref_field, is_wrapped, number_text};
 pub(crate) use types::BsonType;

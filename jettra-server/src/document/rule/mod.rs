@@ -2,11 +2,13 @@
 //! `{"person":[{"name":{"type":"validation","value":"notnull"}},{"age":{"type":"min_value","value":18}}]}`.
 //!
 //! - `parse`: compiles such a document
+//! - `cache`: limits the memory of the compiled forms
 //! - `check`: validates a document against a rule
 //! - `indexes`: the indexes that rules depend on
 //!
 //! Only `json` databases have rules, so every value here is read in that model.
 
+mod cache;
 mod check;
 mod indexes;
 mod parse;
@@ -17,6 +19,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::cache::Cached;
 use super::filter::Pattern;
 use super::json::push_string;
 use super::path::Path;
@@ -26,12 +29,16 @@ use super::value::Kind;
 use crate::document::{Value, ValueModel};
 
 pub use super::work::Work;
+pub use cache::{MAX_RULE_BYTES, RuleCache};
 pub use check::SIMPLE;
 pub use indexes::Needed;
 
 /// The rules of one document of `_rules`, by collection.
 #[derive(Debug, Clone, Default)]
-pub struct Rules(BTreeMap<String, Vec<Rule>>);
+pub struct Rules {
+    by_collection: BTreeMap<Arc<str>, Vec<Rule>>,
+    memory_bytes: u64,
+}
 
 /// One rule: of one field of the documents of a collection.
 #[derive(Debug, Clone)]
@@ -49,10 +56,16 @@ enum Test {
     NotNegative,
     /// Bounds of numbers, as written.
     Within(Option<Box<str>>, Option<Box<str>>),
-    Matches(Pattern, RegexCost),
+    Matches {
+        text: String,
+        options: String,
+        cost: RegexCost,
+        pattern: Cached<Pattern>,
+    },
     /// The list as it was written, and what sorts as its values do.
-    OneOf(Box<[u8]>, Arc<BTreeSet<Vec<u8>>>),
-    Schema(Schema),
+    OneOf(Box<[u8]>, Cached<BTreeSet<Vec<u8>>>),
+    /// The schema as it was written, and compiled.
+    Schema(Box<[u8]>, Cached<Schema>),
     /// A document of this collection has the value there.
     Exists(String, Path),
     /// Its index sees to that.
@@ -62,17 +75,22 @@ enum Test {
 impl Rules {
     /// The rules of a collection.
     pub fn of(&self, collection: &str) -> &[Rule] {
-        self.0.get(collection).map_or(&[], |rules| rules)
+        self.by_collection.get(collection).map_or(&[], |rules| rules)
     }
 
     /// The number of collections and rules.
     pub fn size(&self) -> u64 {
-        self.0.values().map(|rules| 1 + rules.len() as u64).sum()
+        self.by_collection.values().map(|rules| 1 + rules.len() as u64).sum()
+    }
+
+    /// The estimated memory of the rules when all are compiled. This is replicated logic.
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
     }
 
     /// The collections that have rules, with them.
     pub fn all(&self) -> impl Iterator<Item = (&str, &Rule)> {
-        self.0.iter().flat_map(|(collection, rules)| rules.iter().map(|rule| (collection.as_str(), rule)))
+        self.by_collection.iter().flat_map(|(collection, rules)| rules.iter().map(|rule| (&**collection, rule)))
     }
 }
 
@@ -106,6 +124,11 @@ impl Rule {
         let Test::Exists(_, path) = &self.test else { return Vec::new() };
         vec![self.field.clone(), format!("{}.{}", self.field, path.text())]
     }
+}
+
+/// The order keys of the values in a list.
+fn key_set(list: &[u8]) -> BTreeSet<Vec<u8>> {
+    ValueModel::Json.value(list).elements().map(|value| value.order_key()).collect()
 }
 
 /// A document that has nothing but `value` at `path`.

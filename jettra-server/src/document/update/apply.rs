@@ -5,11 +5,11 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use super::BitOperation;
-use super::{Action, Change, Changes, Outcome, Update, arrays};
+use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays};
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
-use crate::document::extended::Typed;
+use crate::document::extended::is_dbref_field;
 use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
 use crate::document::model::{CAUSE, caused_by};
@@ -32,7 +32,7 @@ pub(super) struct Context<'a> {
     pub computed: &'a [Cow<'a, [u8]>],
     /// The filter that selected the document.
     pub filter: &'a Filter,
-    pub now_ms: u64,
+    pub time: UpdateTime,
     pub is_insert: bool,
     /// Elements that were put before new ones, in all arrays.
     pub padding: &'a Cell<usize>,
@@ -197,7 +197,11 @@ impl Change {
             }
             Change::Inside(changes) => changes,
         };
-        if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| old.kind() != Kind::Array)) {
+        let is_positional =
+            |name: &str| name.starts_with('$') && (context.update.rejects_dbref_paths || !is_dbref_field(name));
+        if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| old.kind() != Kind::Array))
+            && changes.list.iter().any(|(name, _)| is_positional(name))
+        {
             let found = old.map_or_else(|| "missing".to_owned(), quoted);
             return Err(self.error(format!("a positional operator requires an array, but {path} is {found}")));
         }
@@ -263,7 +267,7 @@ impl Action {
                 path.value(context.document).map(Value::bytes).map_or(Ok(Outcome::Kept), set)
             }
             (Action::Now { in_ms }, _) => {
-                now(context.now_ms, *in_ms, context.update.model).map(Cow::Owned).map(Outcome::Set)
+                now(context.time, *in_ms, context.update.model).map(Cow::Owned).map(Outcome::Set)
             }
             (Action::Push(push), old) => push.outcome(array(old, context.update.model)?),
             (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old, context.update.model)?)),
@@ -328,14 +332,14 @@ fn with_bits<'a>(old: Value<'_>, operations: &[(BitOperation, Numeric)]) -> Resu
     Ok(Outcome::Set(Cow::Owned(new.to_json())))
 }
 
-fn now(ms: u64, in_ms: bool, model: ValueModel) -> Result<Vec<u8>> {
+fn now(time: UpdateTime, in_ms: bool, model: ValueModel) -> Result<Vec<u8>> {
     if in_ms && model.is_bson() {
-        return Ok(Typed::Timestamp { seconds: (ms / 1_000) as u32, increment: (ms % 1_000) as u32 + 1 }.to_json());
+        return Ok(time.timestamp().to_json());
     }
     if in_ms {
-        return Ok(ms.to_string().into_bytes());
+        return Ok(time.ms.to_string().into_bytes());
     }
-    let moment = i64::try_from(ms).ok().and_then(Moment::of_ms);
+    let moment = i64::try_from(time.ms).ok().and_then(Moment::of_ms);
     let moment = moment.ok_or_else(|| Error::bad_request("the clock is beyond the year 9999"))?;
     Ok(moment.to_json(model))
 }

@@ -6,6 +6,7 @@ use std::collections::{HashMap, HashSet};
 use super::{MAX_OPERANDS, Outcome};
 use crate::document::compose::ArrayWriter;
 use crate::document::date_literal;
+use crate::document::extended::is_dbref_field;
 use crate::document::filter::{ElementTest, Place, quoted};
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
@@ -89,7 +90,7 @@ fn each(json: Value<'_>, at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
             .error(format!("$each has more than {MAX_OPERANDS} values: add them in several updates"))),
         Some(values) if values.kind() == Kind::Array => Ok(Some(values.elements().map(Into::into).collect())),
         Some(other) => Err(at.below("$each").error(format!("$each takes a list of values, not {}", quoted(other)))),
-        None => match json.members().find(|(name, _)| name.starts_with('$')) {
+        None => match json.members().find(|(name, _)| name.starts_with('$') && !is_dbref_field(name)) {
             Some((name, _)) => Err(at.below(&name).error(format!("{name} requires $each: write {{\"$each\":[…]}}"))),
             None => Ok(None),
         },
@@ -133,7 +134,9 @@ impl Addition {
         let stored = has_date.then(|| date_literal::stored(json)).transpose().map_err(|message| at.error(message))?;
         let json = stored.as_deref().map_or(json, |stored| at.model.value(stored));
         let mut values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
-        if let Some((other, _)) = json.members().find(|(name, _)| name.starts_with('$') && name != "$each") {
+        if json.member("$each").is_some()
+            && let Some((other, _)) = json.members().find(|(name, _)| name.starts_with('$') && name != "$each")
+        {
             return Err(at.below(&other).error(format!("$addToSet supports only $each, not {other}")));
         }
         let mut places = HashMap::new();

@@ -6,7 +6,7 @@
 //! - `parse`: from JSON to what happens at which place
 //! - `apply`: from a document to the next one
 //! - `computed`: assignments whose values are expressions
-//! - `arrays`: the operators on arrays
+//! - `arrays`: the operators on arrays; `time`: the value of `$currentDate`
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
 
 mod apply;
@@ -18,6 +18,7 @@ mod positional;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+mod time;
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -29,6 +30,7 @@ pub(crate) use parse::reference;
 use apply::Context;
 use arrays::{Addition, Push, Removal};
 use positional::ArrayFilters;
+pub use time::UpdateTime;
 
 use super::body::with_id_first;
 use super::expression::Expression;
@@ -40,6 +42,7 @@ use super::steps::Shape;
 use super::{compose, date_literal};
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// Paths of one operator, and values of one `$each`. Parsed, each takes far more memory than its text.
 const MAX_OPERANDS: usize = 100_000;
@@ -56,6 +59,8 @@ pub struct Update {
     /// Whether all of its operators are among those that `apply` evaluates.
     has_replicated_operators: bool,
     model: ValueModel,
+    /// Whether a field of a DBRef in a path counts as a positional operator, as below [`feature::DBREF_UPDATES`].
+    rejects_dbref_paths: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -158,15 +163,21 @@ impl Update {
     /// # Errors
     /// `bad_request` where the update does not fit the document, or changes its `_id`.
     pub fn apply(&self, document: &[u8], now_ms: u64) -> Result<Vec<u8>> {
-        self.apply_matched(document, &Filter::all(self.model), now_ms)
+        self.apply_matched(document, &Filter::all(self.model), UpdateTime::of_ms(now_ms))
     }
 
     /// The same for a document that `filter` selected, which determines the element for the positional operator `$`.
     ///
     /// # Errors
     /// As [`Update::apply`].
-    pub fn apply_matched(&self, document: &[u8], filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
-        self.applied(document, filter, now_ms, false)
+    pub fn apply_matched(&self, document: &[u8], filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
+        self.applied(document, filter, time, false)
+    }
+
+    /// The update as `apply` evaluates it at a feature level.
+    #[must_use]
+    pub fn at_level(self, level: u64) -> Update {
+        Update { rejects_dbref_paths: level < feature::DBREF_UPDATES, ..self }
     }
 
     /// Whether it is a whole new document.
@@ -201,6 +212,7 @@ impl Update {
             array_filters: ArrayFilters::default(),
             bytes: 0,
             has_replicated_operators: true,
+            rejects_dbref_paths: false,
             model,
         }
     }
@@ -210,7 +222,7 @@ impl Update {
     /// # Errors
     /// `bad_request` if two equalities contradict each other.
     pub fn seed(filter: &Filter) -> Result<Vec<u8>> {
-        Update::of(Form::Changes(Changes::default()), filter.model()).upserted(filter, 0)
+        Update::of(Form::Changes(Changes::default()), filter.model()).upserted(filter, UpdateTime::of_ms(0))
     }
 
     /// The new document where nothing passed `filter`: made of the filter's equalities and the update. It has an `_id`
@@ -218,7 +230,7 @@ impl Update {
     ///
     /// # Errors
     /// As [`Update::apply`], and where two equalities contradict each other.
-    pub fn upserted(&self, filter: &Filter, now_ms: u64) -> Result<Vec<u8>> {
+    pub fn upserted(&self, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
         let mut fixed = Vec::new();
         equalities(&filter.test, &mut fixed);
         // The id comes first.
@@ -230,12 +242,13 @@ impl Update {
         for (path, value) in fixed {
             changes.insert(path.text(), "filter", Action::Set(value.bytes().into()), self.model)?;
         }
-        let start =
-            Update::of(Form::Changes(changes), self.model).applied(b"{}", &Filter::all(self.model), now_ms, true)?;
-        self.applied(&start, &Filter::all(self.model), now_ms, true)
+        let seed =
+            Update { rejects_dbref_paths: self.rejects_dbref_paths, ..Update::of(Form::Changes(changes), self.model) };
+        let start = seed.applied(b"{}", &Filter::all(self.model), time, true)?;
+        self.applied(&start, &Filter::all(self.model), time, true)
     }
 
-    fn applied(&self, document: &[u8], filter: &Filter, now_ms: u64, is_insert: bool) -> Result<Vec<u8>> {
+    fn applied(&self, document: &[u8], filter: &Filter, time: UpdateTime, is_insert: bool) -> Result<Vec<u8>> {
         let document = self.model.value(document);
         let id = document.member("_id");
         let after = match &self.form {
@@ -247,7 +260,7 @@ impl Update {
                 let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
                 let computed = &self.computed_values(document.bytes())?;
                 let context =
-                    Context { update: self, document, computed, filter, now_ms, is_insert, padding, work, growth };
+                    Context { update: self, document, computed, filter, time, is_insert, padding, work, growth };
                 changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec())
             }
         };

@@ -133,7 +133,7 @@ fn an_upsert_is_made_of_the_equalities_and_the_update() {
     let upserted = |filter: &str, update: &str| {
         let filter = Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap();
         Update::parse(update.as_bytes(), ValueModel::Json)?
-            .upserted(&filter, 0)
+            .upserted(&filter, super::UpdateTime::of_ms(0))
             .map(|document| String::from_utf8(document).unwrap())
     };
     for (filter, update, want) in [

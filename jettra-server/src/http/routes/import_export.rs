@@ -13,6 +13,7 @@ use crate::formats::documents::Detected;
 use crate::formats::options::ImportOptions;
 use crate::formats::table::ExportOptions;
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::not_one_of;
 use crate::http::response::Response;
@@ -25,7 +26,7 @@ use crate::service::import::{self, DryRun, ImportSpec, Mode, RowError};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/export", Access::Role(READ), Read, ["db", "col", "format?", "filter?", "sort?", "fields?", "typed?", "raw?"], export),
-    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "trim?", "typed?", "raw?"], import),
+    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "trim?", "typed?", "raw?", "detect?"], import, BodyKind::Data),
 ];
 
 async fn export(app: &Arc<App>, request: Request) -> Result<Response> {
@@ -55,7 +56,7 @@ async fn import(app: &Arc<App>, request: Request) -> Result<Response> {
     request.reject_idempotency_key()?;
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let model = app.service.model(&request.context, &db).await.unwrap_or_default();
+    let model = app.service.model_for_upload(&request.context, &db).await.unwrap_or_default();
     let spec = import_spec(&request, model)?;
     let status = if spec.is_dry_run { "checked" } else { "imported" };
     let result = import::import(&app.service, &request.context, (db, col), spec, Upload::of(&request)?).await?;

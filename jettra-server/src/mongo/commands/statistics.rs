@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use super::catalog::find_collection;
 use crate::document::ValueModel;
 use crate::error::Result;
+use crate::mongo::batch::Batch;
 use crate::mongo::request::{Reply, Request};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
@@ -69,5 +70,5 @@ pub async fn stage(request: &Request<'_>, later_stages: &[u8]) -> Result<Reply> 
     let row = json!({ "ns": stats["ns"], "count": stats["count"], "storageStats": stats });
     let pipeline = Pipeline::parse(later_stages, ValueModel::Bson)?;
     let rows = run_on_documents(&pipeline, &[row.to_string().into()], Budget::until(request.context.call.deadline))?;
-    Reply::rows(row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
+    Batch::whole(request.server, row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
 }

@@ -68,6 +68,8 @@ pub struct Consensus {
     cluster: String,
     applied: watch::Receiver<u64>,
     in_flight: Arc<Semaphore>,
+    /// The bytes of `in_flight` that one command takes at most.
+    max_charged: usize,
     commits: Arc<Commits>,
     election_min: Duration,
     election_max: Duration,
@@ -155,6 +157,7 @@ impl Consensus {
             id,
             cluster: cluster.to_owned(),
             applied,
+            max_charged: crate::limits::largest_share(settings.in_flight_bytes),
             in_flight: Arc::new(Semaphore::new((settings.in_flight_bytes / KIB).min(Semaphore::MAX_PERMITS))),
             commits: Arc::default(),
             peers,
@@ -170,15 +173,15 @@ impl Consensus {
         Ok(consensus)
     }
 
-    /// Makes this node the first and only member of a new cluster. Does nothing on a node that has state.
+    /// Starts the log of a new cluster with `voters`, by Raft id. Does nothing on a node that has state.
     ///
     /// # Errors
     /// What openraft says.
-    pub async fn initialize(&self, member: Member) -> std::result::Result<(), String> {
+    pub async fn initialize(&self, voters: BTreeMap<u64, Member>) -> std::result::Result<(), String> {
         if self.raft.is_initialized().await.map_err(|e| e.to_string())? {
             return Ok(());
         }
-        self.raft.initialize(BTreeMap::from([(self.id, member)])).await.map_err(|e| e.to_string())
+        self.raft.initialize(voters).await.map_err(|e| e.to_string())
     }
 
     /// This node's Raft id.

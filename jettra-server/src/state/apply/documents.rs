@@ -1,6 +1,8 @@
 //! `save`, `update`, `delete`, `restore_version`, `batch` and `load`: one path.
 
 use std::borrow::Borrow;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -9,13 +11,14 @@ use super::indexes::{self, Claims};
 use super::namespaces::collection_for_writing;
 use super::rule_changes;
 use super::rules::{self, References};
+use super::size_limits::{self, rule_sizes};
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::id::{self, for_client};
 use crate::document::json::push_string;
 use crate::document::names::shown_in;
+use crate::document::size::{self, DocumentLimit};
 use crate::document::steps::Shape;
-use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, Value, too_large};
-use crate::document::{ValueModel, difference};
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, Value, ValueModel};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
@@ -44,7 +47,8 @@ pub(super) fn writes_showing_ids(
     id_model: ValueModel,
 ) -> Result<Answer, AnswerOrHalt> {
     let mut results = Vec::with_capacity(writes.len());
-    in_order(stage, writes.iter(), id_model, |result| results.push(result))?;
+    let superseded = superseded(stage, writes.iter().map(|write| (&write.db, &write.col, write.action.id())));
+    in_order(stage, writes.iter(), id_model, &superseded, |result| results.push(result))?;
     Ok(Answer::Written(results))
 }
 
@@ -57,27 +61,51 @@ pub(super) fn load(
 ) -> Result<Answer, AnswerOrHalt> {
     let save = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None };
     let mut replaced = 0;
-    in_order(stage, documents.iter().cloned().map(save), ValueModel::Json, |result| {
+    let superseded = superseded(stage, documents.iter().map(|document| (db, col, &document.id)));
+    in_order(stage, documents.iter().cloned().map(save), ValueModel::Json, &superseded, |result| {
         replaced += u64::from(result.existed)
     })?;
     let counts = stage.core.feature_level >= feature::LOAD_COUNTS;
     Ok(if counts { Answer::Loaded { replaced } } else { Answer::Done { changed: true } })
 }
 
+/// The positions of the writes to `bson` databases whose document the command names again later. The history keeps one
+/// version for each revision, so the change record of such a write carries the document.
+fn superseded<'a>(
+    stage: &Stage<'_>,
+    writes: impl ExactSizeIterator<Item = (&'a DatabaseName, &'a CollectionName, &'a DocumentId)>,
+) -> BTreeSet<usize> {
+    if writes.len() < 2 || stage.core.feature_level < feature::BSON_EVENTS {
+        return BTreeSet::new();
+    }
+    let mut latest = HashMap::new();
+    writes
+        .enumerate()
+        .filter(|(_, (db, ..))| stage.core.catalog.model(db.as_str()) != Some(ValueModel::Json))
+        .filter_map(|(n, (db, col, id))| latest.insert((db.as_str(), col.as_str(), id.as_str()), n))
+        .collect()
+}
+
 fn in_order(
     stage: &mut Stage<'_>,
     writes: impl ExactSizeIterator<Item: Borrow<Write>>,
     id_model: ValueModel,
+    superseded: &BTreeSet<usize>,
     mut tell: impl FnMut(WriteResult),
 ) -> Result<(), AnswerOrHalt> {
     let (mut touched, are_many) = (0, writes.len() > 1);
     let (mut claims, mut references) = (Claims::default(), References::new(stage));
+    let rules_before = Arc::clone(&stage.core.rules);
     for (n, write) in writes.enumerate() {
-        match one(stage, write.borrow(), n, (&mut claims, &mut references), &mut touched) {
+        match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut touched) {
             Ok(result) => tell(result),
             Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with("operation", n as u64).into()),
             Err(stop) => return Err(stop),
         }
+    }
+    let core = &stage.core;
+    if core.feature_level >= feature::SIZE_LIMITS && !Arc::ptr_eq(&rules_before, &core.rules) {
+        size_limits::check_rules(&rule_sizes(&core.catalog, &rules_before), &rule_sizes(&core.catalog, &core.rules))?;
     }
     claims.check(stage, are_many, id_model)?;
     references.check(stage, are_many)
@@ -100,7 +128,8 @@ pub(super) fn delete(
     let is_bson = stage.core.catalog.model(db) == Some(ValueModel::Bson);
     // The detail is stored, so expiry must keep reading `_id` as plain JSON.
     let model = if is_expired { ValueModel::Json } else { ValueModel::Bson };
-    let detail = old.body().filter(|_| is_bson).map(|old| detail("delete", model.value(old), stage.now_ms(), None));
+    let detail =
+        old.body().filter(|_| is_bson).map(|old| detail("delete", model.value(old), stage.now_ms(), None, false));
     stage.note_with_detail(collection, (db, col), &change, detail.as_deref());
     Ok(Some(old.body().map_or(0, Bytes::len)))
 }
@@ -108,7 +137,7 @@ pub(super) fn delete(
 fn one(
     stage: &mut Stage<'_>,
     write: &Write,
-    n: usize,
+    (n, is_superseded): (usize, bool),
     (claims, references): (&mut Claims, &mut References),
     touched: &mut u64,
 ) -> Result<WriteResult, AnswerOrHalt> {
@@ -116,7 +145,7 @@ fn one(
     if write.db.is_system() {
         return Err(Error::forbidden("the documents of _system are changed by cluster commands only").into());
     }
-    let model = stage.core.catalog.model(write.db.as_str()).unwrap_or_default();
+    let model = stage.core.catalog.model(write.db.as_str()).unwrap_or(stage.default_model);
     check_model(stage, write, model)?;
     let collection = match &write.action {
         Action::Save(_) | Action::Rewrite(_) => Some(collection_for_writing(stage, &write.db, &write.col)?),
@@ -196,10 +225,7 @@ fn one(
         (Action::RestoreVersion { version, .. }, None) => return Err(no_version(id, *version, model).into()),
         (Action::Save(_) | Action::Rewrite(_) | Action::Update { .. }, None) => return Err(absent(id, model).into()),
     };
-    let limit = stage.core.settings.max_document_bytes;
-    if body.len() as u64 > limit {
-        return Err(too_large(body.len(), limit as usize).into());
-    }
+    check_size(stage, &body, model)?;
     let place = (write.db.as_str(), write.col.as_str());
     rules::keep(stage, (place.0, place.1, id.as_str()), (live.map(|(_, old)| &old[..]), Some(&body)), n, references)?;
     if write.col.as_str() == RULES {
@@ -215,13 +241,21 @@ fn one(
         (None, _) => ("insert", None),
         (Some((_, old)), Action::Rewrite(_) | Action::Update { .. }) => {
             stage.budget.charge(DIFFERENCE_BYTE_STEPS * (old.len() + body.len()) as u64)?;
-            ("update", Some(difference::describe(model.value(old), model.value(&body))))
+            ("update", Some(size_limits::describe_update(stage, model.value(old), model.value(&body))))
         }
         (Some(_), _) => ("replace", None),
     };
-    let detail = detail(operation, model.value(&body), stage.now_ms(), update);
+    let detail = detail(operation, model.value(&body), stage.now_ms(), update, is_superseded);
     stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail));
     Ok(written)
+}
+
+fn check_size(stage: &Stage<'_>, body: &[u8], model: ValueModel) -> Result<(), Error> {
+    let (feature_level, max_bytes) = (stage.core.feature_level, stage.core.settings.max_document_bytes as usize);
+    if body.len() > max_bytes && feature_level >= feature::BSON_SIZES {
+        stage.budget.charge(size::BYTE_STEPS * body.len() as u64)?;
+    }
+    DocumentLimit { model, feature_level, max_bytes, max_bson_bytes: None }.check_stored(body)
 }
 
 /// Rejects a write that was prepared for the other value model, because its node did not know the database yet.
@@ -246,13 +280,16 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
 }
 
 /// See [`Changed::detail`](crate::state::Changed::detail).
-fn detail(operation: &str, document: Value<'_>, now_ms: u64, update: Option<Vec<u8>>) -> Vec<u8> {
+fn detail(operation: &str, document: Value<'_>, now_ms: u64, update: Option<Vec<u8>>, keeps_document: bool) -> Vec<u8> {
     let mut out = Vec::with_capacity(96);
     let mut object = ObjectWriter::new(&mut out);
     push_string(object.key("op"), operation);
     object.key("_id").extend_from_slice(document.member("_id").map_or(b"null", Value::bytes));
     object.key("time").extend(now_ms.to_string().bytes());
     update.into_iter().for_each(|update| object.key("update").extend(update));
+    if keeps_document {
+        object.key("doc").extend_from_slice(&document);
+    }
     object.end();
     out
 }

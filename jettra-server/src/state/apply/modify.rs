@@ -9,8 +9,9 @@ use super::{LOOKUP_STEPS, documents};
 use crate::document::index::duplicate_id;
 use crate::document::index_key::KEPT;
 use crate::document::names::shown_in;
+use crate::document::size::{self, BsonSize, bson_bytes_over};
 use crate::document::steps::{Shape, StepBudget};
-use crate::document::update::Update;
+use crate::document::update::{Update, UpdateTime};
 use crate::document::{Document, DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::Error;
 use crate::state::command::{Access, Action, DECLINED, Image, Modify, Range, Write};
@@ -39,7 +40,11 @@ struct Search {
     budget: StepBudget,
 }
 
-pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> {
+/// The id and body of the matching document, and the write that the command amounts to.
+type Evaluation = (Option<(DocumentId, Bytes)>, Option<Action>);
+
+/// Finds the document and computes its change, without staging it.
+pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evaluation> {
     let model = stage.core.catalog.model(command.db.as_str()).unwrap_or(command.model);
     if model != command.model {
         return Err(model.mismatch(command.db.as_str()).into());
@@ -52,6 +57,7 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
         Filter::parse_replicated(&command.filter, stage.core.feature_level, model).map_err(|_| declined())?;
     let update =
         command.update.as_ref().map(|(update, filters)| Update::parse_filtered(update, filters, model)).transpose()?;
+    let update = update.map(|update| update.at_level(stage.core.feature_level));
     if search.filter.has_regex() || update.as_ref().is_some_and(|update| !update.is_replicable()) {
         return Err(declined());
     }
@@ -60,7 +66,7 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
         (Some((id, _)), None, _) => Some(Action::Delete { id: id.clone() }),
         (Some((id, old)), Some(update), _) => {
             search.charge(stage, update.steps(Shape::of(old)))?;
-            let json = Bytes::from(update.apply_matched(old, &search.filter, stage.now_ms())?);
+            let json = Bytes::from(update.apply_matched(old, &search.filter, time(stage))?);
             let action = if model.is_json() || update.is_replacement() { Action::Save } else { Action::Rewrite };
             (json != old).then(|| action(IdentifiedDocument { id: id.clone(), json }))
         }
@@ -69,18 +75,36 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
         }
         (None, ..) => None,
     };
+    Ok((found, action))
+}
+
+pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> {
+    let (found, action) = evaluate(stage, command)?;
     let old = found.as_ref().map(|(_, old)| old);
     let document = command.returns.and_then(|image| match (image, &action) {
         (Image::After, Some(action)) => action.document(),
         _ => old,
     });
+    if let Some(limit) = command.max_bson_bytes {
+        let new = action.as_ref().and_then(Action::document);
+        stage.budget.charge(new.into_iter().chain(document).map(|json| size::BYTE_STEPS * json.len() as u64).sum())?;
+        if new.is_some_and(|new| bson_bytes_over(new, command.model, limit).is_some())
+            || document.is_some_and(|returned| !BsonSize::of(returned, command.model).fits(limit))
+        {
+            return Err(declined());
+        }
+    }
     let document = document.map(|json| String::from_utf8_lossy(json).into_owned());
     let write =
         action.map(|action| Write { db: command.db.clone(), col: command.col.clone(), action, condition: None });
-    match documents::writes_showing_ids(stage, write.as_slice(), model)? {
+    match documents::writes_showing_ids(stage, write.as_slice(), command.model)? {
         Answer::Written(written) => Ok(Answer::Amended { matched: found.is_some().into(), written, document }),
         other => Ok(other),
     }
+}
+
+fn time(stage: &Stage<'_>) -> UpdateTime {
+    UpdateTime::at(stage.now_ms(), stage.rev, stage.core.feature_level)
 }
 
 fn upserted(
@@ -90,8 +114,8 @@ fn upserted(
     filter: &Filter,
     fresh: &DocumentId,
 ) -> Result<IdentifiedDocument> {
-    let json = update.upserted(filter, stage.now_ms())?;
-    let document = Document::parse(&json.into(), usize::MAX, filter.model())?.with_own_id(|_| Ok(fresh.clone()))?;
+    let json = update.upserted(filter, time(stage))?;
+    let document = Document::parse_unlimited(&json.into(), filter.model())?.with_own_id(|_| Ok(fresh.clone()))?;
     let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
     if collection.map(|collection| stage.live(collection, document.id.as_str())).transpose()?.flatten().is_some() {
         return Err(upsert_conflict(&document, filter.model()).into());
