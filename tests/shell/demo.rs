@@ -39,6 +39,7 @@ impl Demo {
             let line = tokio::time::timeout(90 * SECOND, lines.next_line()).await.expect("the demo starts");
             welcome += &(line.unwrap().expect("the demo prints its welcome") + "\n");
         }
+        assert_eq!(welcome.contains("unoptimized"), cfg!(debug_assertions), "{welcome}");
         Self { process, welcome, _data: data }
     }
 

@@ -196,6 +196,9 @@ async fn stop(mut nodes: Vec<RunningNode>, signals: &mut Signals) {
     }
 }
 
+const UNOPTIMIZED_NOTICE: &str = "build   unoptimized; for full speed: cargo install --locked --path jettra-server, \
+                                  and the same for jettra-shell\n";
+
 /// What a person needs to go on.
 fn welcome(site: &Site, members: &[MemberInfo]) -> String {
     let mut table = comfy_table::Table::new();
@@ -221,6 +224,9 @@ fn welcome(site: &Site, members: &[MemberInfo]) -> String {
     match site.is_temporary() {
         true => text.push_str("data    in a temporary directory, removed on exit; use --dir DIR to keep it\n"),
         false => writeln!(text, "data    in {}, kept on exit", site.dir().display()).unwrap_or_default(),
+    }
+    if cfg!(debug_assertions) {
+        text.push_str(UNOPTIMIZED_NOTICE);
     }
     text.push_str("\nCtrl-C stops all nodes.");
     text
