@@ -38,9 +38,9 @@ use self::password::{Verifier, check_fitness, hash};
 use self::scram_login::VerifierChecks;
 use self::token::Renewals;
 use crate::cluster::{Call, Cluster, Consistency};
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::limits;
-use crate::state::{By, CHANGED, Command, NewUser, Op, State, User};
+use crate::state::{By, Command, NewUser, Op, State, User};
 use jettra_client::wire::{ErrorCode, LoginAnswer};
 
 /// The administrator's name.
@@ -101,7 +101,7 @@ impl Principal {
 
 /// Whether a request failed because its user or token changed after authentication.
 pub fn is_user_changed(error: &Error) -> bool {
-    error.detail(CHANGED).is_some()
+    error.has_cause(Cause::UserChanged)
 }
 
 /// What a request is answered from: so much must be known of who asks.

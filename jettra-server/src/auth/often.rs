@@ -37,7 +37,7 @@ impl Often {
         }
         let known = users.get(user).map_or(self.at_once, left);
         if known < 1.0 {
-            return Err(Error::busy(self.what).with("retryAfter", (1.0 / self.a_second).ceil() as u64));
+            return Err(Error::busy(self.what).with_retry_after((1.0 / self.a_second).ceil() as u64));
         }
         users.insert(user.to_owned(), (known - 1.0, now));
         Ok(())

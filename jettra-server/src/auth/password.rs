@@ -252,7 +252,7 @@ impl Verifier {
         self.note_wrong(from);
         let seconds = wait.as_secs() + 1;
         let message = format!("too many wrong passwords from {from}: retry in {seconds} s");
-        Err(Error::busy(message).with("retryAfter", seconds))
+        Err(Error::busy(message).with_retry_after(seconds))
     }
 
     fn refuse(&self, from: Network) -> Error {

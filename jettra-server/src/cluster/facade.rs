@@ -243,7 +243,7 @@ impl Cluster {
     /// Rejects a permission that this node knows to be revoked.
     ///
     /// # Errors
-    /// `unauthorized` with the detail [`CHANGED`](crate::state::CHANGED).
+    /// `unauthorized` with the cause `UserChanged`.
     pub fn check_permission(&self, by: Option<&By>) -> Result<()> {
         check_permission(&self.local, by)
     }

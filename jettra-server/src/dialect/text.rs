@@ -54,7 +54,7 @@ impl Place {
 
     /// The same error with the place, unless it names one already.
     pub fn named_in(self, error: Error) -> Error {
-        if error.detail("line").is_some() { error } else { error.with("line", self.line).with("column", self.column) }
+        if error.line().is_some() { error } else { error.with_line(self.line).with("column", self.column) }
     }
 }
 

@@ -9,7 +9,7 @@ use super::path::Path;
 use super::sort::SortPart;
 use super::value::Value;
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, ValueFault};
 
 /// Bytes of a key that was cut.
 pub(crate) const CUT: usize = 1_024;
@@ -56,7 +56,11 @@ pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing) -> R
                 "{other} and {} are both arrays in this document, and an index takes one: store one of them otherwise, or drop the index",
                 part.path
             );
-            return Err(super::model::caused_by(Error::bad_request(message), "parallel_arrays", document.model()));
+            return Err(super::model::caused_by(
+                Error::bad_request(message),
+                ValueFault::ParallelArrays,
+                document.model(),
+            ));
         }
         if values.len() > MOST {
             return Err(Error::bad_request(format!(

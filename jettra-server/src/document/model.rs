@@ -6,10 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::value::Value;
-use crate::error::{Error, Result};
-
-/// The detail of a mismatch that names the actual model.
-const MODEL: &str = "model";
+use crate::error::{Cause, Error, Result, ValueFault};
 
 /// The types, order and arithmetic of a database's values. It is fixed when the database is created.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,24 +56,22 @@ impl ValueModel {
     pub fn mismatch(self, db: &str) -> Error {
         let message =
             format!("database {db} was created as a {} database during this request: repeat it", self.as_str());
-        Error::conflict(message).with(MODEL, self.as_str())
+        Error::conflict(message).because(Cause::ModelMismatch, self.as_str())
     }
 
     /// Like [`Self::mismatch`], if `db` no longer exists and the request would create it with this model.
     pub(crate) fn mismatch_after_drop(self, db: &str) -> Error {
-        Error::conflict(format!("database {db} was dropped during this request: repeat it")).with(MODEL, self.as_str())
+        Error::conflict(format!("database {db} was dropped during this request: repeat it"))
+            .because(Cause::ModelMismatch, self.as_str())
     }
 
     /// Whether `error` is a [`Self::mismatch`].
     pub(crate) fn is_mismatch(error: &Error) -> bool {
-        error.detail(MODEL).is_some()
+        error.has_cause(Cause::ModelMismatch)
     }
 }
 
-/// The detail of an error in a `bson` database that names its cause, for protocols with finer error codes.
-pub const CAUSE: &str = "cause";
-
 /// Names the cause of an error in a `bson` database.
-pub(crate) fn caused_by(error: Error, cause: &str, model: ValueModel) -> Error {
-    if model.is_bson() { error.with(CAUSE, cause) } else { error }
+pub(crate) fn caused_by(error: Error, cause: ValueFault, model: ValueModel) -> Error {
+    if model.is_bson() { error.with_fault_id(cause.id()) } else { error }
 }

@@ -90,7 +90,7 @@ impl Place {
     }
 
     pub fn error(&self, message: impl Into<String>) -> Error {
-        Error::bad_request(message).with("at", self.text.clone())
+        Error::bad_request(message).with_location(self.text.clone())
     }
 
     /// ` at total`, or nothing at the top.

@@ -56,5 +56,5 @@ impl Limits<'_> {
 
 /// A syntax error after which the file cannot be read further.
 pub(super) fn invalid_at(line: u64, message: String) -> Error {
-    Error::new(ErrorCode::ValidationFailed, message).with("line", line)
+    Error::new(ErrorCode::ValidationFailed, message).with_line(line)
 }

@@ -10,10 +10,9 @@ use futures_util::StreamExt as _;
 use jettra_client::wire::{ErrorCode, StatusAnswer};
 use serde::Serialize;
 
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::http::conn::response_body;
 use crate::net::connection::Connection;
-use crate::peers::NOT_LET_IN;
 use crate::service::documents::Written;
 use crate::service::query::QueryResult;
 use crate::service::response_budget::{BudgetPermit, ResponseBudget};
@@ -238,14 +237,14 @@ pub fn insert(headers: &mut HeaderMap, name: &'static str, value: impl Into<Byte
 /// An error as its JSON body, with the status of its code.
 pub fn error(e: Error) -> HttpResponse {
     let e = if e.code() == ErrorCode::Internal { with_log_id(e) } else { e };
-    let method_exists = e.detail("allowed").is_some();
+    let method_exists = e.has_cause(Cause::MethodNotAllowed);
     let status = if e.code() == ErrorCode::Unsupported && method_exists { 405 } else { e.code().status() };
     let retry = match e.code() {
-        ErrorCode::Busy => Some(e.detail("retryAfter").and_then(serde_json::Value::as_u64).unwrap_or(1)),
+        ErrorCode::Busy => Some(e.retry_after().unwrap_or(1)),
         ErrorCode::NoLeader | ErrorCode::Unavailable => Some(1),
         _ => None,
     };
-    let unauthorized = e.code() == ErrorCode::Unauthorized && e.detail(NOT_LET_IN).is_none();
+    let unauthorized = e.code() == ErrorCode::Unauthorized && !e.has_cause(Cause::PeerRefused);
     let body = serde_json::to_vec(&e.into_body()).unwrap_or_default();
     let mut response = HttpResponse::new(Body::from(body));
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);

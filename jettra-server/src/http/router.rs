@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::routing::MethodRouter;
 use jettra_client::wire::ErrorCode;
 
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use crate::http::app::App;
 use crate::http::meter::Meter;
 use crate::http::middleware::{finish, is_known, serve};
@@ -39,7 +39,7 @@ pub fn router(app: Arc<App>) -> Router {
             let allowed = allowed.clone();
             async move {
                 let message = format!("{path} does not support {}: use {allowed}", request.method());
-                let error = Error::new(ErrorCode::Unsupported, message).with("allowed", allowed);
+                let error = Error::new(ErrorCode::Unsupported, message).because(Cause::MethodNotAllowed, allowed);
                 let known = is_known(&app, &request.into_parts().0).await;
                 finish(&app, response::error(error), known)
             }

@@ -1,5 +1,7 @@
 //! MongoDB's error codes for expressions that cannot be evaluated.
 
+use crate::error::{ValueFault};
+
 /// Each code with its causes. The name of an operator stands for an argument of the wrong type.
 const CODES: &[(i32, &str)] = &[
     (14, "$add $subtract $multiply $divide"),
@@ -7,7 +9,7 @@ const CODES: &[(i32, &str)] = &[
     (16006, "$hour $minute $second $millisecond $dateToString $dateToParts"),
     (16006, "$year $month $dayOfMonth $dayOfWeek $dayOfYear $week $isoWeekYear $isoWeek $isoDayOfWeek"),
     (16007, "$strcasecmp $toLower $toUpper $substrCP $substrBytes $substr"),
-    (16610, "modulo_zero"),
+    (16610, ValueFault::ModuloZero.id()),
     (16611, "$mod"),
     (16702, "$concat"),
     (16883, "$map"),
@@ -20,8 +22,8 @@ const CODES: &[(i32, &str)] = &[
     (17124, "$size"),
     (17310, "$setIsSubset"),
     (28651, "$filter"),
-    (28656, "starts_inside_character"),
-    (28657, "ends_inside_character"),
+    (28656, ValueFault::StartsInsideCharacter.id()),
+    (28657, ValueFault::EndsInsideCharacter.id()),
     (28664, "$concatArrays"),
     (28689, "$first $last $arrayElemAt"),
     (28724, "$slice"),
@@ -39,7 +41,7 @@ const CODES: &[(i32, &str)] = &[
     (40386, "$arrayToObject"),
     (40390, "$objectToArray"),
     (40400, "$mergeObjects"),
-    (40485, "unknown_time_zone"),
+    (40485, ValueFault::UnknownTimeZone.id()),
     (50699, "$trim $ltrim $rtrim"),
     (51081, "$round $trunc"),
     (51104, "$regexFindAll $regexFind $regexMatch"),
@@ -49,7 +51,7 @@ const CODES: &[(i32, &str)] = &[
     (5166307, "$dateDiff"),
     (5166403, "$dateAdd $dateSubtract"),
     (5439012, "$dateTrunc"),
-    (5733415, "decimal_modulo_zero"),
+    (5733415, ValueFault::DecimalModuloZero.id()),
     (5788200, "$firstN $lastN $minN $maxN"),
 ];
 

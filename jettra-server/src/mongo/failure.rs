@@ -6,9 +6,7 @@ use super::encode::Writer;
 use super::expression_codes;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
-use crate::document::model::CAUSE;
-use crate::error::Error;
-use crate::service::cursors::CURSOR_ID;
+use crate::error::{self, Error, ValueFault};
 use crate::state::KeyRejection;
 
 /// The name of a code that has only a number.
@@ -17,14 +15,14 @@ const LOCATION: &str = "Location";
 /// One of MongoDB's error codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Cause {
-    /// The value of an error's detail [`CAUSE`] that selects it.
+    /// The [`Error::fault_id`] that selects it.
     id: &'static str,
     code: i32,
     name: &'static str,
 }
 
 macro_rules! causes {
-    ($($constant:ident = $id:literal, $code:literal, $name:literal;)*) => {
+    ($($constant:ident = $id:expr, $code:literal, $name:literal;)*) => {
         impl Cause {
             $(pub const $constant: Cause = Cause { id: $id, code: $code, name: $name };)*
             const ALL: &[Cause] = &[$(Cause::$constant),*];
@@ -34,25 +32,25 @@ macro_rules! causes {
 
 causes! {
     INTERNAL = "internal", 1, "InternalError";
-    BAD_VALUE = "bad_value", 2, "BadValue";
-    FAILED_TO_PARSE = "failed_to_parse", 9, "FailedToParse";
+    BAD_VALUE = ValueFault::BadValue.id(), 2, "BadValue";
+    FAILED_TO_PARSE = ValueFault::FailedToParse.id(), 9, "FailedToParse";
     UNAUTHORIZED = "unauthorized", 13, "Unauthorized";
-    TYPE_MISMATCH = "type_mismatch", 14, "TypeMismatch";
+    TYPE_MISMATCH = ValueFault::TypeMismatch.id(), 14, "TypeMismatch";
     OVERFLOW = "overflow", 15, "Overflow";
     AUTHENTICATION_FAILED = "authentication_failed", 18, "AuthenticationFailed";
     INVALID_BSON = "invalid_bson", 22, "InvalidBSON";
     NAMESPACE_NOT_FOUND = "namespace_not_found", 26, "NamespaceNotFound";
     INDEX_NOT_FOUND = "index_not_found", 27, "IndexNotFound";
-    PATH_NOT_VIABLE = "path_not_viable", 28, "PathNotViable";
-    CONFLICTING_OPERATORS = "conflicting_operators", 40, "ConflictingUpdateOperators";
+    PATH_NOT_VIABLE = ValueFault::PathNotViable.id(), 28, "PathNotViable";
+    CONFLICTING_OPERATORS = ValueFault::ConflictingOperators.id(), 40, "ConflictingUpdateOperators";
     CURSOR_NOT_FOUND = "cursor_not_found", 43, "CursorNotFound";
     NAMESPACE_EXISTS = "namespace_exists", 48, "NamespaceExists";
     MAX_TIME_EXPIRED = "max_time_expired", 50, "MaxTimeMSExpired";
-    DOLLAR_FIELD = "dollar_field", 52, "DollarPrefixedFieldName";
-    INVALID_ID = "invalid_id", 53, "InvalidIdField";
-    NOT_SINGLE_VALUE = "not_single_value", 54, "NotSingleValueField";
+    DOLLAR_FIELD = ValueFault::DollarField.id(), 52, "DollarPrefixedFieldName";
+    INVALID_ID = ValueFault::InvalidId.id(), 53, "InvalidIdField";
+    NOT_SINGLE_VALUE = ValueFault::NotSingleValue.id(), 54, "NotSingleValueField";
     COMMAND_NOT_FOUND = "command_not_found", 59, "CommandNotFound";
-    IMMUTABLE_FIELD = "immutable_field", 66, "ImmutableField";
+    IMMUTABLE_FIELD = ValueFault::ImmutableField.id(), 66, "ImmutableField";
     CANNOT_CREATE_INDEX = "cannot_create_index", 67, "CannotCreateIndex";
     INVALID_OPTIONS = "invalid_options", 72, "InvalidOptions";
     INVALID_NAMESPACE = "invalid_namespace", 73, "InvalidNamespace";
@@ -62,12 +60,12 @@ causes! {
     WRITE_CONFLICT = "write_conflict", 112, "WriteConflict";
     NOT_SUPPORTED = "not_supported", 115, "CommandNotSupported";
     VALIDATION_FAILED = "validation_failed", 121, "DocumentValidationFailure";
-    PARALLEL_ARRAYS = "parallel_arrays", 171, "CannotIndexParallelArrays";
+    PARALLEL_ARRAYS = ValueFault::ParallelArrays.id(), 171, "CannotIndexParallelArrays";
     NO_LEADER = "no_leader", 189, "PrimarySteppedDown";
     INVALID_INDEX_OPTION = "invalid_index_option", 197, "InvalidIndexSpecificationOption";
     TRANSACTION_TOO_OLD = "transaction_too_old", 225, "TransactionTooOld";
     SNAPSHOT_TOO_OLD = "snapshot_too_old", 239, "SnapshotTooOld";
-    CONVERSION_FAILURE = "conversion_failure", 241, "ConversionFailure";
+    CONVERSION_FAILURE = ValueFault::ConversionFailure.id(), 241, "ConversionFailure";
     NO_SUCH_TRANSACTION = "no_such_transaction", 251, "NoSuchTransaction";
     TRANSACTION_COMMITTED = "transaction_committed", 256, "TransactionCommitted";
     INVALID_RESUME_TOKEN = "invalid_resume_token", 260, "InvalidResumeToken";
@@ -85,7 +83,7 @@ causes! {
 
 /// An error with one of MongoDB's codes.
 pub fn fail(cause: Cause, message: impl Into<String>) -> Error {
-    Error::bad_request(message).with(CAUSE, cause.id)
+    Error::bad_request(message).with_fault_id(cause.id)
 }
 
 /// The error for an option or a feature that is out of scope.
@@ -100,10 +98,9 @@ pub fn recast(error: &Error, cause: Cause) -> Error {
 
 impl Cause {
     pub fn of(error: &Error) -> Cause {
-        let has = |detail| error.detail(detail).is_some();
-        let named = error.detail(CAUSE).and_then(|id| Cause::ALL.iter().find(|cause| id == cause.id));
+        let named = error.fault_id().and_then(|id| Cause::ALL.iter().find(|cause| id == cause.id));
         let located = || {
-            error.detail(CAUSE)?.as_str().and_then(expression_codes::find).map(|code| {
+            error.fault_id().and_then(expression_codes::find).map(|code| {
                 Cause::ALL.iter().find(|cause| cause.code == code).copied().unwrap_or(Cause {
                     id: "",
                     code,
@@ -116,12 +113,12 @@ impl Cause {
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,
-            ErrorCode::NotFound if has("txID") => Cause::NO_SUCH_TRANSACTION,
-            ErrorCode::NotFound if has(CURSOR_ID) => Cause::CURSOR_NOT_FOUND,
+            ErrorCode::NotFound if error.has_cause(error::Cause::UnknownTransaction) => Cause::NO_SUCH_TRANSACTION,
+            ErrorCode::NotFound if error.has_cause(error::Cause::UnknownCursor) => Cause::CURSOR_NOT_FOUND,
             ErrorCode::NotFound => Cause::NAMESPACE_NOT_FOUND,
-            ErrorCode::Conflict if ["rev", "id", "ids"].into_iter().any(has) => Cause::DUPLICATE_KEY,
-            ErrorCode::Conflict if has("index") => Cause::INDEX_KEYS_CONFLICT,
-            ErrorCode::Conflict if has("featureLevel") => Cause::NOT_SUPPORTED,
+            ErrorCode::Conflict if error.is_duplicate_key() => Cause::DUPLICATE_KEY,
+            ErrorCode::Conflict if error.has_cause(error::Cause::IndexConflict) => Cause::INDEX_KEYS_CONFLICT,
+            ErrorCode::Conflict if error.has_cause(error::Cause::FeatureLevel) => Cause::NOT_SUPPORTED,
             ErrorCode::Conflict => Cause::WRITE_CONFLICT,
             ErrorCode::ValidationFailed => Cause::VALIDATION_FAILED,
             ErrorCode::TooLarge => Cause::TOO_LARGE,

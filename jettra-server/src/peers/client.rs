@@ -12,8 +12,8 @@ use tokio::io::{ReadHalf, WriteHalf};
 use super::directory::Peer;
 use super::slot::Session;
 use super::unauthenticated::{HANDSHAKE, STRANGER_BYTES, read_bounded};
-use super::{LINE, Line, NOT_LET_IN, NodeInfo, PEER_HEADER, PeerError, Receiver, SEALED, Sender, StreamKey};
-use crate::error::Error;
+use super::{LINE, Line, NodeInfo, PEER_HEADER, PeerError, Receiver, SEALED, Sender, StreamKey};
+use crate::error::{Cause, Error, Refusal};
 
 /// Bytes that a proved node may answer.
 const ANSWER_BYTES: usize = crate::limits::FORWARDED;
@@ -207,7 +207,7 @@ impl Peer {
             return Err(self.no_answer(format!("HTTP status {status}")));
         };
         let error = Error::from(body);
-        let was_let_in = error.detail(NOT_LET_IN).is_none();
+        let was_let_in = !error.has_cause(Cause::PeerRefused);
         if !is_sealed && was_let_in && error.code() != ErrorCode::Busy {
             return Err(self.no_answer(format!("unauthenticated error: {error}")));
         }
@@ -219,9 +219,8 @@ impl Peer {
 
     /// Notes that this node was removed where the answer says so. A member may also say that it was removed itself.
     fn hear_removal(&self, error: &Error) {
-        let number = |name| error.detail(name).and_then(serde_json::Value::as_u64);
-        if let Some(index) = number("removed")
-            && number("removedId") == Some(self.peers.caller().raft_id)
+        if let Some((index, raft_id)) = error.removal()
+            && raft_id == self.peers.caller().raft_id
         {
             self.peers.note_removed(index);
         }
@@ -245,5 +244,5 @@ impl Peer {
 }
 
 fn is_unknown_session(error: &Error) -> bool {
-    error.detail(NOT_LET_IN).and_then(serde_json::Value::as_str) == Some("unknown_session")
+    error.refusal() == Some(Refusal::UnknownSession)
 }

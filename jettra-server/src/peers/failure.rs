@@ -1,6 +1,6 @@
 //! Why a call to another node failed.
 
-use crate::error::Error;
+use crate::error::{Error, Refusal};
 
 /// Why a call to another node failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -36,7 +36,7 @@ impl PeerError {
     /// Whether the node rejected the handshake because it has another cluster id or secret.
     pub(crate) fn is_from_other_cluster(&self) -> bool {
         let PeerError::NotLetIn(error) = self else { return false };
-        matches!(error.detail(super::NOT_LET_IN).and_then(serde_json::Value::as_str), Some("cluster" | "bad_proof"))
+        matches!(error.refusal(), Some(Refusal::OtherCluster | Refusal::BadProof))
     }
 
     /// What somebody outside may be told: nothing of what nodes say to each other about who they are.

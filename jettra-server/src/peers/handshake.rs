@@ -11,11 +11,9 @@ use super::own_process::OwnProcess;
 use super::proof::{Handshake, Nonce, same};
 use super::secret::Secrets;
 use super::slot::Session;
-use super::unauthenticated::{HANDSHAKE, OTHER_RPC_VERSION, checked_nonce};
-use super::{
-    IdentityAnswer, IdentityRequest, NOT_LET_IN, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest, SPEAKS_TLS,
-};
-use crate::error::Error;
+use super::unauthenticated::{HANDSHAKE, checked_nonce};
+use super::{IdentityAnswer, IdentityRequest, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest};
+use crate::error::{Error, Refusal};
 
 /// Between two tries at a node that has too many strangers to hear us at once.
 const AGAIN: Duration = Duration::from_millis(50);
@@ -72,12 +70,12 @@ impl Peer {
         let other = match shaken {
             Ok((None, _)) => Other::Empty,
             Err(e) if e.is_from_other_cluster() => Other::Foreign,
-            Err(PeerError::NotLetIn(e)) => match e.detail(NOT_LET_IN).and_then(serde_json::Value::as_str) {
-                Some("waiting") => Other::Empty,
-                Some("target") => Other::Else,
-                Some(OTHER_RPC_VERSION) => return self.peers.hearing.note_incompatible(self.target.raft_id),
+            Err(PeerError::NotLetIn(e)) => match e.refusal() {
+                Some(Refusal::Waiting) => Other::Empty,
+                Some(Refusal::OtherTarget) => Other::Else,
+                Some(Refusal::OtherRpcVersion) => return self.peers.hearing.note_incompatible(self.target.raft_id),
                 // Since it was called last it got a certificate. Only there it can prove who it is.
-                Some(SPEAKS_TLS) => {
+                Some(Refusal::TlsRequired) => {
                     if let Some(host) = self.target.url.strip_prefix("http://") {
                         self.peers.note_moved(self.target.raft_id, &format!("https://{host}"));
                     }

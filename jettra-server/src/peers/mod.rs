@@ -60,7 +60,7 @@ pub use socket_owner::{far_end_is_ours, far_end_is_trusted, listeners_at};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::error::Error;
+use crate::error::{Cause, Error};
 
 /// The header that names session and sequence number of a call; an answer that has it is sealed.
 pub const PEER_HEADER: &str = "x-jettra-peer";
@@ -74,16 +74,10 @@ pub const SEALED: &str = "sealed";
 /// Version of the calls between nodes. Nodes of different versions refuse each other.
 pub const RPC_VERSION: u32 = 4;
 
-/// The field of an error that says why a call was not let in: nothing of it was begun then.
-pub const NOT_LET_IN: &str = "peer";
-
-/// Why a call in the clear is not let in where the port speaks TLS.
-pub const SPEAKS_TLS: &str = "tls";
-
 /// The error of a call that is not let in for `reason`, counted.
 pub fn not_let_in(reason: &'static str, error: Error) -> Error {
     metrics::counter!("jettra_rpc_refused_total", "reason" => reason).increment(1);
-    error.with(NOT_LET_IN, reason)
+    error.because(Cause::PeerRefused, reason)
 }
 
 /// What a node tells of itself after the proof.

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 
 use super::proof::{Handshake, Nonce, same};
 use super::{Key, Pace, ProveRequest, Secret, Secrets};
+use crate::error::Refusal;
 use crate::sys::log_limiter::LogLimiter;
 
 /// How long a handshake may take.
@@ -41,10 +42,10 @@ impl Refused {
     /// A word for logs and metrics.
     pub fn as_str(self) -> &'static str {
         match self {
-            Refused::UnknownSession => "unknown_session",
+            Refused::UnknownSession => Refusal::UnknownSession.as_str(),
             Refused::BadSeal => "bad_seal",
             Refused::Replayed => "replayed",
-            Refused::BadProof => "bad_proof",
+            Refused::BadProof => Refusal::BadProof.as_str(),
             Refused::WebPage => "web_page",
         }
     }

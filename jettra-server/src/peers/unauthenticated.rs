@@ -9,15 +9,13 @@ use serde::de::DeserializeOwned;
 
 use super::directory::Peer;
 use super::proof::Nonce;
-use super::{IdentityAnswer, NOT_LET_IN, PeerError, RPC_VERSION};
-use crate::error::Error;
+use super::{IdentityAnswer, PeerError, RPC_VERSION};
+use crate::error::{Cause, Error, Refusal};
 
 /// How long a node has to say who it is.
 pub(super) const HANDSHAKE: Duration = Duration::from_secs(2);
 /// Bytes that a stranger may answer.
 pub(super) const STRANGER_BYTES: usize = 4 << 10;
-/// The [`NOT_LET_IN`] detail for a node with another [`RPC_VERSION`].
-pub(super) const OTHER_RPC_VERSION: &str = "rpc_version";
 
 impl Peer {
     /// A call without a session: to strangers, and to nodes that have no secret yet. Whatever is answered proves nothing.
@@ -58,7 +56,7 @@ impl Peer {
 pub(super) fn strangers_answer<T: DeserializeOwned>(url: &str, status: u16, answer: &[u8]) -> Result<T, PeerError> {
     if status != 200 {
         return Err(match serde_json::from_slice::<ErrorBody>(answer).map(Error::from) {
-            Ok(error) if error.detail(NOT_LET_IN).is_some() => PeerError::NotLetIn(error),
+            Ok(error) if error.has_cause(Cause::PeerRefused) => PeerError::NotLetIn(error),
             Ok(error) => PeerError::Refused(error),
             Err(_) => PeerError::Unproved(format!("{url} is not a JettraDB node: HTTP status {status}")),
         });
@@ -87,7 +85,7 @@ pub(super) fn checked_nonce(url: &str, identity: &IdentityAnswer) -> Result<Nonc
             "{url} runs version {}, which uses a different RPC protocol: run the same version on both nodes",
             identity.version
         ));
-        return Err(PeerError::NotLetIn(error.with(NOT_LET_IN, OTHER_RPC_VERSION)));
+        return Err(PeerError::NotLetIn(error.because(Cause::PeerRefused, Refusal::OtherRpcVersion.as_str())));
     }
     Nonce::parse(&identity.nonce).ok_or_else(|| PeerError::Unproved(format!("{url} is not a JettraDB node")))
 }

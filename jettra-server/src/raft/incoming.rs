@@ -20,7 +20,7 @@ use super::snapshot::{Head, Reader};
 use super::store::Fresh;
 use super::types::TypeConfig;
 use super::wire::Envelope;
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::peers::{Admitted, Line, StreamKey, not_let_in};
 use crate::state::{Importer, State};
 
@@ -33,12 +33,15 @@ pub fn check<T>(consensus: &Consensus, call: &Envelope<T>, proved: u64) -> Resul
     let refuse = |reason: &'static str, message: String| Err(not_let_in(reason, Error::conflict(message)));
     if call.cluster != consensus.cluster() {
         return refuse(
-            "cluster",
+            Refusal::OtherCluster.as_str(),
             format!("this node belongs to cluster {}, not {}", consensus.cluster(), call.cluster),
         );
     }
     if call.to != consensus.id() {
-        return refuse("target", format!("this node has raft id {}, not {}", consensus.id(), call.to));
+        return refuse(
+            Refusal::OtherTarget.as_str(),
+            format!("this node has raft id {}, not {}", consensus.id(), call.to),
+        );
     }
     if call.from != proved || proved == 0 || proved == consensus.id() {
         return refuse("sender", format!("the caller authenticated as raft id {}, not {}", proved, call.from));
@@ -60,7 +63,7 @@ pub fn removed(consensus: &Consensus, raft_id: u64) -> Option<u64> {
 /// What a removed member is told, so that it can tell its clients.
 pub fn was_removed(raft_id: u64, index: u64) -> Error {
     let message = format!("raft id {raft_id} was removed from the cluster at or before index {index}");
-    not_let_in("removed", Error::unavailable(message)).with("removed", index).with("removedId", raft_id)
+    not_let_in("removed", Error::unavailable(message)).with_removal(index, raft_id)
 }
 
 fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<Envelope<T>> {

@@ -111,7 +111,7 @@ impl BulkResult {
             self.errors.len()
         );
         Err(Error::new(error.code(), message)
-            .with("operation", *first)
+            .with_operation(*first)
             .with("errors", self.errors.iter().map(describe).collect::<Vec<_>>())
             .with("result", self.summary.to_json()))
     }
@@ -266,7 +266,7 @@ impl Bulk {
                     (rest, limit) = (later, 1);
                 }
                 Err(error) => {
-                    let offender = error.detail("operation").and_then(Value::as_u64);
+                    let offender = error.operation();
                     limit = offender.map_or(batch.len() / 2, |n| n as usize).clamp(1, batch.len() - 1);
                 }
             }

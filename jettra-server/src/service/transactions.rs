@@ -11,9 +11,9 @@ use super::relay::{Operation, Owner};
 use super::shared::{Service, blocking};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, Cause};
 use crate::planted::{self, Bug};
-use crate::state::{CHANGED, Command, KeyRejection, Models, Op};
+use crate::state::{ Command, KeyRejection, Models, Op};
 use crate::transaction::{self, Commit, Entered, key};
 
 /// The interval between two checks for expired transactions.
@@ -144,7 +144,7 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
             Ok(CommitResult { rev: committed.outcome.rev, index: Some(committed.index) })
         }
         // The caller's credentials were revoked, or are newer than the state that checked them.
-        Err(error) if error.detail(CHANGED).is_some() => Err(error),
+        Err(error) if error.has_cause(Cause::UserChanged) => Err(error),
         Err(error) if KeyRejection::of(&error) == Some(KeyRejection::Reused) => {
             let reason = "another node aborted it because this node did not respond";
             service.transactions.end_undone(id, reason);

@@ -25,7 +25,7 @@ use crate::document::ValueModel;
 use crate::document::size::DocumentLimit;
 use crate::document::update::UpdateTime;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::query::Cursor;
@@ -54,7 +54,7 @@ pub(super) fn check_count(count: usize) -> Result<()> {
 
 /// Others have written documents that are meant, too.
 fn overtaken(rev: u64) -> Error {
-    Error::conflict("another client wrote a matching document concurrently").with("rev", rev)
+    Error::conflict("another client wrote a matching document concurrently").because(Cause::RevisionMismatch, rev)
 }
 
 /// The result of an update or a delete.
@@ -247,7 +247,7 @@ async fn read_and_propose(
         attempts += 1;
         match attempt(service, context, (&db, &col), &spec).await {
             // Somebody has written some of them since they were read. From the second time on others wait for a moment.
-            Err(e) if e.detail("rev").is_some() => {
+            Err(e) if e.has_cause(Cause::RevisionMismatch) => {
                 let held = attempts > 1 && service.cluster.hold(&context.call, &db, &col).await.is_ok();
                 if !held {
                     tokio::time::sleep(RETRY_DELAY).await;

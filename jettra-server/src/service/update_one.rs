@@ -8,8 +8,8 @@ use crate::document::extended::is_dbref_field;
 use crate::document::size::DocumentLimit;
 use crate::document::update::Update;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Filter, json, zero_names};
-use crate::error::Result;
-use crate::state::{Access, DECLINED, Modify, Op, RULES, State};
+use crate::error::{Cause, Result};
+use crate::state::{Access, Modify, Op, RULES, State};
 use crate::{feature, query};
 
 /// Runs the update. `None` if `apply` cannot evaluate it, and nothing was written.
@@ -27,7 +27,7 @@ pub(super) async fn run(
     let Some(command) = command(&state, namespace, spec, &limit) else { return Ok(None) };
     let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
     match UpdateResult::of_outcome(committed.outcome, committed.index) {
-        Err(error) if error.detail(DECLINED).is_some() => Ok(None),
+        Err(error) if error.has_cause(Cause::Declined) => Ok(None),
         result => result.map(Some),
     }
 }

@@ -59,15 +59,15 @@ mod view;
 
 pub use apply::{TOUCHED, UNMETERED_STEPS, upsert_conflict};
 pub use command::{
-    Access, Action, By, Command, Condition, DECLINED, Image, IndexBy, KeyRejection, Models, Modify, NewUser,
-    NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
+    Access, Action, By, Command, Condition, Image, IndexBy, KeyRejection, Models, Modify, NewUser, NodeChange, Op,
+    Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
 };
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{
-    Answer, Audit, BACKUP_TO, CHANGED, Change, Changed, CheckedCollection, DigestCheck, Halt, Index, IndexState,
-    LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING, RULES, SCRAM_VERIFIERS, ScramVerifier,
-    Settings, Staging, StagingContents, Stats, User, UserRole, WriteResult, made_at, staging_name,
+    Answer, Audit, BACKUP_TO, Change, Changed, CheckedCollection, DigestCheck, Halt, Index, IndexState, LogEntry,
+    MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING, RULES, SCRAM_VERIFIERS, ScramVerifier, Settings,
+    Staging, StagingContents, Stats, User, UserRole, WriteResult, made_at, staging_name,
 };
 pub use pins::Pin;
 pub use read::{Changes, ChangesLimit, CollectionView, Doc, Importer, Past, Saved, Tally, Wanted, When};

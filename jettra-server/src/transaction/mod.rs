@@ -36,7 +36,7 @@ use self::work::Work;
 pub use self::work::{READS, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
 use crate::document::{DatabaseName, ValueModel};
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::state::{By, Command, Pin, State};
 
 /// One that nobody uses ends after so long.
@@ -355,5 +355,5 @@ pub struct Entered {
 pub fn not_found(id: &str, why: &str) -> Error {
     let message = format!("there is no transaction {}: {why}; nothing was done: begin a new transaction", shown(id));
     // What tells it from a document that is not there.
-    Error::not_found(message).with("txID", id)
+    Error::not_found(message).because(Cause::UnknownTransaction, id)
 }

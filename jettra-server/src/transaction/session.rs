@@ -86,7 +86,7 @@ impl Session {
         let before = self.work.lock().writes.count();
         let written = writes.iter().enumerate().map(|(n, write)| {
             let done = self.write_one(write);
-            done.map_err(|error| if writes.len() > 1 { error.with("operation", n as u64) } else { error })
+            done.map_err(|error| if writes.len() > 1 { error.with_operation(n as u64) } else { error })
         });
         let written = written.collect::<Result<Vec<_>>>();
         let mut work = self.work.lock();

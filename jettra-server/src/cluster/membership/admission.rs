@@ -8,7 +8,7 @@ use parking_lot::RwLock;
 
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::split_brain::{Claim, ClaimNotice};
-use crate::error::{Error, Result};
+use crate::error::{Error, Refusal, Result};
 use crate::peers::{ProveRequest, not_let_in};
 use crate::raft::incoming;
 
@@ -45,17 +45,20 @@ impl Admission {
             Some(own) if !request.cluster.is_empty() && request.cluster != own.cluster_id => {
                 let message =
                     format!("this node belongs to another cluster ({}), not {}", own.cluster_id, request.cluster);
-                return conflict("cluster", message);
+                return conflict(Refusal::OtherCluster.as_str(), message);
             }
             Some(own) if request.to != 0 && request.to != own.raft_id => {
-                return conflict("target", format!("this node has Raft id {}, not {}", own.raft_id, request.to));
+                return conflict(
+                    Refusal::OtherTarget.as_str(),
+                    format!("this node has Raft id {}, not {}", own.raft_id, request.to),
+                );
             }
             Some(own) if request.from == own.raft_id => {
                 return conflict("sender", format!("the caller claims this node's own Raft id {}", own.raft_id));
             }
             None if request.to != 0 => {
                 let message = format!("this node is waiting to be registered and does not have Raft id {}", request.to);
-                return Err(not_let_in("waiting", Error::unavailable(message)));
+                return Err(not_let_in(Refusal::Waiting.as_str(), Error::unavailable(message)));
             }
             _ => {}
         }

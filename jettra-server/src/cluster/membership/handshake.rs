@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::join::JoinRequest;
 use crate::cluster::local::node::LocalNode;
-use crate::error::{Error, Result};
-use crate::peers::{NOT_LET_IN, NodeInfo, OwnProcess, Peer, PeerError, RPC_VERSION, Secret, Target};
+use crate::error::{Error, Refusal, Result};
+use crate::peers::{NodeInfo, OwnProcess, Peer, PeerError, RPC_VERSION, Secret, Target};
 use crate::raft::{Consensus, Envelope};
 
 /// Who answers at `url`, if it may join. Nothing is written yet: a node that cannot be let in leaves no trace.
@@ -146,10 +146,6 @@ fn shareable_secret(local: &LocalNode, url: &str) -> Result<Secret> {
     })
 }
 
-fn is_for(e: &Error, reason: &str) -> bool {
-    e.detail(NOT_LET_IN).is_some_and(|why| why == reason)
-}
-
 /// The error where a node is to register itself.
 pub fn itself(url: &str) -> Error {
     Error::conflict(format!("{url} is this node itself, which is already a member"))
@@ -184,7 +180,7 @@ pub fn cannot_register(url: &str, e: PeerError) -> Error {
              remove its data directory and start it with \"distributed\": true, \"Bootstrap\": false; otherwise \
              set the same ClusterSecret (config) or JETTRA_CLUSTER_SECRET on every node"
         )),
-        PeerError::NotLetIn(e) if is_for(&e, "cluster") => Error::conflict(format!(
+        PeerError::NotLetIn(e) if e.refusal() == Some(Refusal::OtherCluster) => Error::conflict(format!(
             "{url} belongs to another cluster: to move it here, stop it, remove its data directory and start it \
              with \"Bootstrap\": false"
         )),

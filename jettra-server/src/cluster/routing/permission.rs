@@ -13,7 +13,7 @@ const KNOWS: Duration = Duration::from_secs(1);
 /// Refuses somebody whose right has ended, as far as this node knows.
 ///
 /// # Errors
-/// `unauthorized` with the detail [`CHANGED`](crate::state::CHANGED).
+/// `unauthorized` with the cause `UserChanged`.
 pub fn check_permission(local: &LocalNode, by: Option<&By>) -> Result<()> {
     let Some(by) = by else { return Ok(()) };
     local.state()?.may(by).map_err(|e| Error::internal(e.to_string()))?

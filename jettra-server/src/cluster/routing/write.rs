@@ -17,7 +17,7 @@ use super::write_fence::WriteFences;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
@@ -192,7 +192,7 @@ impl Writer {
              that supports it, raise the level: curl -X POST {}/api/cluster/upgrade",
             self.local.url()
         ))
-        .with("featureLevel", level))
+        .because(Cause::FeatureLevel, level))
     }
 
     /// Rejects a command that exceeds a size limit which `apply` does not enforce yet.

@@ -9,10 +9,10 @@ use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::write::Writer;
 use crate::document::{CollectionName, DatabaseName};
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::raft::Committed;
-use crate::state::{Action, Answer, Audit, CHANGED, Command, Op, RULES, Settings, Write};
+use crate::state::{Action, Answer, Audit, Command, Op, RULES, Settings, Write};
 
 /// Documents of rules that one entry names.
 const NAMED: usize = 20;
@@ -48,7 +48,7 @@ impl AuditLog {
                 // What was so before is no change.
                 Ok(Ok(Answer::Done { changed: false })) => {}
                 // Nor was this asked for by somebody who still had the right to.
-                Ok(Err(error)) if error.detail(CHANGED).is_some() => {}
+                Ok(Err(error)) if error.has_cause(Cause::UserChanged) => {}
                 Ok(Err(error)) => node.record::<()>(&call, audited, &Err(error.clone())),
                 _ => node.record(&call, audited, &done),
             }

@@ -107,7 +107,7 @@ pub(super) fn bulk(call: &mut Call, collection: CollectionName) -> Result<Statem
         });
         let mut all = positional.collect::<Result<Vec<_>>>()?;
         all.push(without(arguments, names));
-        bulk_operation(&mut Call::of(method, place, all, call.model)).map_err(|error| error.with("operation", n as u64))
+        bulk_operation(&mut Call::of(method, place, all, call.model)).map_err(|error| error.with_operation(n as u64))
     };
     let operations = call.model.value(&json).elements().enumerate().map(operation).collect::<Result<Vec<_>>>()?;
     if operations.is_empty() {

@@ -15,7 +15,7 @@ use crate::document::pattern::Pattern;
 use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
 use crate::document::{ValueModel, date_literal, numeric_id};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, ValueFault};
 
 /// Bytes that all expressions of a request may go through for one document: loops inside loops have to end in a time.
 pub(super) const MOST_WORK: usize = 256 << 20;
@@ -288,7 +288,11 @@ impl<'a, 'w> Arguments<'a, 'w> {
     /// The same for an argument of a wrong type.
     pub fn wrong(&self, wanted: &str, found: Option<&[u8]>) -> Error {
         let found = found.map_or_else(|| "a missing value".to_owned(), quoted);
-        caused_by(self.error(format_args!("takes {wanted}, not {found}")), self.call.operator.name, self.model())
+        caused_by(
+            self.error(format_args!("takes {wanted}, not {found}")),
+            ValueFault::Argument(self.call.operator.name),
+            self.model(),
+        )
     }
 }
 

@@ -9,7 +9,7 @@ use crate::document::decimal::Rounding;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::value::Kind;
-use crate::error::Result;
+use crate::error::{Result, ValueFault};
 
 /// Places that a number may be rounded to.
 const PLACES: std::ops::RangeInclusive<i64> = -100..=100;
@@ -68,7 +68,7 @@ fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (Some(a), Some(b)) = (args.given(0)?, args.given(1)?) else { return null() };
     match (term(args, &a)?, term(args, &b)?) {
         ((_, false), (_, true)) => {
-            Err(caused_by(args.error("cannot subtract a date from a number"), "type_mismatch", args.model()))
+            Err(caused_by(args.error("cannot subtract a date from a number"), ValueFault::TypeMismatch, args.model()))
         }
         ((date, true), (ms, false)) => later(args, date, ms.negated()),
         ((a, _), (b, _)) => number(a.subtract(b)?),
@@ -100,9 +100,9 @@ fn both<'a>(
     };
     let (a, b) = (operand(&a)?, operand(&b)?);
     let cause = match (args.call.operator.name, a, b) {
-        ("$mod", Numeric::Decimal(_), _) | ("$mod", _, Numeric::Decimal(_)) => "decimal_modulo_zero",
-        ("$mod", ..) => "modulo_zero",
-        _ => "bad_value",
+        ("$mod", Numeric::Decimal(_), _) | ("$mod", _, Numeric::Decimal(_)) => ValueFault::DecimalModuloZero,
+        ("$mod", ..) => ValueFault::ModuloZero,
+        _ => ValueFault::BadValue,
     };
     number(work_out(a, b)?.ok_or_else(|| caused_by(args.error("cannot divide by 0"), cause, args.model()))?)
 }

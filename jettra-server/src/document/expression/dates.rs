@@ -10,7 +10,7 @@ use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::value::{Kind, Value};
 use crate::document::zone::Zone;
-use crate::error::Result;
+use crate::error::{Result, ValueFault};
 
 const FROM_PARTS: &[&str] = &[
     "year",
@@ -87,7 +87,7 @@ pub(super) fn zone(args: Arguments<'_, '_>, n: usize) -> Result<Option<Zone>> {
     let Some(name) = args.given(n)? else { return Ok(None) };
     let unknown = || args.wrong("a time zone such as \"Europe/Berlin\" or \"+02:00\"", Some(&name));
     Zone::parse(&args.model().value(&name).text())
-        .ok_or_else(|| caused_by(unknown(), "unknown_time_zone", args.model()))
+        .ok_or_else(|| caused_by(unknown(), ValueFault::UnknownTimeZone, args.model()))
         .map(Some)
 }
 

@@ -276,14 +276,14 @@ impl Node {
 
 impl Call {
     fn error(&self, message: impl std::fmt::Display) -> Error {
-        Error::bad_request(format!("{} {message}", self.operator.name)).with("at", &*self.at)
+        Error::bad_request(format!("{} {message}", self.operator.name)).with_location(&*self.at)
     }
 
     /// An error from inside, with the innermost operator's name and place.
     fn placed(&self, error: Error) -> Error {
-        if error.detail("at").is_some() {
+        if error.location().is_some() {
             return error;
         }
-        Error::new(error.code(), format!("{}: {}", self.operator.name, error.message())).with("at", &*self.at)
+        Error::new(error.code(), format!("{}: {}", self.operator.name, error.message())).with_location(&*self.at)
     }
 }

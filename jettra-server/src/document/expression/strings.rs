@@ -13,7 +13,7 @@ use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
 use crate::document::value::Kind;
-use crate::error::Result;
+use crate::error::{Result, ValueFault};
 
 const TRIM: &[&str] = &["input", "chars"];
 const REPLACE: &[&str] = &["input", "find", "replacement"];
@@ -107,7 +107,8 @@ fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let start = args.index(1, 0)?.min(whole.len());
     let length = args.whole(2)?.ok_or_else(|| args.error("requires a length"))?;
     let end = usize::try_from(length).map_or(whole.len(), |length| start.saturating_add(length).min(whole.len()));
-    let cause = if whole.is_char_boundary(start) { "ends_inside_character" } else { "starts_inside_character" };
+    let cause =
+        if whole.is_char_boundary(start) { ValueFault::EndsInsideCharacter } else { ValueFault::StartsInsideCharacter };
     text(
         whole.get(start..end).ok_or_else(|| {
             caused_by(args.error("would split a UTF-8 character: use $substrCP"), cause, args.model())

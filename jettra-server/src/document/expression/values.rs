@@ -11,7 +11,7 @@ use crate::document::number::{self as numbers, Number};
 use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
 use crate::document::{date_literal, json};
-use crate::error::Result;
+use crate::error::{Result, ValueFault};
 
 pub(super) static OPERATORS: &[Operator] = &[
     list(
@@ -76,7 +76,7 @@ fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) ->
     let failed = || {
         caused_by(
             args.error(format_args!("cannot convert {} to {target}", quoted(&value))),
-            "conversion_failure",
+            ValueFault::ConversionFailure,
             args.model(),
         )
     };

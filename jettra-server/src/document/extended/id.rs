@@ -18,7 +18,7 @@ use crate::document::model::caused_by;
 use crate::document::order_key;
 use crate::document::place::quoted;
 use crate::document::value::Kind;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, ValueFault};
 use crate::sys::random;
 
 /// The first character of the keys of a type.
@@ -51,12 +51,12 @@ pub(crate) fn check(json: &[u8]) -> Result<()> {
     let json = ValueModel::Bson.value(json);
     if matches!(json.kind(), Kind::Array | Kind::Regex | Kind::Undefined) {
         let message = format!("_id cannot be an array, a regular expression or undefined: {}", quoted(json));
-        return Err(caused_by(Error::bad_request(message), "invalid_id", ValueModel::Bson));
+        return Err(caused_by(Error::bad_request(message), ValueFault::InvalidId, ValueModel::Bson));
     }
     match json.members().find(|(name, _)| name.starts_with('$') && !super::is_dbref_field(name)) {
         Some((name, _)) => Err(caused_by(
             Error::bad_request(format!("_id cannot contain the field {name}")),
-            "dollar_field",
+            ValueFault::DollarField,
             ValueModel::Bson,
         )),
         None => Ok(()),

@@ -12,11 +12,11 @@ use crate::document::date::Moment;
 use crate::document::extended::is_dbref_field;
 use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
-use crate::document::model::{CAUSE, caused_by};
+use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::path::place;
 use crate::document::value::{Kind, Value};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, ValueFault};
 
 /// Elements that a change may add before its place in an array.
 const MOST_PADDING: usize = 10_000;
@@ -190,8 +190,8 @@ impl Change {
     fn outcome<'a>(&'a self, old: Option<Value<'a>>, context: Context<'a>) -> Result<Outcome<'a>> {
         let changes = match self {
             Change::Here { action, .. } => {
-                return action.outcome(old, context).map_err(|error| match error.detail(CAUSE) {
-                    Some(cause) => self.error(error.message()).with(CAUSE, cause.clone()),
+                return action.outcome(old, context).map_err(|error| match error.fault_id() {
+                    Some(cause) => self.error(error.message()).with_fault_id(cause),
                     None => self.error(error.message()),
                 });
             }
@@ -224,7 +224,7 @@ impl Change {
     /// An error where the change would make a value at a place that cannot have one.
     fn refuse_new(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
         match self.outcome(None, context)? {
-            Outcome::Set(_) => Err(caused_by(self.error(why()), "path_not_viable", context.update.model)),
+            Outcome::Set(_) => Err(caused_by(self.error(why()), ValueFault::PathNotViable, context.update.model)),
             Outcome::Kept | Outcome::Removed => Ok(()),
         }
     }
@@ -234,7 +234,7 @@ impl Change {
         match self {
             Change::Here { at, .. } => {
                 let place = at.split_once('.').map(|(operator, path)| format!("{operator} at {path}: "));
-                Error::bad_request(place.unwrap_or_default() + &message.into()).with("at", &**at)
+                Error::bad_request(place.unwrap_or_default() + &message.into()).with_location(&**at)
             }
             Change::Inside(changes) => match changes.list.first() {
                 Some((_, change)) => change.error(message),
@@ -274,7 +274,7 @@ impl Action {
             (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old), context.update.model)?),
             (Action::Pop { first }, Some(old)) => Ok(arrays::popped(
                 array(Some(old), context.update.model)
-                    .map_err(|error| caused_by(error, "type_mismatch", context.update.model))?,
+                    .map_err(|error| caused_by(error, ValueFault::TypeMismatch, context.update.model))?,
                 *first,
             )),
             (Action::Unset | Action::MovedAway | Action::Pull(_) | Action::Pop { .. }, None) => Ok(Outcome::Kept),
@@ -299,7 +299,7 @@ fn worked_out<'a>(
     if old.kind() != Kind::Number {
         return Err(caused_by(
             Error::bad_request(format!("{} is not a number", quoted(old))),
-            "type_mismatch",
+            ValueFault::TypeMismatch,
             old.model(),
         ));
     }

@@ -3,7 +3,7 @@
 use super::{Action, Change, Changes};
 use crate::document::ValueModel;
 use crate::document::model::caused_by;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, ValueFault};
 
 impl Changes {
     /// Adds an action at a valid path; `at` is the position of its operator.
@@ -20,8 +20,8 @@ impl Changes {
             return Ok(());
         }
         let message = format!("{path} is changed twice, or overlaps another path of the update: change each path once");
-        let cause = if at == "filter" { "not_single_value" } else { "conflicting_operators" };
-        Err(caused_by(Error::bad_request(message).with("at", at), cause, model))
+        let cause = if at == "filter" { ValueFault::NotSingleValue } else { ValueFault::ConflictingOperators };
+        Err(caused_by(Error::bad_request(message).with_location(at), cause, model))
     }
 
     /// Adds a change to a member. Returns false if it conflicts with an existing one.

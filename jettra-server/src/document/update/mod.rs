@@ -41,7 +41,7 @@ use super::path::Path;
 use super::steps::Shape;
 use super::{compose, date_literal};
 use crate::document::{Value, ValueModel};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
 /// Paths of one operator, and values of one `$each`. Parsed, each takes far more memory than its text.
@@ -271,7 +271,11 @@ impl Update {
                 "the update changes _id from {} to {new}: save the document under the other id instead",
                 quoted(id.as_deref().unwrap_or_default())
             );
-            return Err(caused_by(Error::bad_request(message).with("at", "_id"), "immutable_field", self.model));
+            return Err(caused_by(
+                Error::bad_request(message).with_location("_id"),
+                ValueFault::ImmutableField,
+                self.model,
+            ));
         }
         compose::check_depth(&after)?;
         match id.filter(|_| self.model.is_bson() && matches!(self.form, Form::Replacement(_))) {

@@ -14,7 +14,7 @@ use crate::document::place::{Place, quoted, unknown};
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
 use crate::document::{ValueModel, date_literal, json};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, ValueFault};
 
 /// Parses the operand for one path.
 type Parse = fn(Value<'_>, &Place) -> Result<Action>;
@@ -109,10 +109,14 @@ impl Update {
                     "{} cannot be combined with operators: write {{\"$set\":{{…}}}}, or a whole document without operators",
                     shown_in(&name, model)
                 );
-                return Err(caused_by(here.error(message), "failed_to_parse", model));
+                return Err(caused_by(here.error(message), ValueFault::FailedToParse, model));
             }
             let Some(operator) = table::find(OPERATORS, &name) else {
-                return Err(caused_by(unknown(&name, &top, &here, &table::names(OPERATORS)), "failed_to_parse", model));
+                return Err(caused_by(
+                    unknown(&name, &top, &here, &table::names(OPERATORS)),
+                    ValueFault::FailedToParse,
+                    model,
+                ));
             };
             has_replicated_operators &= REPLICATED.contains(&operator.name);
             if operand.kind() != Kind::Object {
@@ -167,7 +171,7 @@ fn number(name: &str, operand: Value<'_>, at: &Place) -> Result<Numeric> {
     if operand.kind() != Kind::Number {
         return Err(caused_by(
             at.error(format!("{name} takes a number, not {}", quoted(operand))),
-            "type_mismatch",
+            ValueFault::TypeMismatch,
             at.model,
         ));
     }

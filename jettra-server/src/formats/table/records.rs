@@ -156,7 +156,7 @@ impl<'r> Records<'r> {
             return self.limits.charge(bytes);
         };
         let hint = if line == 1 { " (curl -d removes line ends; use --data-binary)" } else { "" };
-        Err(Error::too_large(format!("line {line}: {excess}{hint}")).with("line", line))
+        Err(Error::too_large(format!("line {line}: {excess}{hint}")).with_line(line))
     }
 
     fn take_cells(&mut self, length: usize) -> Vec<u8> {

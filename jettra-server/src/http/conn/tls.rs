@@ -11,10 +11,10 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 
-use crate::error::Error;
+use crate::error::{Error, Refusal};
 use crate::http::response;
 use crate::net::connection::Wire;
-use crate::peers::{SPEAKS_TLS, not_let_in};
+use crate::peers::not_let_in;
 
 /// The bytes of requests and answers.
 pub type Channel = Either<Wire<TcpStream>, Encrypted>;
@@ -45,5 +45,5 @@ pub async fn open(
 /// What is answered in the clear.
 pub fn speaks_tls() -> Response<Body> {
     let message = "this port accepts only TLS: use https:// instead of http://";
-    response::error(not_let_in(SPEAKS_TLS, Error::bad_request(message)))
+    response::error(not_let_in(Refusal::TlsRequired.as_str(), Error::bad_request(message)))
 }

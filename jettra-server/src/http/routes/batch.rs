@@ -60,7 +60,7 @@ async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
     }
     let writes = batch.operations.into_iter().enumerate().map(|(n, operation)| {
         let write = operation.write(app, &request.context);
-        write.map_err(|e| Error::new(e.code(), format!("operation {n}: {}", e.message())).with("operation", n as u64))
+        write.map_err(|e| Error::new(e.code(), format!("operation {n}: {}", e.message())).with_operation(n as u64))
     });
     let writes = writes.collect::<Result<Vec<_>>>()?;
     if writes.is_empty() {
@@ -70,9 +70,9 @@ async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
     let written =
         documents::write_batch(&app.service, &request.context, writes).await.map_err(|error| match error.code() {
             ErrorCode::Conflict | ErrorCode::ValidationFailed | ErrorCode::NotFound | ErrorCode::TooLarge
-                if is_one && error.detail("operation").is_none() =>
+                if is_one && error.operation().is_none() =>
             {
-                error.with("operation", 0)
+                error.with_operation(0)
             }
             _ => error,
         })?;

@@ -31,7 +31,7 @@ use serde::de::DeserializeOwned;
 use self::entry::Unauthenticated;
 use crate::auth::{Basis, Role, check_one_host, check_page};
 use crate::document::names::shown;
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
 use crate::http::middleware::{authority, origin};
 use crate::http::response::{self, HttpResponse, Response};
@@ -165,7 +165,7 @@ async fn no_such_call(Path(name): Path<String>) -> HttpResponse {
 
 fn wrong_method(allowed: &str) -> HttpResponse {
     let message = format!("this call requires {allowed}");
-    response::error(Error::new(ErrorCode::Unsupported, message).with("allowed", allowed))
+    response::error(Error::new(ErrorCode::Unsupported, message).because(Cause::MethodNotAllowed, allowed))
 }
 
 fn unknown_call(name: &str) -> Error {

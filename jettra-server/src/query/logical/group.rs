@@ -110,7 +110,7 @@ impl Group {
         start.or(buckets.default.as_deref()).map(|id| Some(id.into())).ok_or_else(|| {
             let found = value.as_deref().map_or_else(|| "a missing value".to_owned(), quoted);
             Error::bad_request(format!("{found} is outside the boundaries: give $bucket a default"))
-                .with("at", &*buckets.at)
+                .with_location(&*buckets.at)
         })
     }
 }

@@ -290,7 +290,7 @@ fn unknown(name: &str, at: &Place) -> Error {
 
 /// A filter's error, with its place in the pipeline.
 fn placed(error: &Error, at: &Place) -> Error {
-    match error.detail("at").and_then(|inner| inner.as_str()).filter(|inner| !inner.is_empty()) {
+    match error.location().filter(|inner| !inner.is_empty()) {
         Some(inner) => at.below(inner).error(error.message()),
         None => at.error(error.message()),
     }

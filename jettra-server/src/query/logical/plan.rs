@@ -206,7 +206,7 @@ impl Stage {
                 other => {
                     let found = other.map_or_else(|| "missing".to_owned(), quoted);
                     Err(Error::bad_request(format!("the new document would be {found}, which is not an object"))
-                        .with("at", at))
+                        .with_location(at))
                 }
             },
             _ => Err(Error::internal(format!("{at} cannot update a document"))),

@@ -300,8 +300,8 @@ fn parse_path(text: &str, at: &Place) -> Result<Path> {
 
 /// Adds the position in the pipeline to an error that names none.
 pub fn placed(error: Error, at: &str) -> Error {
-    if at.is_empty() || error.detail("at").is_some() {
+    if at.is_empty() || error.location().is_some() {
         return error;
     }
-    Error::new(error.code(), format!("{at}: {}", error.message())).with("at", at)
+    Error::new(error.code(), format!("{at}: {}", error.message())).with_location(at)
 }

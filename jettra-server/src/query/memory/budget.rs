@@ -57,7 +57,7 @@ impl Consumer {
         match self {
             Consumer::Stage(at) => {
                 Error::too_large(format!("the stage {problem}: reduce its input with $match or $project"))
-                    .with("at", &**at)
+                    .with_location(&**at)
             }
             Consumer::Named(_) => Error::too_large(problem),
         }

@@ -29,7 +29,8 @@ use super::snapshot;
 use super::snapshot_sender::SnapshotSender;
 use super::types::TypeConfig;
 use super::wire::Envelope;
-use crate::peers::{NOT_LET_IN, Peer, PeerError, Peers, Target};
+use crate::error::Refusal;
+use crate::peers::{Peer, PeerError, Peers, Target};
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
@@ -168,7 +169,7 @@ impl Connection {
 fn rpc_error(e: PeerError) -> RpcError {
     let at_once = match &e {
         PeerError::Refused(refused) => refused.code() != ErrorCode::Unavailable,
-        PeerError::NotLetIn(refused) => refused.detail(NOT_LET_IN).is_some_and(|reason| reason == "target"),
+        PeerError::NotLetIn(refused) => refused.refusal() == Some(Refusal::OtherTarget),
         PeerError::NoAnswer { .. } => true,
         PeerError::Unreachable { .. } | PeerError::Unproved(_) => false,
     };

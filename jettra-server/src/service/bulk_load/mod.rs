@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 use serde::Serialize;
-use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
@@ -20,7 +19,7 @@ use crate::cluster::{Call, Consistency};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, ValueModel};
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::formats::documents::Entry;
 use crate::formats::encoding::NOT_TEXT;
@@ -320,7 +319,7 @@ impl Loader {
                 error.message(),
                 if text.is_empty() { String::new() } else { format!(": {text}") }
             );
-            return Err(self.stop(Error::new(ErrorCode::ValidationFailed, told).with("line", line)));
+            return Err(self.stop(Error::new(ErrorCode::ValidationFailed, told).with_line(line)));
         }
         self.report.failed += 1;
         if self.report.errors.len() < MAX_REPORTED_ERRORS {
@@ -527,9 +526,9 @@ impl Loader {
                     | ErrorCode::NotFound
                     | ErrorCode::TooLarge
             );
-        let place = error.detail("operation").and_then(Value::as_u64).map(|place| place as usize);
+        let place = error.operation().map(|place| place as usize);
         // Of two with the same unique key the first is written first, whichever of them is named.
-        let other = error.detail("id").and_then(Value::as_str).filter(|_| error.detail("index").is_some());
+        let other = error.unique_key_holder();
         let other = other.and_then(|other| {
             batch.iter().rposition(|(_, document)| for_client(document.id.as_str(), None, self.model) == other)
         });
@@ -541,7 +540,7 @@ impl Loader {
             _ if later.is_some() => true,
             // It is there after all.
             ErrorCode::Conflict if self.mode == Mode::Merge => {
-                error.detail("rev").is_some() && self.known.insert(batch[place].1.id.to_string())
+                error.has_cause(Cause::RevisionMismatch) && self.known.insert(batch[place].1.id.to_string())
             }
             // Those before it may have too much together with it.
             ErrorCode::TooLarge => place > 0,

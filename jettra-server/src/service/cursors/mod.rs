@@ -15,7 +15,7 @@ use super::query::view::{self, Scope};
 use super::shared::Service;
 use super::{access, documents};
 use crate::document::ValueModel;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, Cause};
 use crate::query::exec::Resumable;
 use crate::query::logical::{Input, Operator, Plan};
 use crate::state::Pin;
@@ -27,8 +27,7 @@ const READ_AHEAD_BYTES: usize = 32 << 10;
 /// The memory that a row takes in addition to its bytes.
 const ROW_OVERHEAD: usize = 48;
 
-/// The detail of the error for a cursor that is not open.
-pub const CURSOR_ID: &str = "cursorId";
+
 
 /// A query for a cursor.
 pub struct Query {
@@ -124,7 +123,7 @@ pub async fn open(
 /// Passes up to `size` more rows to `sink`. The cursor is closed at its end, and after an error of its query.
 ///
 /// # Errors
-/// `not_found`, with the detail [`CURSOR_ID`], if this user has no such cursor.
+/// `not_found`, with the cause `UnknownCursor`, if this user has no such cursor.
 pub async fn more(
     service: &Service,
     context: &Context,
@@ -134,7 +133,7 @@ pub async fn more(
 ) -> Result<Option<i64>> {
     let unknown = || {
         Error::not_found(format!("cursor {id} is not open on this node: it has ended or expired; run the query again"))
-            .with(CURSOR_ID, id)
+            .because(Cause::UnknownCursor, id)
     };
     let cursor = service.cursors.get(&context.principal, id).ok_or_else(unknown)?;
     let mut cursor = cursor.try_lock().map_err(|_| Error::busy(format!("cursor {id} is in use by another request")))?;

@@ -7,7 +7,7 @@ use super::commit::look_back;
 use super::documents::writes;
 use crate::document::Filter;
 use crate::document::steps::Shape;
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use crate::state::command::{Search, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope};
 use crate::state::stage::Stage;
@@ -72,5 +72,5 @@ fn others(db: &str, col: &str, rev: u64) -> AnswerOrHalt {
     let message = format!(
         "others have written documents to {db}/{col} that this is about, too: nothing was written; do it again"
     );
-    Error::conflict(message).with("rev", rev).into()
+    Error::conflict(message).because(Cause::RevisionMismatch, rev).into()
 }

@@ -99,7 +99,7 @@ fn in_order(
     for (n, write) in writes.enumerate() {
         match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut touched) {
             Ok(result) => tell(result),
-            Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with("operation", n as u64).into()),
+            Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with_operation(n as u64).into()),
             Err(stop) => return Err(stop),
         }
     }

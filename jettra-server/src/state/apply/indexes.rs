@@ -12,7 +12,7 @@ use crate::document::index::duplicate_key;
 use crate::document::names::{shown, shown_in};
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use crate::feature;
 use crate::state::command::IndexBy;
 use crate::state::model::{
@@ -63,7 +63,7 @@ pub(super) fn create(
             let name = shown(&definition.name);
             let message =
                 format!("there is an index {name} with another definition: drop it first, or choose another name");
-            return Err(Error::conflict(message).with("index", definition.name.clone()).into());
+            return Err(Error::conflict(message).because(Cause::IndexConflict, definition.name.clone()).into());
         }
         if known.is_kept() {
             return Ok(UNCHANGED);
@@ -305,14 +305,15 @@ impl Claims {
                 shown_in(&other, model),
                 shown(name)
             );
-            let mut error =
-                Error::conflict(message).with("index", name.clone()).with("id", for_client(&other, None, model));
+            let mut error = Error::conflict(message)
+                .because(Cause::IndexConflict, name.clone())
+                .with("id", for_client(&other, None, model));
             if model.is_bson()
                 && let Some(body) = stage.live(index.collection, &id)?.and_then(Envelope::into_body)
             {
                 error = duplicate_key(error, &index.definition.keys, model.value(&body));
             }
-            return Err(if is_batch { error.with("operation", write as u64) } else { error }.into());
+            return Err(if is_batch { error.with_operation(write as u64) } else { error }.into());
         }
         Ok(())
     }

@@ -23,11 +23,10 @@ mod users;
 
 use bytes::Bytes;
 
-use super::command::DECLINED;
 use super::command::{Command, Head, Op};
 use super::model::{Answer, AnswerOrHalt, Envelope, Halt, Issued, Outcome, Payload, system};
 use super::stage::Stage;
-use crate::error::Error;
+use crate::error::{Cause, Error};
 
 pub use documents::TOUCHED;
 pub(super) use documents::version_of;
@@ -104,8 +103,8 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
     let outcome = run(stage, op)?;
     // What was read has changed: the request was not decided yet, and may come again.
     let is_decided = match (op, &outcome.result) {
-        (Op::Amend { .. }, Err(error)) => error.detail("rev").is_none(),
-        (Op::Modify(_), Err(error)) => error.detail(DECLINED).is_none(),
+        (Op::Amend { .. }, Err(error)) => !error.has_cause(Cause::RevisionMismatch),
+        (Op::Modify(_), Err(error)) => !error.has_cause(Cause::Declined),
         _ => true,
     };
     Ok((outcome, is_decided))

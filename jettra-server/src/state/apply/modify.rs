@@ -13,8 +13,8 @@ use crate::document::size::{self, BsonSize, bson_bytes_over};
 use crate::document::steps::{Shape, StepBudget};
 use crate::document::update::{Update, UpdateTime};
 use crate::document::{Document, DocumentId, Filter, IdentifiedDocument, ValueModel};
-use crate::error::Error;
-use crate::state::command::{Access, Action, DECLINED, Image, Modify, Range, Write};
+use crate::error::{Cause, Error};
+use crate::state::command::{Access, Action, Image, Modify, Range, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Envelope};
 use crate::state::stage::Stage;
 use crate::storage::Order;
@@ -31,7 +31,7 @@ const SEEK_STEPS: u64 = 16 * LOOKUP_STEPS;
 const PARSE_STEPS: u64 = 64;
 
 fn declined() -> AnswerOrHalt {
-    Error::conflict("the update must read its documents outside the log").with(DECLINED, true).into()
+    Error::conflict("the update must read its documents outside the log").because(Cause::Declined, true).into()
 }
 
 /// One command's search.

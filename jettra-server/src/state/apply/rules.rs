@@ -221,7 +221,7 @@ impl References {
             if from.is_none() && self.last.get(&(db.clone(), of)).is_some_and(|last| *last > write) {
                 continue;
             }
-            let placed = |error: Error| if is_batch { error.with("operation", write as u64) } else { error };
+            let placed = |error: Error| if is_batch { error.with_operation(write as u64) } else { error };
             let has = |col: &str, path: &str| match has(stage, &db, col, path, &value) {
                 Err(AnswerOrHalt::Answer(error)) if stage.budget.available() == 0 => Err(placed(error).into()),
                 found => found,

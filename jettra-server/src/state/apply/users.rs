@@ -6,17 +6,17 @@ use std::sync::Arc;
 use super::json;
 use crate::document::DocumentId;
 use crate::document::names::shown;
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use crate::feature;
 use crate::state::command::{By, NewUser};
 use crate::state::model::ScramVerifier;
 use crate::state::model::{
-    Answer, AnswerOrHalt, BackupUser, CHANGED, Envelope, Halt, Issued, TokenDoc, User, UserDoc, UserRole, system,
+    Answer, AnswerOrHalt, BackupUser, Envelope, Halt, Issued, TokenDoc, User, UserDoc, UserRole, system,
 };
 use crate::state::stage::{Queue, Stage};
 
 /// Whether the user, and the token if it was by one, are still what they were when somebody was let in. The error says
-/// so in [`CHANGED`] and has changed nothing.
+/// so with the cause `UserChanged` and has changed nothing.
 pub(in crate::state) fn may(
     users: &BTreeMap<String, User>,
     by: &By,
@@ -27,7 +27,7 @@ pub(in crate::state) fn may(
         // Protected mode ends with the first administrator, whoever that is.
         None => by.rev == 0 && users.values().all(|user| user.role != UserRole::Admin),
     };
-    let changed = |what: String| Ok(Err(Error::unauthorized(what).with(CHANGED, true)));
+    let changed = |what: String| Ok(Err(Error::unauthorized(what).because(Cause::UserChanged, true)));
     if !is_same {
         return changed(format!("the user {} was changed meanwhile; log in again", shown(&by.user)));
     }

@@ -6,10 +6,6 @@ use serde::{Deserialize, Serialize};
 use super::Range;
 use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel};
 
-/// The detail of the error with which `apply` declines a [`Modify`]: its index has changed, or it needs too much work.
-/// Nothing is written or recorded, and the caller reads the documents itself instead.
-pub const DECLINED: &str = "declined";
-
 /// Updates, replaces, upserts or deletes the first document that matches a filter.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Modify {

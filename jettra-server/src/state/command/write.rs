@@ -4,7 +4,7 @@ use crate::document::index::duplicate_id;
 use crate::document::json::parse_u64;
 use crate::document::names::{shown, shown_in};
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, MergePatch, ValueModel};
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use bytes::Bytes;
 
 /// One write to one document.
@@ -107,13 +107,14 @@ impl Condition {
             (Condition::Rev(wanted), Some(rev)) => Err(Error::conflict(format!(
                 "document {id} has revision {rev}, not {wanted}; read it again and repeat the change"
             ))
-            .with("rev", rev)),
+            .because(Cause::RevisionMismatch, rev)),
             (Condition::Rev(wanted), None) => Err(Error::conflict(format!(
                 "document {id} does not exist and revision {wanted} was expected; read it again"
             ))
-            .with("rev", 0)),
+            .because(Cause::RevisionMismatch, 0)),
             (Condition::Absent, Some(rev)) => {
-                Err(Error::conflict(format!("document {id} exists already, at revision {rev}")).with("rev", rev))
+                Err(Error::conflict(format!("document {id} exists already, at revision {rev}"))
+                    .because(Cause::RevisionMismatch, rev))
             }
         }
     }

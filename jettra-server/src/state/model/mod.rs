@@ -58,4 +58,4 @@ pub use rules::{AllRules, RULES};
 pub use settings::{BACKUP_TO, SCRAM_VERIFIERS, Settings};
 pub use staging::{RESTORING, Staging, StagingContents, staging_name};
 pub use stats::{Stats, StatsMap};
-pub use user::{BackupUser, CHANGED, Issued, ScramVerifier, TokenDoc, User, UserDoc};
+pub use user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc};

@@ -4,9 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::role::UserRole;
 
-/// The detail of an error that says that whoever asks is not, or no more, what the node took them for.
-pub const CHANGED: &str = "userChanged";
-
 /// A user, without the name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct User {

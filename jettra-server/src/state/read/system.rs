@@ -101,7 +101,7 @@ impl State {
     /// Whether somebody still has the right by which a request was let in, as this state knows it.
     ///
     /// # Errors
-    /// Inner: `unauthorized` with the detail `CHANGED`.
+    /// Inner: `unauthorized` with the cause `UserChanged`.
     pub fn may(&self, by: &By) -> Result<Result<(), Error>, Halt> {
         let token = |id: &str| {
             let stored = self.store().get(&keys::current(system::TOKENS, id))?;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::document::IndexDefinition;
-use crate::state::command::{Access, DECLINED, Image, Modify};
+use crate::state::command::{Access, Image, Modify};
 
 fn modify(filter: &'static str, access: Access, update: &'static str) -> Modify {
     Modify {
@@ -93,6 +93,6 @@ fn a_plan_for_an_index_that_has_changed_is_declined() {
     let (mut replica, claim) = queue(&[1], false);
     replica.save("db", "c", "array", r#"{"p":[2,3]}"#);
     let error = run(&mut replica, claim).unwrap_err();
-    assert!(error.detail(DECLINED).is_some(), "{error:?}");
+    assert!(error.detail("declined").is_some(), "{error:?}");
     assert_eq!(replica.body("db", "c", "0").unwrap(), r#"{"_id":"0","p":1}"#);
 }

@@ -165,7 +165,7 @@ fn padding_and_positional_updates_stop_while_the_result_grows() {
     let error = replica.run(modify(&json!({ "$set": { "l.$[].9000": 1 } }))).unwrap_err();
     assert!(error.message().contains("too far beyond"), "{error}");
     let error = replica.run(modify(&json!({ "$set": { "l.$[]": "x".repeat(300_000) } }))).unwrap_err();
-    assert!(error.detail(DECLINED).is_some(), "{error}");
+    assert!(error.detail("declined").is_some(), "{error}");
 }
 
 #[test]

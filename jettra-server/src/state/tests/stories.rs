@@ -498,7 +498,7 @@ fn what_is_asked_by_a_right_that_has_ended_changes_nothing() {
         let written = replica.body("db", "c", id).is_some();
         assert_eq!((allowed, allowed), (written, outcome.result.is_ok()), "{outcome:?}");
         let refused = outcome.result.err();
-        assert!(refused.is_none_or(|e| e.code() == ErrorCode::Unauthorized && e.detail(CHANGED).is_some()));
+        assert!(refused.is_none_or(|e| e.code() == ErrorCode::Unauthorized && e.detail("userChanged").is_some()));
         written
     };
     // Protected mode, until there is an administrator, of whatever name.

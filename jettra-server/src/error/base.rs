@@ -37,7 +37,7 @@ impl Error {
         &self.0.message
     }
 
-    /// A further field, such as `leaderUrl`.
+    /// A further field, such as `leaderUrl`, for rendering and tests. Control flow uses typed causes.
     pub fn detail(&self, name: &str) -> Option<&Value> {
         self.0.details.get(name)
     }

@@ -1,0 +1,8 @@
+//! The public error and its typed causes.
+
+mod base;
+mod cause;
+
+pub use base::{Error, Result};
+pub(crate) use cause::ValueFault;
+pub use cause::{Cause, Refusal};
