@@ -11,75 +11,22 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
+use super::client::{Client, Login};
 use super::failure::{self, Recovery};
 use super::frame::{HEADER_BYTES, Header, Message};
 use super::server::Server;
 use super::{dispatch, monitoring};
-use crate::auth::{Basis, FarEnd, Origin, Principal, ScramExchange, ScramLogin};
+use crate::auth::{FarEnd, Origin};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::net::acceptor::Accepted;
-use crate::net::connection::{Connection, Wire};
-use crate::service::Service;
+use crate::net::connection::Wire;
 use crate::service::quotas::QuotaPermit;
 use crate::service::response_budget::{self, SMALL_RESPONSE_BYTES};
 
 /// Messages up to this size need neither a login nor a part of the memory budget.
 const SMALL_MESSAGE_BYTES: usize = 16 << 10;
 const READ_BUFFER_BYTES: usize = 4 << 10;
-
-/// The other end of a connection.
-pub struct Client {
-    pub id: i64,
-    pub origin: Origin,
-    pub connection: Arc<Connection>,
-    pub login: Mutex<Login>,
-}
-
-/// How far a client has authenticated.
-#[derive(Default)]
-pub enum Login {
-    #[default]
-    None,
-    Challenged(Box<ScramExchange>),
-    Done(ScramLogin),
-    /// The password has changed. The connection is closed after the current command, so that the driver logs in again.
-    Revoked,
-}
-
-impl Client {
-    /// The user that the client acts for.
-    ///
-    /// # Errors
-    /// `unauthorized` without a login, unless protected mode admits the client.
-    pub async fn principal(&self, service: &Service) -> Result<Principal> {
-        let required = || {
-            Error::unauthorized(
-                "this command requires authentication: add a user name and a password to the connection string",
-            )
-        };
-        let logged_in = match &*self.login.lock() {
-            Login::Done(login) => Some(service.auth.scram_principal(login)),
-            _ => None,
-        };
-        let principal = match logged_in.clone() {
-            Some(Some(principal)) => principal,
-            Some(None) => {
-                *self.login.lock() = Login::Revoked;
-                return Err(Error::unauthorized("the user was deleted or its password has changed: log in again"));
-            }
-            None if service.auth.is_protected_mode() => {
-                let admitted = service.auth.principal(None, &self.origin, Basis::Cluster).await;
-                admitted.map_err(|error| {
-                    if error.code() == jettra_client::wire::ErrorCode::Unauthorized { required() } else { error }
-                })?
-            }
-            None => return Err(required()),
-        };
-        self.connection.admit(&principal, &service.quotas.connections, logged_in.is_some())?;
-        Ok(principal)
-    }
-}
 
 /// Serves a connection until it ends, or until it is idle after `stop`.
 pub async fn serve(

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use bson::RawBsonRef;
 
+use super::client::Client;
+use super::cluster_time::{index_of, timestamp};
 use super::commands::{self, Command, Kind};
-use super::connection::Client;
 use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, recast, unsupported};
 use super::fields::Fields;
@@ -39,17 +40,6 @@ const GENERIC: [&str; 14] = [
     "apiStrict",
     "apiDeprecationErrors",
 ];
-
-/// A log index as a cluster time. Drivers treat a time of zero seconds as absent.
-pub fn timestamp(index: u64) -> Typed<'static> {
-    Typed::Timestamp { seconds: (index >> 32) as u32 + 1, increment: index as u32 }
-}
-
-/// The log index of a cluster time from [`timestamp`].
-pub fn index_of(time: RawBsonRef<'_>) -> Result<u64> {
-    let time = time.as_timestamp().ok_or_else(|| fail(Cause::TYPE_MISMATCH, "a cluster time must be a timestamp"))?;
-    Ok(u64::from(time.time.saturating_sub(1)) << 32 | u64::from(time.increment))
-}
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
 fn write_times(out: &mut Writer, operation_index: u64, latest_index: u64) {

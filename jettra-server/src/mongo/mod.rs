@@ -2,13 +2,16 @@
 //!
 //! Each node presents itself as a router, since it forwards writes and serves linearizable reads.
 //!
-//! - `server`, `connection`: the listener, and the messages of one connection
-//! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`
+//! - `listener`, `connection`: accepting connections, and the messages of one
+//! - `server`, `client`, `stream_state`: the state of the node, of a connection and of a change stream
+//! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`; `cluster_time`: log indexes as times
 //! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`: error codes and labels
 
 mod batch;
+mod client;
+mod cluster_time;
 mod commands;
 mod connection;
 mod decode;
@@ -18,17 +21,19 @@ mod expression_codes;
 mod failure;
 mod fields;
 mod frame;
+mod listener;
 mod monitoring;
 mod request;
 mod server;
 mod sessions;
+mod stream_state;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
 
 #[cfg(test)]
 pub(crate) use commands::reference;
-pub use server::serve;
+pub use listener::serve;
 
 /// Parses a message and converts its documents to JSON and back, as a fuzz target.
 ///

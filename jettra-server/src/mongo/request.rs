@@ -2,7 +2,7 @@
 
 use bson::{RawBsonRef, RawDocument};
 
-use super::connection::Client;
+use super::client::Client;
 use super::encode::Writer;
 use super::failure::{Cause, fail};
 use super::fields::{Fields, missing};
@@ -73,6 +73,15 @@ pub fn collection(fields: &Fields<'_>) -> Result<CollectionName> {
         Some((_, RawBsonRef::String(name))) => CollectionName::parse(name),
         _ => Err(Error::invalid_name("the command requires the name of a collection")),
     }
+}
+
+/// Fails unless the collection exists.
+pub async fn find_collection(request: &Request<'_>, (db, name): &Namespace) -> Result<catalog::CollectionSize> {
+    let found = catalog::sizes(request.service, &request.context, db)
+        .await?
+        .into_iter()
+        .find(|collection| collection.name == *name);
+    found.ok_or_else(|| Error::not_found(format!("ns does not exist: {db}.{name}")))
 }
 
 /// The result of a command that has succeeded, without the field `ok`.

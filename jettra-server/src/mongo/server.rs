@@ -1,17 +1,13 @@
-//! The listener, and the state that its connections share.
+//! The state that all connections share.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bson::oid::ObjectId;
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
 
-use super::commands::ChangeStream;
-use super::connection;
 use super::sessions::Transactions;
-use crate::net::acceptor::Acceptor;
+use super::stream_state::ChangeStream;
 use crate::service::Service;
 use crate::service::cursors::Registry;
 
@@ -36,6 +32,17 @@ pub struct Server {
 }
 
 impl Server {
+    pub fn new(service: Arc<Service>) -> Server {
+        Server {
+            service,
+            transactions: Transactions::default(),
+            streams: Registry::default(),
+            started: Instant::now(),
+            process_id: ObjectId::from_bytes(crate::sys::random::bytes()),
+            leader_seen: Mutex::default(),
+        }
+    }
+
     pub fn max_document_bytes(&self) -> usize {
         self.service.config.max_body_bytes.min(MAX_DOCUMENT_BYTES)
     }
@@ -60,7 +67,7 @@ impl Server {
         seen.is_some_and(|at| at.elapsed() < self.service.config.election_max)
     }
 
-    async fn maintain(&self) {
+    pub async fn maintain(&self) {
         let mut interval = tokio::time::interval(TICK);
         interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         for tick in 0_u64.. {
@@ -71,31 +78,5 @@ impl Server {
                 self.transactions.expire();
             }
         }
-    }
-}
-
-/// Serves MongoDB's protocol until `stop`, then waits up to `grace` for the commands that are running.
-pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: CancellationToken, grace: Duration) {
-    let server = Arc::new(Server {
-        service,
-        transactions: Transactions::default(),
-        streams: Registry::default(),
-        started: Instant::now(),
-        process_id: ObjectId::from_bytes(crate::sys::random::bytes()),
-        leader_seen: Mutex::default(),
-    });
-    let mut connections = JoinSet::new();
-    let accept = async {
-        for id in 1.. {
-            let accepted = acceptor.next().await;
-            while connections.try_join_next().is_some() {}
-            connections.spawn(connection::serve(server.clone(), accepted, id, stop.child_token()));
-        }
-    };
-    let run = async { tokio::join!(accept, server.maintain(), server.service.auth.enable_verifiers()) };
-    stop.run_until_cancelled(run).await;
-    drop(acceptor);
-    if tokio::time::timeout(grace, async { while connections.join_next().await.is_some() {} }).await.is_err() {
-        tracing::warn!(?grace, "some MongoDB commands did not finish before shutdown");
     }
 }

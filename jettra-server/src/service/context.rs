@@ -35,20 +35,6 @@ pub struct Context {
 }
 
 impl Context {
-    /// The context for the next step of a long operation: the default timeout applies to each step.
-    pub(super) fn renewed(&self, service: &super::Service) -> Context {
-        let mut context = self.clone();
-        if !self.has_timeout {
-            context.call.deadline = std::time::Instant::now() + service.config.request_timeout;
-        }
-        context
-    }
-
-    /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
-    pub(super) fn step(&self, service: &super::Service, label: &str) -> Context {
-        Context { idempotency_key: self.key().map(|key| key.map(|key| key.step(label))), ..self.renewed(service) }
-    }
-
     /// The idempotency key, for an operation that uses it.
     pub fn key(&self) -> Result<Option<RequestKey>> {
         self.idempotency_key.clone()

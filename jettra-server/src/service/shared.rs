@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::context::Context;
-use super::cursors;
+use super::cursors::cursor::Cursor;
+use super::cursors::registry::Registry;
 use super::query_pool::QueryPool;
 use super::quotas::Quotas;
 use super::response_budget::ResponseBudget;
@@ -42,7 +43,7 @@ pub struct Service {
     pub(super) relay_budget: ResponseBudget,
     pub(super) snapshots: Snapshots,
     pub(super) transactions: Transactions,
-    pub(super) cursors: cursors::Registry<cursors::Cursor>,
+    pub(super) cursors: Registry<Cursor>,
     /// The memory of queries and cursors.
     pub(super) query_memory: Arc<Pool>,
     /// One permit per running import.
@@ -50,6 +51,22 @@ pub struct Service {
     /// One permit per running scan.
     scans: Arc<Semaphore>,
     query_pool: QueryPool,
+}
+
+impl Context {
+    /// The context for the next step of a long operation: the default timeout applies to each step.
+    pub(super) fn renewed(&self, service: &Service) -> Context {
+        let mut context = self.clone();
+        if !self.has_timeout {
+            context.call.deadline = std::time::Instant::now() + service.config.request_timeout;
+        }
+        context
+    }
+
+    /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
+    pub(super) fn step(&self, service: &Service, label: &str) -> Context {
+        Context { idempotency_key: self.key().map(|key| key.map(|key| key.step(label))), ..self.renewed(service) }
+    }
 }
 
 impl Service {
@@ -68,7 +85,7 @@ impl Service {
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             snapshots: Snapshots::default(),
             transactions: Transactions::default(),
-            cursors: cursors::Registry::default(),
+            cursors: Registry::default(),
             query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
             scans: Arc::new(Semaphore::new(limits::SCANS)),

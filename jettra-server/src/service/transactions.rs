@@ -11,9 +11,9 @@ use super::relay::{Operation, Owner};
 use super::shared::{Service, blocking};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
-use crate::error::{Error, Result, Cause};
+use crate::error::{Cause, Error, Result};
 use crate::planted::{self, Bug};
-use crate::state::{ Command, KeyRejection, Models, Op};
+use crate::state::{Command, KeyRejection, Models, Op};
 use crate::transaction::{self, Commit, Entered, key};
 
 /// The interval between two checks for expired transactions.
@@ -49,7 +49,7 @@ pub async fn expire_periodically(service: Arc<Service>) {
         tick.tick().await;
         let cluster = &service.cluster;
         service.transactions.tidy(cluster.is_disk_full(), |by| cluster.check_permission(Some(by)).is_ok());
-        super::cursors::expire(&service);
+        super::cursors::expiry::expire(&service);
         metrics::gauge!("jettra_transactions").set(service.transactions.count() as f64);
     }
 }

@@ -106,12 +106,3 @@ pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {
     }
     Ok(reply)
 }
-
-/// Fails unless the collection exists.
-pub async fn find_collection(request: &Request<'_>, (db, name): &Namespace) -> Result<catalog::CollectionSize> {
-    let found = catalog::sizes(request.service, &request.context, db)
-        .await?
-        .into_iter()
-        .find(|collection| collection.name == *name);
-    found.ok_or_else(|| Error::not_found(format!("ns does not exist: {db}.{name}")))
-}

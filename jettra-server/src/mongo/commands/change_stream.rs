@@ -14,13 +14,14 @@ use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
 use crate::document::names::STANDARD_COLLECTIONS;
-use crate::document::{CollectionName, DatabaseName, DocumentId, Value, ValueModel};
+use crate::document::{CollectionName, DocumentId, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
-use crate::mongo::dispatch::{index_of, timestamp};
+use crate::mongo::cluster_time::{index_of, timestamp};
 use crate::mongo::failure::{Cause, fail, recast, unsupported};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
+use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, Token};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
@@ -35,60 +36,6 @@ const STAGES: [&str; 7] = ["$match", "$project", "$addFields", "$set", "$unset",
 const WAIT: Duration = Duration::from_secs(1);
 const MAX_WAIT: Duration = Duration::from_secs(30);
 const BATCH_BYTES: usize = 1 << 20;
-
-/// A position in a stream.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Token {
-    position: Position,
-    phase: Phase,
-}
-
-/// A drop or a rename is followed by `invalidate` at the same position.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Phase {
-    Open = 0,
-    Ending = 1,
-    Invalidated = 2,
-}
-
-impl Token {
-    fn to_json(self) -> String {
-        format!(r#"{{"_data":"{:016X}{:08X}{:02X}"}}"#, self.position.rev, self.position.n, self.phase as u8)
-    }
-
-    fn parse(fields: &Fields<'_>) -> Result<Token> {
-        let text = fields.text("_data")?.unwrap_or_default();
-        let part = |range| u64::from_str_radix(text.get(range)?, 16).ok();
-        let token = || {
-            let phase = *[Phase::Open, Phase::Ending, Phase::Invalidated].get(part(24..26)? as usize)?;
-            Some(Token { position: Position { rev: part(0..16)?, n: part(16..24)? as u32 }, phase })
-        };
-        token()
-            .filter(|_| text.len() == 26)
-            .ok_or_else(|| fail(Cause::INVALID_RESUME_TOKEN, "this resume token was not issued by JettraDB"))
-    }
-}
-
-/// The document that an update event includes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum FullDocument {
-    None,
-    /// The current version.
-    Lookup,
-    /// The version that the update wrote, if it is still kept.
-    WhenAvailable,
-    Required,
-}
-
-/// An open change stream.
-pub struct ChangeStream {
-    db: DatabaseName,
-    col: Option<CollectionName>,
-    pipeline: Pipeline,
-    full_document: FullDocument,
-    /// The last event that was returned or skipped.
-    token: Token,
-}
 
 pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u8], size: usize) -> Result<Reply> {
     options.check_known("$changeStream", |name| OPTIONS.contains(&name))?;

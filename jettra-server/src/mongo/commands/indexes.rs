@@ -5,7 +5,6 @@ use std::time::Instant;
 use bson::RawBsonRef;
 use serde_json::{Value, json};
 
-use super::catalog::find_collection;
 use crate::dialect::Index;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
@@ -15,7 +14,7 @@ use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};
-use crate::mongo::request::{Reply, Request};
+use crate::mongo::request::{Reply, Request, find_collection};
 use crate::service::indexes::{self, CreationStatus};
 use crate::service::{Context, Namespace, access};
 use crate::state::IndexBy;

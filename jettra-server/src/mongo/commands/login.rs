@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::document::extended::Typed;
 use crate::error::{Error, Result};
-use crate::mongo::connection::Login;
+use crate::mongo::client::Login;
 use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request};

@@ -13,7 +13,6 @@ mod write;
 
 use futures_util::future::BoxFuture;
 
-pub use self::change_stream::ChangeStream;
 use super::request::{Reply, Request};
 use crate::error::Result;
 

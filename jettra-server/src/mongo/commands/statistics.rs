@@ -2,11 +2,10 @@
 
 use serde_json::{Map, Value, json};
 
-use super::catalog::find_collection;
 use crate::document::ValueModel;
 use crate::error::Result;
 use crate::mongo::batch::Batch;
-use crate::mongo::request::{Reply, Request};
+use crate::mongo::request::{Reply, Request, find_collection};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;

@@ -3,22 +3,24 @@
 //! A cursor is a suspended query. It ends with its last row, an error, its transaction or its session, and when a
 //! snapshot replaces the store that it reads.
 
-mod registry;
+pub(super) mod cursor;
+pub(super) mod expiry;
+pub(super) mod registry;
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use self::cursor::{Cursor, Rest};
 pub use self::registry::Registry;
 use super::context::{Context, Namespace};
 use super::query::view::{self, Scope};
 use super::shared::Service;
 use super::{access, documents};
 use crate::document::ValueModel;
-use crate::error::{Error, Result, Cause};
+use crate::error::{Cause, Error, Result};
 use crate::query::exec::Resumable;
 use crate::query::logical::{Input, Operator, Plan};
-use crate::state::Pin;
 
 /// A batch ends with the row that reaches this size.
 const BATCH_BYTES: usize = 1 << 20;
@@ -26,8 +28,6 @@ const BATCH_BYTES: usize = 1 << 20;
 const READ_AHEAD_BYTES: usize = 32 << 10;
 /// The memory that a row takes in addition to its bytes.
 const ROW_OVERHEAD: usize = 48;
-
-
 
 /// A query for a cursor.
 pub struct Query {
@@ -39,36 +39,6 @@ pub struct Query {
 
 /// Receives the rows of a batch as JSON. It returns false to leave a row for the next batch, but never for the first.
 pub type RowSink<'a> = &'a mut (dyn FnMut(&[u8], ValueModel) -> Result<bool> + Send);
-
-pub(super) struct Cursor {
-    namespace: Namespace,
-    model: ValueModel,
-    transaction: Option<String>,
-    session: Option<String>,
-    pin: Pin,
-    /// Rows that were read but not returned yet.
-    buffer: VecDeque<Bytes>,
-    rest: Rest,
-}
-
-/// The rows after those in the buffer.
-enum Rest {
-    Suspended(Box<Resumable>),
-    /// The query failed, or the request that was running it was canceled.
-    Lost,
-    None,
-}
-
-impl Drop for Cursor {
-    fn drop(&mut self) {
-        if let Rest::Suspended(query) = std::mem::replace(&mut self.rest, Rest::None)
-            && let Ok(runtime) = tokio::runtime::Handle::try_current()
-        {
-            // Releasing spilled data waits for the file system.
-            runtime.spawn_blocking(move || drop(query));
-        }
-    }
-}
 
 /// How much of a query to read at once.
 #[derive(Clone, Copy)]
@@ -162,19 +132,6 @@ pub fn close(service: &Service, context: &Context, id: i64) -> bool {
 pub fn close_sessions(service: &Service, context: &Context, has_ended: impl Fn(&str) -> bool) {
     service.cursors.remove_idle(|user, cursor| {
         user == context.principal.name && cursor.session.as_deref().is_some_and(&has_ended)
-    });
-}
-
-/// Closes the cursors that have been idle for too long or cannot continue.
-pub(super) fn expire(service: &Service) {
-    service.cursors.expire(service.cluster.is_disk_full());
-    let state = service.cluster.state();
-    service.cursors.remove_idle(|_, cursor| {
-        matches!(cursor.rest, Rest::Lost)
-            || match &cursor.transaction {
-                Some(id) => !service.transactions.is_open(id),
-                None => !state.as_ref().is_ok_and(|state| state.owns(&cursor.pin)),
-            }
     });
 }
 

@@ -1,0 +1,31 @@
+//! Accepts connections.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::connection;
+use super::server::Server;
+use crate::net::acceptor::Acceptor;
+use crate::service::Service;
+
+/// Serves MongoDB's protocol until `stop`, then waits up to `grace` for the commands that are running.
+pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: CancellationToken, grace: Duration) {
+    let server = Arc::new(Server::new(service));
+    let mut connections = JoinSet::new();
+    let accept = async {
+        for id in 1.. {
+            let accepted = acceptor.next().await;
+            while connections.try_join_next().is_some() {}
+            connections.spawn(connection::serve(server.clone(), accepted, id, stop.child_token()));
+        }
+    };
+    let run = async { tokio::join!(accept, server.maintain(), server.service.auth.enable_verifiers()) };
+    stop.run_until_cancelled(run).await;
+    drop(acceptor);
+    if tokio::time::timeout(grace, async { while connections.join_next().await.is_some() {} }).await.is_err() {
+        tracing::warn!(?grace, "some MongoDB commands did not finish before shutdown");
+    }
+}

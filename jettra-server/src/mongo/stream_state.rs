@@ -1,0 +1,63 @@
+//! The state of a change stream between commands.
+
+use jettra_client::wire::Position;
+
+use super::failure::{Cause, fail};
+use super::fields::Fields;
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::Result;
+use crate::query::logical::Pipeline;
+
+/// A position in a stream.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Token {
+    pub position: Position,
+    pub phase: Phase,
+}
+
+/// A drop or a rename is followed by `invalidate` at the same position.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    Open = 0,
+    Ending = 1,
+    Invalidated = 2,
+}
+
+impl Token {
+    pub fn to_json(self) -> String {
+        format!(r#"{{"_data":"{:016X}{:08X}{:02X}"}}"#, self.position.rev, self.position.n, self.phase as u8)
+    }
+
+    pub fn parse(fields: &Fields<'_>) -> Result<Token> {
+        let text = fields.text("_data")?.unwrap_or_default();
+        let part = |range| u64::from_str_radix(text.get(range)?, 16).ok();
+        let token = || {
+            let phase = *[Phase::Open, Phase::Ending, Phase::Invalidated].get(part(24..26)? as usize)?;
+            Some(Token { position: Position { rev: part(0..16)?, n: part(16..24)? as u32 }, phase })
+        };
+        token()
+            .filter(|_| text.len() == 26)
+            .ok_or_else(|| fail(Cause::INVALID_RESUME_TOKEN, "this resume token was not issued by JettraDB"))
+    }
+}
+
+/// The document that an update event includes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum FullDocument {
+    None,
+    /// The current version.
+    Lookup,
+    /// The version that the update wrote, if it is still kept.
+    WhenAvailable,
+    Required,
+}
+
+/// An open change stream.
+pub struct ChangeStream {
+    pub db: DatabaseName,
+    pub col: Option<CollectionName>,
+    pub pipeline: Pipeline,
+    pub full_document: FullDocument,
+    /// The last event that was returned or skipped.
+    pub token: Token,
+}

@@ -1,0 +1,40 @@
+//! The state of a cursor between requests.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+use crate::document::ValueModel;
+use crate::query::exec::Resumable;
+use crate::service::context::Namespace;
+use crate::state::Pin;
+
+pub struct Cursor {
+    pub(super) namespace: Namespace,
+    pub(super) model: ValueModel,
+    pub(super) transaction: Option<String>,
+    pub(super) session: Option<String>,
+    pub(super) pin: Pin,
+    /// Rows that were read but not returned yet.
+    pub(super) buffer: VecDeque<Bytes>,
+    pub(super) rest: Rest,
+}
+
+/// The rows after those in the buffer.
+pub(super) enum Rest {
+    Suspended(Box<Resumable>),
+    /// The query failed, or the request that was running it was canceled.
+    Lost,
+    None,
+}
+
+impl Drop for Cursor {
+    fn drop(&mut self) {
+        if let Rest::Suspended(query) = std::mem::replace(&mut self.rest, Rest::None)
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            // Releasing spilled data waits for the file system.
+            runtime.spawn_blocking(move || drop(query));
+        }
+    }
+}
