@@ -40,6 +40,9 @@ pub const BSON: u64 = 8;
 /// From this level on, a document of a `bson` database may meet its size limit as BSON instead of as text, and `modify` may
 /// carry a BSON limit.
 pub const BSON_SIZES: u64 = 9;
+/// From this level on, SQL's `UPDATE` and `DELETE` by id are a `modify`, which may carry computed assignments and
+/// alternative ids.
+pub const SQL_MODIFY: u64 = 9;
 /// From this level on, a `bson` database records each write of a transaction, with the versions that the same command
 /// supersedes, and records the end of its collections before its own.
 pub const BSON_EVENTS: u64 = 9;

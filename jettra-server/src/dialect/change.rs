@@ -8,8 +8,12 @@ use crate::document::compose::ObjectWriter;
 use crate::document::filter::Filter;
 use crate::document::path::Path;
 use crate::document::update::{Update, UpdateTime};
-use crate::error::Result;
+use crate::document::value::{Kind, Value};
+use crate::error::{Error, Result};
 use crate::query::logical::Pipeline;
+
+/// The field names in all paths of one update. Each takes up to 1 KiB when it is parsed.
+const MAX_PATH_COMPONENTS: usize = 250_000;
 
 /// What becomes of a document.
 #[derive(Debug, Clone)]
@@ -27,9 +31,9 @@ pub enum Change {
 }
 
 /// A [`Change`], parsed once for all documents of a statement.
-pub enum Editor<'a> {
+pub enum Editor {
     Update(Update),
-    Assignments(&'a Assignments),
+    Assignments(Assignments),
     Pipeline(Pipeline),
 }
 
@@ -55,20 +59,56 @@ impl Change {
     /// Parses the change.
     ///
     /// # Errors
-    /// `bad_request`.
-    pub fn editor(&self, model: ValueModel) -> Result<Editor<'_>> {
+    /// `bad_request`, or `too_large` for too many path components.
+    pub fn editor(&self, model: ValueModel) -> Result<Editor> {
+        if let Change::Operators(operators) | Change::Filtered { operators, .. } = self {
+            check_path_components(model.value(operators))?;
+        }
         match self {
             Change::Operators(json) | Change::Replacement(json) => Update::parse(json, model).map(Editor::Update),
             Change::Filtered { operators, array_filters } => {
                 Update::parse_filtered(operators, array_filters, model).map(Editor::Update)
             }
-            Change::Assignments(assignments) => Ok(Editor::Assignments(assignments)),
+            Change::Assignments(assignments) => Ok(Editor::Assignments(assignments.clone())),
             Change::Pipeline(json) => Pipeline::parse_update(json, model).map(Editor::Pipeline),
         }
     }
 }
 
-impl Editor<'_> {
+/// Rejects operators whose tree of paths would take too much memory, before that tree is built.
+fn check_path_components(operators: Value<'_>) -> Result<()> {
+    // Every component takes at least one byte.
+    if operators.len() <= MAX_PATH_COMPONENTS {
+        return Ok(());
+    }
+    let mut components = 0;
+    for (operator, operands) in operators.members().filter(|(_, operands)| operands.is_object()) {
+        for (path, operand) in operands.members() {
+            components += path.split('.').count();
+            if operator == "$rename" && operand.kind() == Kind::String {
+                components += operand.text().split('.').count();
+            }
+            if components > MAX_PATH_COMPONENTS {
+                let message = format!(
+                    "the paths of the update have more than {MAX_PATH_COMPONENTS} components in total: split the update"
+                );
+                return Err(Error::too_large(message).with("limit", MAX_PATH_COMPONENTS as u64));
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Editor {
+    /// Whether `apply` may evaluate it.
+    pub fn is_replicable(&self) -> bool {
+        match self {
+            Editor::Update(update) => update.is_replicable(),
+            Editor::Assignments(assignments) => assignments.update().is_replicable(),
+            Editor::Pipeline(_) => false,
+        }
+    }
+
     /// The new version of a document that `filter` selected. `time` is the value of `$currentDate`.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ use crate::document::ValueModel;
 use crate::document::names::CollectionName;
 use crate::document::value::Kind;
 use crate::error::Result;
+use crate::query::logical::Pipeline;
 
 /// `INSERT INTO c DOC {…}`; `None` for SQL's `INSERT`.
 pub(super) fn insert(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: ValueModel) -> Result<Option<Statement>> {
@@ -38,7 +39,7 @@ pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: 
         Kind::Array,
         "a list of stages in brackets",
     )?;
-    Ok(Statement::Aggregate { collection, pipeline })
+    Ok(Statement::Aggregate { collection, pipeline: Pipeline::parse(&pipeline, model)? })
 }
 
 /// The name of a collection, in quotes or up to the next blank; `keyword` follows it.

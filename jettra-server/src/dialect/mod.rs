@@ -26,7 +26,7 @@ mod text;
 
 use serde_json::value::RawValue;
 
-pub use change::Change;
+pub use change::{Change, Editor};
 pub use statement::{BulkOperation, Find, Index, IndexChoice, Modification, Returning, Statement};
 
 use crate::document::ValueModel;

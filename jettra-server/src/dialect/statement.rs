@@ -17,7 +17,7 @@ use crate::error::Result;
 use crate::query::Budget;
 use crate::query::exec::Executor;
 pub use crate::query::logical::IndexChoice;
-use crate::query::logical::{FindProjection, Output, Scan};
+use crate::query::logical::{FindProjection, Output, Pipeline, Scan};
 use crate::state::Image;
 
 /// A command, checked as far as it can be without the documents. JSON in it is compact and checked.
@@ -30,21 +30,17 @@ pub enum Statement {
     /// Documents: `db.c.find()` and `findOne()`.
     Find(Box<Find>),
     /// How many documents pass.
-    Count {
-        collection: CollectionName,
-        filter: Filter,
-        hint: Option<IndexChoice>,
-    },
+    Count(Scan),
     /// The different values at a path, those of arrays one by one.
     Distinct {
         collection: CollectionName,
         path: Path,
         filter: Filter,
     },
-    /// The results of a pipeline, which is a JSON array.
+    /// The results of a pipeline.
     Aggregate {
         collection: CollectionName,
-        pipeline: Vec<u8>,
+        pipeline: Pipeline,
     },
     /// New documents, with or without `_id`; one at least.
     Insert {
@@ -58,20 +54,10 @@ pub enum Statement {
     },
     /// An insert, replace, update or delete whose result is a row for each affected document.
     Returning(Box<Statement>, Returning),
-    /// Changes one document or all that are meant.
-    Update {
+    /// Changes or deletes the first matching document, or all of them.
+    Modify {
         collection: CollectionName,
-        condition: Condition,
-        change: Change,
-        is_many: bool,
-        /// Whether a document is made where none is meant.
-        is_upsert: bool,
-    },
-    /// Deletes one document or all that are meant.
-    Delete {
-        collection: CollectionName,
-        condition: Condition,
-        is_many: bool,
+        modification: Box<Modification>,
     },
     /// Changes or deletes one document, and returns one version of it.
     FindAndModify {
@@ -109,13 +95,25 @@ pub enum Statement {
 }
 
 impl Statement {
+    /// An update, or without a change a delete, that takes the documents in the order of their ids.
+    pub(super) fn modify(
+        collection: CollectionName,
+        condition: Condition,
+        change: Option<Change>,
+        is_many: bool,
+    ) -> Self {
+        let sort = Sort::by_id(condition.filter.model());
+        let modification = Box::new(Modification { condition, change, is_many, is_upsert: false, sort });
+        Statement::Modify { collection, modification }
+    }
+
     /// Whether it needs the right to write.
     pub fn writes(&self) -> bool {
         match self {
             Statement::Select(_)
             | Statement::Explain(_)
             | Statement::Find(_)
-            | Statement::Count { .. }
+            | Statement::Count(_)
             | Statement::Distinct { .. }
             | Statement::ListIndexes { .. }
             | Statement::Aggregate { .. } => false,
@@ -125,8 +123,7 @@ impl Statement {
             | Statement::FindAndModify { .. }
             | Statement::Bulk { .. }
             | Statement::CreateIndexes { .. }
-            | Statement::Update { .. }
-            | Statement::Delete { .. }
+            | Statement::Modify { .. }
             | Statement::CreateIndex { .. }
             | Statement::DropIndex { .. }
             | Statement::DropCollection { .. } => true,
@@ -137,33 +134,12 @@ impl Statement {
 /// `db.c.find(filter, fields).sort().skip().limit().explain()`
 #[derive(Debug, Clone)]
 pub struct Find {
-    pub collection: CollectionName,
-    pub filter: Filter,
+    pub scan: Scan,
     pub fields: FindProjection,
-    pub hint: Option<IndexChoice>,
-    pub sort: Sort,
-    pub skip: usize,
-    pub limit: Option<usize>,
     /// `findOne()`: the answer is a document or null.
     pub is_one: bool,
     /// The answer is the plan.
     pub is_explained: bool,
-}
-
-impl Find {
-    pub fn into_parts(self) -> (Scan, FindProjection) {
-        let Find { collection, filter, fields, hint, sort, skip: offset, limit, is_one, .. } = self;
-        (
-            Scan {
-                sort,
-                offset,
-                limit: if is_one { Some(1) } else { limit },
-                hint,
-                ..Scan::new(collection.as_str(), filter)
-            },
-            fields,
-        )
-    }
 }
 
 /// An update, replacement, upsert or delete.

@@ -90,6 +90,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Nesting depth of SQL", Count(Private("dialect/sql/syntax.rs", "DEEPEST"))),
         ("Collections in an SQL statement", Count(Private("dialect/sql/from.rs", "COLLECTIONS"))),
         ("Paths of an update operator, or values of `$each`", Count(Private("document/update/mod.rs", "MAX_OPERANDS"))),
+("Components of all paths of an update", Count(Private("dialect/change.rs", "MAX_PATH_COMPONENTS"))),
         ("Open `at=` snapshots per node", Count(Private("service/snapshots.rs", "MAX_SNAPSHOTS"))),
         ("Idle time of such a snapshot", Time(Private("service/snapshots.rs", "MAX_IDLE"))),
         ("Lifetime of such a snapshot", Time(Private("service/snapshots.rs", "MAX_AGE"))),

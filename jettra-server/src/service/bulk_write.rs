@@ -8,7 +8,9 @@ use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::update_many::{self, UpdateResult, UpdateSpec};
+use super::parsing::ParseCost;
+use super::update_many;
+use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, access, documents};
 use crate::dialect::{BulkOperation, Modification};
 use crate::document::{Document, IdentifiedDocument, ValueModel};
@@ -18,6 +20,17 @@ use crate::state::{Action, Condition, KeyRejection, Write};
 
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const BATCH_BYTES: usize = 2 << 20;
+
+/// Inserts and failed operations wait for nothing, so the task yields after this many operations.
+const YIELD_INTERVAL: usize = 32;
+
+/// The operations of a bulk write. Each is parsed in its turn, so only one filter is in memory at a time.
+pub struct Operations<'a> {
+    /// One for each operation.
+    pub costs: Vec<ParseCost>,
+    /// Parses the operation at a position.
+    pub parse: &'a (dyn Fn(usize) -> Result<BulkOperation> + Sync),
+}
 
 /// How a bulk write is carried out.
 pub struct Bulk {
@@ -141,12 +154,7 @@ impl Bulk {
     ///
     /// # Errors
     /// `forbidden`, a [`KeyRejection`], or a failure of the cluster. The detail `result` counts the writes before it.
-    pub async fn run(
-        &self,
-        service: &Service,
-        context: &Context,
-        operations: Vec<Result<BulkOperation>>,
-    ) -> Result<BulkResult> {
+    pub async fn run(&self, service: &Service, context: &Context, operations: Operations<'_>) -> Result<BulkResult> {
         access::check_write(&context.principal, &self.namespace.0, &self.namespace.1)?;
         let mut result = BulkResult::default();
         let done = self.apply(service, context, operations, &mut result).await;
@@ -163,7 +171,7 @@ impl Bulk {
         &self,
         service: &Service,
         context: &Context,
-        operations: Vec<Result<BulkOperation>>,
+        operations: Operations<'_>,
         result: &mut BulkResult,
     ) -> Result<()> {
         let limit = service.document_limit(context, self.model)?;
@@ -172,8 +180,15 @@ impl Bulk {
             limit.check(&document.json, None).map(|()| document)
         };
         let mut pending = Vec::new();
-        for (n, operation) in operations.into_iter().enumerate() {
-            let operation = match operation {
+        for (n, cost) in operations.costs.into_iter().enumerate() {
+            if n % YIELD_INTERVAL == YIELD_INTERVAL - 1 {
+                tokio::task::yield_now().await;
+            }
+            let _permit = match cost.is_small() {
+                true => None,
+                false => service.parse_budget.admit(cost, context.renewed(service).call.left()).await?,
+            };
+            let operation = match cost.run(|| (operations.parse)(n)) {
                 Ok(BulkOperation::Insert(json)) => match parse(&json) {
                     Ok(document) => {
                         pending.push((n, document));

@@ -3,14 +3,14 @@
 //! A protocol builds a [`Context`] for each request, calls a function of one of these modules, and renders the typed result.
 //!
 //! - [`access`]: the roles that operations require; every operation checks them itself
-//! - [`documents`], [`update_many`], `update_one`, [`bulk_write`], [`query`], [`cursors`], [`statements`], [`transactions`]: reads and writes
+//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, [`bulk_write`], [`query`], [`cursors`], [`statements`], [`transactions`]: reads and writes
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`health`]: administration
 //! - [`relay`]: operations of a transaction that another node owns
-//! - [`stream`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
+//! - [`stream`], [`parsing`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
 
 pub mod access;
 pub mod admin;
@@ -29,6 +29,7 @@ pub mod indexes;
 pub mod limit_table;
 pub mod metric_table;
 mod models;
+pub mod parsing;
 pub mod query;
 mod query_pool;
 pub mod quotas;
@@ -44,6 +45,7 @@ pub mod transactions;
 mod ttl_report;
 pub mod update_many;
 mod update_one;
+pub mod update_spec;
 pub mod users;
 pub mod violations;
 pub mod watch;

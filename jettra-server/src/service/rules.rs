@@ -1,9 +1,9 @@
 //! Validation rules: the checks and indexes that a new rule needs before it is written.
 
 use bytes::Bytes;
-use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::indexes::{self, CreationStatus};
+use super::parsing::off_runtime;
 use super::shared::Service;
 use crate::cluster::Call;
 use crate::document::rule::{Needed, RuleCache, Rules};
@@ -64,10 +64,7 @@ fn compile<'a>(
         Ok(compiled)
     };
     // This can take seconds, and the worker's other tasks may include Raft's heartbeats.
-    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(compile_all),
-        _ => compile_all(),
-    }
+    off_runtime(compile_all)
 }
 
 /// [`check_new`], then [`create_needed_indexes`].

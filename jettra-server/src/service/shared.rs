@@ -8,6 +8,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::context::Context;
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
+use super::parsing::ParseBudget;
 use super::query_pool::QueryPool;
 use super::quotas::Quotas;
 use super::response_budget::ResponseBudget;
@@ -37,6 +38,8 @@ pub struct Service {
     pub request_budget: Arc<Semaphore>,
     /// The memory budget of in-flight responses.
     pub response_budget: ResponseBudget,
+    /// The memory budget of parsed requests.
+    pub parse_budget: ParseBudget,
     /// Per-user limits on the shared resources.
     pub quotas: Quotas,
     /// The memory budget of responses that are collected for another node.
@@ -81,6 +84,7 @@ impl Service {
             auth,
             request_budget: Arc::new(Semaphore::new((config.max_in_flight_bytes / 1024).min(Semaphore::MAX_PERMITS))),
             response_budget: ResponseBudget::new(config.max_answer_bytes),
+            parse_budget: ParseBudget::new(query_memory.request_bytes()),
             quotas: Quotas::new(&config),
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             snapshots: Snapshots::default(),

@@ -10,18 +10,16 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
-use serde::{Deserialize, Serialize};
 
 use super::context::{Context, Namespace};
-use super::documents::{fresh_id, unexpected_result};
+use super::documents::fresh_id;
 use super::shared::{Service, blocking};
+use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{access, rules, transactions};
-use crate::dialect::{Change, Returning};
+use crate::dialect::Change;
 use crate::query::{Budget, Database};
 
 use super::update_one;
-use crate::dialect::Modification;
-use crate::document::ValueModel;
 use crate::document::size::DocumentLimit;
 use crate::document::update::UpdateTime;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
@@ -55,86 +53,6 @@ pub(super) fn check_count(count: usize) -> Result<()> {
 /// Others have written documents that are meant, too.
 fn overtaken(rev: u64) -> Error {
     Error::conflict("another client wrote a matching document concurrently").because(Cause::RevisionMismatch, rev)
-}
-
-/// The result of an update or a delete.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct UpdateResult {
-    /// The number of documents that matched.
-    pub matched: u64,
-    /// The number of documents that were written, including an upserted one.
-    pub written: u64,
-    /// The id of the document that an upsert inserted.
-    pub upserted: Option<String>,
-    /// The revision of the writes, if there were any.
-    pub rev: Option<u64>,
-    /// The log index that the result reflects.
-    pub index: u64,
-    /// The rows of `RETURNING`; `None` if the result is that of an earlier attempt.
-    #[serde(skip)]
-    pub rows: Option<Vec<Bytes>>,
-    /// The version of the document that was asked for, or the position at which a split update continues, as a JSON string.
-    /// A retry gets it from the stored result.
-    #[serde(skip)]
-    pub document: Option<Bytes>,
-}
-
-impl UpdateResult {
-    fn new(matched: u64, written: &[state::WriteResult], index: u64) -> Self {
-        let first = written.first();
-        let upserted = first.filter(|_| matched == 0).map(|result| result.id.clone());
-        UpdateResult {
-            matched,
-            written: written.len() as u64,
-            upserted,
-            rev: first.map(|result| result.rev),
-            index,
-            rows: None,
-            document: None,
-        }
-    }
-
-    /// The result in the outcome of an `amend` or a `modify`, which reflects the log up to `index`.
-    pub(super) fn of_outcome(outcome: state::Outcome, index: u64) -> Result<Self> {
-        let rev = outcome.rev;
-        let state::Answer::Amended { matched, mut written, document } = outcome.into_result()? else {
-            return Err(unexpected_result());
-        };
-        // The result of a check has the document's earlier revision.
-        written.retain(|result| result.rev == rev);
-        Ok(UpdateResult { document: document.map(Bytes::from), ..UpdateResult::new(matched, &written, index) })
-    }
-}
-
-/// An update or a delete, and how it is carried out.
-#[derive(Clone)]
-pub struct UpdateSpec {
-    /// The value model in which it was parsed.
-    pub(super) model: ValueModel,
-    pub(super) modification: Modification,
-    pub(super) returning: Option<Returning>,
-    /// The version of a single document to return.
-    pub(super) image: Option<Image>,
-    /// The fields of that version that the caller receives.
-    pub(super) fields: FindProjection,
-    /// Whether more documents than fit into one command are changed in several, and so not atomically.
-    pub(super) may_split: bool,
-    /// The last document of the previous part.
-    pub(super) after: Option<Cursor>,
-}
-
-impl UpdateSpec {
-    pub fn new(model: ValueModel, modification: Modification) -> Self {
-        UpdateSpec {
-            model,
-            modification,
-            returning: None,
-            image: None,
-            fields: FindProjection::whole(model),
-            may_split: false,
-            after: None,
-        }
-    }
 }
 
 /// Changes or deletes one document, and returns one version of it with a projection.
@@ -380,7 +298,7 @@ impl UpdateSpec {
         let source = database.source(col.as_str());
         let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
-        let editor = self.modification.change.as_ref().map(|change| change.editor(self.model)).transpose()?;
+        let editor = self.editor()?;
         let resolved = self
             .modification
             .condition
@@ -423,12 +341,13 @@ impl UpdateSpec {
                 Some(Image::After) => changed.clone(),
                 image => image.map(|_| found.body.clone()),
             };
-            let is_rewrite = !self.model.is_json() && !matches!(self.modification.change, Some(Change::Replacement(_)));
+            let is_replacement = matches!(self.modification.change, Some(Change::Replacement(_)));
             let action = match changed {
                 None => Action::Delete { id },
                 Some(body) if body == found.body => Action::Check { id },
-                Some(body) if is_rewrite => Action::Rewrite(parse(&body, Some(&found.body))?.with_id(id)?),
-                Some(body) => Action::Save(parse(&body, Some(&found.body))?.with_id(id)?),
+                Some(body) => {
+                    Action::updating(parse(&body, Some(&found.body))?.with_id(id)?, is_replacement, self.model)
+                }
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
             if matches!(write.action, Action::Check { .. }) {

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 
-use super::update_many::{UpdateResult, UpdateSpec};
+use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Service};
+use crate::dialect::Change;
 use crate::document::extended::is_dbref_field;
 use crate::document::size::DocumentLimit;
-use crate::document::update::Update;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Filter, json, zero_names};
 use crate::error::{Cause, Result};
-use crate::state::{Access, Modify, Op, RULES, State};
+use crate::state::{Access, Edit, Modify, Op, RULES, State};
 use crate::{feature, query};
 
 /// Runs the update. `None` if `apply` cannot evaluate it, and nothing was written.
@@ -39,36 +39,45 @@ fn command(
     limit: &DocumentLimit,
 ) -> Option<Modify> {
     let (modification, filter) = (&spec.modification, spec.modification.condition.filter());
-    let is_plain = modification.condition.is_plain()
+    let is_sql = !modification.condition.is_plain() || matches!(modification.change, Some(Change::Assignments(_)));
+    let is_plain = modification.condition.exact_filter().is_some()
+        && !modification.condition.has_subqueries()
         && spec.returning.is_none()
         && !filter.has_regex()
         && !filter.has_expression();
+    let level = if is_sql { feature::SQL_MODIFY } else { feature::MODIFY };
     // New rules need their indexes first.
-    if !is_plain || state.feature_level() < feature::MODIFY || col.as_str() == RULES {
+    if !is_plain || state.feature_level() < level || col.as_str() == RULES {
         return None;
     }
     let filter_json = Filter::to_json(filter);
     let update = match &modification.change {
+        Some(Change::Assignments(assignments)) => {
+            // `apply` does not check field names for zero bytes.
+            let has_zero = |json: &[u8]| json.windows(6).any(|escape| escape == br"\u0000");
+            Some(Edit::Computed(assignments.update().encode_computed().filter(|json| !has_zero(json))?.into()))
+        }
         Some(change) => {
             let (update, array_filters) = change.as_operators()?;
-            Update::parse_filtered(update, array_filters, spec.model).ok().filter(Update::is_replicable)?;
+            spec.editor().ok()?.filter(|editor| editor.is_replicable())?;
             let seed = if modification.is_upsert { &filter_json[..] } else { b"{}" };
             if [update, array_filters, seed].into_iter().any(|json| has_special_names(json, limit)) {
                 return None;
             }
-            Some((Bytes::copy_from_slice(update), Bytes::copy_from_slice(array_filters)))
+            Some(Edit::Update(Bytes::copy_from_slice(update), Bytes::copy_from_slice(array_filters)))
         }
         None => None,
     };
-    let access = match filter.only_id() {
-        Some(id) => Access::Id(id.into()),
-        None => {
+    let access = match (filter.only_id(), filter.either_id()) {
+        (Some(id), _) => Access::Id(id.into()),
+        (None, Some((first, second))) if is_sql => Access::EitherId(first.into(), second.into()),
+        _ => {
             // Without a sort, a `json` database changes the matching document with the least id.
             let sort = Some(&modification.sort).filter(|sort| spec.model.is_json() || !sort.parts.is_empty());
             query::locate(state.indexes(db, col).iter().map(|(index, _)| &**index), filter, sort)?
         }
     };
-    if modification.is_many && !matches!(access, Access::Id(_)) {
+    if modification.is_many && !matches!(access, Access::Id(_) | Access::EitherId(..)) {
         return None;
     }
     Some(Modify {

@@ -59,8 +59,8 @@ mod view;
 
 pub use apply::{TOUCHED, UNMETERED_STEPS, upsert_conflict};
 pub use command::{
-    Access, Action, By, Command, Condition, Image, IndexBy, KeyRejection, Models, Modify, NewUser, NodeChange, Op,
-    Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
+    Access, Action, By, Command, Condition, Edit, Image, IndexBy, KeyRejection, Models, Modify, NewUser, NodeChange,
+    Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
 };
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;

@@ -19,6 +19,7 @@ mod rules;
 mod serializability;
 mod settings;
 mod size_limits;
+mod sql_by_id;
 mod statements;
 mod transactions;
 mod watch;

@@ -5,7 +5,7 @@
 //! - `user_changes`: running requests of a user who is changed or deleted
 //! - `access`: each command without a login, with each role, and on another user's database
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
-//! - `update_many`: updates in several steps
+//! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
 //! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
 
@@ -18,6 +18,7 @@ mod cursors;
 mod framing;
 mod late_copies;
 mod login;
+mod parsing;
 mod sessions;
 mod sizes;
 mod streams;

@@ -15,7 +15,7 @@ use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::Kind;
 use crate::error::Result;
-use crate::query::logical::FindProjection;
+use crate::query::logical::{FindProjection, Pipeline, Scan};
 
 /// Parses the arguments of a collection method.
 type Method = fn(&mut Call, CollectionName) -> Result<Statement>;
@@ -30,11 +30,12 @@ static METHODS: &[Entry<Method>] = &[
     entry(
         "estimatedDocumentCount",
         "`()`: the number of documents, which is exact and needs no scan",
-        |call, collection| Ok(Statement::Count { collection, filter: Filter::all(call.model), hint: None }),
+        |call, collection| Ok(Statement::Count(Scan::new(collection.as_str(), Filter::all(call.model)))),
     ),
     entry("distinct", "`(path, filter?)`: the distinct values, with array elements one by one", distinct),
     entry("aggregate", "`(pipeline)`: the results of the [stages](#pipeline-stages)", |call, collection| {
-        Ok(Statement::Aggregate { collection, pipeline: call.value(&[Kind::Array], "a list of stages")?.1 })
+        let (_, json) = call.value(&[Kind::Array], "a list of stages")?;
+        Ok(Statement::Aggregate { collection, pipeline: Pipeline::parse(&json, call.model)? })
     }),
     entry("insertOne", "`(document)`", insert),
     entry("insertMany", "`([document, …])`: inserts all of them or none", insert),
@@ -83,15 +84,15 @@ static METHODS: &[Entry<Method>] = &[
 static CURSOR_METHODS: &[Entry<CursorMethod>] = &[
     entry("sort", "`({path: 1 or -1, …})`", sort),
     entry("skip", "`(n)`", |call, find| {
-        find.skip = call.count()?;
+        find.scan.offset = call.count()?;
         Ok(None)
     }),
     entry("limit", "`(n)`; 0 means no limit", |call, find| {
-        find.limit = Some(call.count()?).filter(|limit| *limit > 0);
+        find.scan.limit = Some(call.count()?).filter(|limit| *limit > 0);
         Ok(None)
     }),
     entry("hint", "`(name or keys)`: uses this index, or fails if it cannot serve the query", |call, find| {
-        find.hint = Some(call.index_choice()?);
+        find.scan.hint = Some(call.index_choice()?);
         Ok(None)
     }),
     entry("explain", "`()`: runs the query and returns its plan", |_, find| {
@@ -189,20 +190,15 @@ fn target(reader: &mut Reader<'_>, now_ms: u64) -> Result<(CollectionName, Call)
 
 fn find(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     Ok(Statement::Find(Box::new(Find {
-        collection,
-        filter: call.filter()?,
+        scan: Scan { limit: (call.method == "findOne").then_some(1), ..Scan::new(collection.as_str(), call.filter()?) },
         fields: call.parsed(FindProjection::of_json)?.unwrap_or_else(|| FindProjection::whole(call.model)),
-        hint: None,
-        sort: Sort::by_id(call.model),
-        skip: 0,
-        limit: None,
         is_one: call.method == "findOne",
         is_explained: false,
     })))
 }
 
 fn count(call: &mut Call, collection: CollectionName) -> Result<Statement> {
-    Ok(Statement::Count { collection, filter: call.filter()?, hint: None })
+    Ok(Statement::Count(Scan::new(collection.as_str(), call.filter()?)))
 }
 
 fn distinct(call: &mut Call, collection: CollectionName) -> Result<Statement> {
@@ -218,24 +214,20 @@ fn insert(call: &mut Call, collection: CollectionName) -> Result<Statement> {
 fn delete(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     let condition = call.condition()?;
     let is_many = call.method != "deleteOne" && !(call.method == "remove" && call.is_one()?);
-    Ok(Statement::Delete { collection, condition, is_many })
+    Ok(Statement::modify(collection, condition, None, is_many))
 }
 
 fn sort(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {
     let sort = call.parsed(Sort::of_json)?;
-    find.sort = sort.ok_or_else(|| call.place.error("sort takes an object such as {age: -1}"))?;
+    find.scan.sort = sort.ok_or_else(|| call.place.error("sort takes an object such as {age: -1}"))?;
     Ok(None)
 }
 
 /// MongoDB's shells disagree on whether `count()` applies `skip` and `limit`, so that combination is rejected.
 fn count_found(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {
-    if find.skip > 0 || find.limit.is_some() || find.is_explained {
+    if find.scan.offset > 0 || find.scan.limit.is_some() || find.is_explained {
         let instead = "remove them, or use aggregate with $limit and $count";
         return Err(call.place.error(format!("count() cannot follow skip(), limit() or explain(): {instead}")));
     }
-    Ok(Some(Statement::Count {
-        collection: find.collection.clone(),
-        filter: find.filter.clone(),
-        hint: find.hint.take(),
-    }))
+    Ok(Some(Statement::Count(Scan { sort: Sort::by_id(call.model), ..find.scan.clone() })))
 }

@@ -63,10 +63,7 @@ fn change(call: &mut Call, extra: &[&'static str]) -> Result<(Change, Options)> 
 }
 
 pub(super) fn update(call: &mut Call, collection: CollectionName) -> Result<Statement> {
-    let condition = call.condition()?;
-    let (change, options) = change(call, &[])?;
-    let (is_many, is_upsert) = (call.method == "updateMany", options.truth("upsert")?);
-    Ok(Statement::Update { collection, condition, change, is_many, is_upsert })
+    Ok(Statement::Modify { collection, modification: Box::new(modification(call, &[])?.0) })
 }
 
 pub(super) fn find_and_modify(call: &mut Call, collection: CollectionName) -> Result<Statement> {

@@ -23,8 +23,8 @@ fn text(json: &[u8]) -> String {
 
 fn change(assignments: &str, model: ValueModel) -> Result<Change> {
     let statement = parse(&format!("UPDATE c SET {assignments} WHERE TRUE"), &[], 0, model)?;
-    let Statement::Update { change, .. } = statement else { panic!("{statement:?}") };
-    Ok(change)
+    let Statement::Modify { modification, .. } = statement else { panic!("{statement:?}") };
+    Ok(modification.change.unwrap())
 }
 
 fn value(expression: &str, model: ValueModel) -> Result<String> {
@@ -40,8 +40,8 @@ fn value(expression: &str, model: ValueModel) -> Result<String> {
 fn condition(sql: &str, parameters: &[&str], model: ValueModel) -> Condition {
     let parameters: Vec<_> = parameters.iter().map(|json| RawValue::from_string((*json).into()).unwrap()).collect();
     let statement = parse(&format!("DELETE FROM c WHERE {sql}"), &parameters, 0, model).unwrap();
-    let Statement::Delete { condition, .. } = statement else { panic!("{statement:?}") };
-    condition
+    let Statement::Modify { modification, .. } = statement else { panic!("{statement:?}") };
+    modification.condition
 }
 
 #[test]

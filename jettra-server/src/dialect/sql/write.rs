@@ -191,10 +191,7 @@ impl Binder<'_> {
         let mut condition = self.condition("update", selection.as_ref())?;
         let change = self.within(Clause::Set, |binder| binder.assignments(assignments))?;
         condition.ambiguities = std::mem::take(&mut self.ambiguities);
-        self.returning(
-            Statement::Update { collection, condition, change, is_many: true, is_upsert: false },
-            returning.as_deref(),
-        )
+        self.returning(Statement::modify(collection, condition, Some(change), true), returning.as_deref())
     }
 
     fn assignments(&mut self, assignments: &[Assignment]) -> Result<Change> {
@@ -266,7 +263,7 @@ impl Binder<'_> {
         let collection = self.only_source(table)?;
         let mut condition = self.condition("delete", selection.as_ref())?;
         condition.ambiguities = std::mem::take(&mut self.ambiguities);
-        self.returning(Statement::Delete { collection, condition, is_many: true }, returning.as_deref())
+        self.returning(Statement::modify(collection, condition, None, true), returning.as_deref())
     }
 
     fn only_source(&mut self, TableWithJoins { relation, joins }: &TableWithJoins) -> Result<CollectionName> {

@@ -1,5 +1,7 @@
 use super::*;
+use crate::dialect::Modification;
 use crate::dialect::statement::Find;
+use crate::query::logical::Scan;
 
 fn shown(json: &[u8]) -> String {
     String::from_utf8_lossy(json).into_owned()
@@ -16,7 +18,7 @@ fn documents_are_found() {
         ),
         (
             "db.getCollection(\"a.b\").findOne({_id: ObjectId('507f1f77bcf86cd799439011')})",
-            r#"a.b {"_id":"507f1f77bcf86cd799439011"} {} 0 None true false"#,
+            r#"a.b {"_id":"507f1f77bcf86cd799439011"} {} 0 Some(1) true false"#,
         ),
         (
             "db.a.b.find({d: {$gte: ISODate(\"2024-01-01T00:00:00Z\")}, n: NumberLong('5')})",
@@ -29,7 +31,7 @@ fn documents_are_found() {
     ] {
         let statement = parsed(text, &[]).unwrap_or_else(|error| panic!("{text}: {error}"));
         let Statement::Find(find) = statement else { panic!("{text}") };
-        let Find { collection, filter, fields: _, hint: _, sort, skip, limit, is_one, is_explained } = *find;
+        let Find { scan: Scan { collection, filter, sort, offset: skip, limit, .. }, is_one, is_explained, .. } = *find;
         let found = format!(
             "{collection} {} {} {skip} {limit:?} {is_one} {is_explained}",
             shown(&filter.to_json()),
@@ -45,7 +47,7 @@ fn other_methods_are_those_of_the_contract() {
         r#"
         db.c.countDocuments({a:1}) → count {"a":1}
         db.c.distinct('a.b', {c:1}) → distinct a.b {"c":1}
-        db.c.aggregate([{$match:{a:1}}]) → aggregate [{"$match":{"a":1}}]
+        db.c.aggregate([{$match:{a:1}}]) → aggregate 0.$match
         db.c.insert({a:1}) → insert {"a":1}
         db.c.insert([{a:1},{a:2}]) → insert {"a":1} {"a":2}
         db.c.insertOne({a:'é\u00e9\n'}) → insert {"a":"éé\n"}
@@ -64,23 +66,24 @@ fn other_methods_are_those_of_the_contract() {
         db.c.drop() → drop
         "#,
     ) {
-        let found = match parsed(text, &[]).unwrap_or_else(|error| panic!("{text}: {error}")) {
-            Statement::Count { filter, .. } => format!("count {}", shown(&filter.to_json())),
+        let describe = || match parsed(text, &[]).unwrap_or_else(|error| panic!("{text}: {error}")) {
+            Statement::Count(Scan { filter, .. }) => format!("count {}", shown(&filter.to_json())),
             Statement::Distinct { path, filter, .. } => format!("distinct {path} {}", shown(&filter.to_json())),
-            Statement::Aggregate { pipeline, .. } => format!("aggregate {}", shown(&pipeline)),
+            Statement::Aggregate { pipeline, .. } => format!("aggregate {}", pipeline.stages[0].label.name()),
             Statement::Insert { documents, .. } => {
                 format!("insert {}", documents.iter().map(|document| shown(document)).collect::<Vec<_>>().join(" "))
             }
-            Statement::Update { condition, change, is_many, is_upsert, .. } => {
+            Statement::Modify { modification, .. } => {
+                let Modification { condition, change, is_many, is_upsert, .. } = *modification;
+                let Some(change) = change else {
+                    return format!("delete {} {is_many}", shown(&condition.filter().to_json()));
+                };
                 let change = match change {
                     Change::Operators(json) => format!("Operators {}", shown(&json)),
                     Change::Replacement(json) => format!("Replacement {}", shown(&json)),
                     _ => panic!("{text}"),
                 };
                 format!("update {} {change} {is_many} {is_upsert}", shown(&condition.filter().to_json()))
-            }
-            Statement::Delete { condition, is_many, .. } => {
-                format!("delete {} {is_many}", shown(&condition.filter().to_json()))
             }
             Statement::CreateIndex { index, .. } => format!(
                 "index {} {:?} {} {:?} {:?}",
@@ -94,6 +97,7 @@ fn other_methods_are_those_of_the_contract() {
             Statement::DropCollection { .. } => "drop".to_owned(),
             other => panic!("{text}: {other:?}"),
         };
+        let found = describe();
         assert_eq!(found, want, "{text}");
     }
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::dialect::Modification;
 
 fn shown(json: &[u8]) -> String {
     String::from_utf8_lossy(json).into_owned()
@@ -13,7 +14,11 @@ fn written(text: &str, parameters: &[&str]) -> String {
                 documents.iter().map(|document| shown(document)).collect::<Vec<_>>().join(" ")
             )
         }
-        Statement::Update { collection, condition, change, is_many, is_upsert } => {
+        Statement::Modify { collection, modification } => {
+            let Modification { condition, change, is_many, is_upsert, .. } = *modification;
+            let Some(change) = change else {
+                return format!("delete {collection} {} {is_many}", shown(&condition.filter().to_json()));
+            };
             let change = match change {
                 Change::Operators(json) => shown(&json),
                 Change::Replacement(json) => format!("replace {}", shown(&json)),
@@ -23,9 +28,6 @@ fn written(text: &str, parameters: &[&str]) -> String {
                 }
             };
             format!("update {collection} {} {change} {is_many} {is_upsert}", shown(&condition.filter().to_json()))
-        }
-        Statement::Delete { collection, condition, is_many } => {
-            format!("delete {collection} {} {is_many}", shown(&condition.filter().to_json()))
         }
         Statement::CreateIndex { collection, index } => format!(
             "index {collection} {} {:?} {} {} {:?} {:?}",
@@ -69,10 +71,11 @@ fn statements_that_write() {
         written("INSERT INTO c (a, b) VALUES (?, $2)", &[r#"{"x": [1]}"#, "\"y\""]),
         r#"insert c {"a":{"x":[1]},"b":"y"}"#
     );
-    let Statement::Delete { condition, .. } = parsed("DELETE FROM c WHERE a = 1 AND LOWER(b) = 'x'", &[]).unwrap()
+    let Statement::Modify { modification, .. } = parsed("DELETE FROM c WHERE a = 1 AND LOWER(b) = 'x'", &[]).unwrap()
     else {
         panic!()
     };
+    let condition = modification.condition;
     let holds = |document: &'static str| condition.holds(&Bytes::from_static(document.as_bytes())).unwrap();
     assert!(holds(r#"{"a":1,"b":"X"}"#) && !holds(r#"{"a":1,"b":"y"}"#) && !holds(r#"{"a":[1],"b":"X"}"#));
 }
@@ -89,7 +92,7 @@ fn statements_that_read() {
     else {
         panic!()
     };
-    assert_eq!((collection.as_str(), &*shown(&pipeline)), ("orders", r#"[{"$match":{"a":1}}]"#));
+    assert_eq!((collection.as_str(), pipeline.stages[0].label.name()), ("orders", "0.$match"));
     for text in [
         "  -- note\n SELECT * FROM c",
         "/* x */ select * from c;",

@@ -160,7 +160,7 @@ proptest! {
     #[test]
     fn a_filter_never_loses_a_row(condition in condition(), document in document()) {
         let text = format!("DELETE FROM t WHERE {condition}");
-        let Statement::Delete { condition, .. } = parsed(&text, &[]).unwrap() else { panic!() };
+        let Statement::Modify { modification, .. } = parsed(&text, &[]).unwrap() else { panic!() }; let condition = modification.condition;
         let document = Bytes::from(document);
         if condition.holds(&document).unwrap() {
             prop_assert!(condition.filter().matches(&document).unwrap(), "{} {:?}", text, condition.filter());

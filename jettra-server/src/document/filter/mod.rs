@@ -182,6 +182,17 @@ impl Filter {
         }
     }
 
+    /// The two ids of a filter that only asks for an `_id` in either of two types, as SQL does for text that spells an
+    /// ObjectId or a date.
+    pub(crate) fn either_id(&self) -> Option<(DocumentId, DocumentId)> {
+        let Test::At(path, Condition::In(operands)) = &self.test else { return None };
+        let [first, second] = &operands[..] else { return None };
+        if !path.is_id() || self.model.is_json() || first.kind() == second.kind() {
+            return None;
+        }
+        DocumentId::of_value(first.bytes()).ok().zip(DocumentId::of_value(second.bytes()).ok())
+    }
+
     /// Whether it looks for a regular expression.
     pub fn has_regex(&self) -> bool {
         self.test.has(|condition| matches!(condition, Condition::Regex(_)))

@@ -19,7 +19,7 @@ use crate::service::bulk_write::BulkSummary;
 use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::query::JsonArray;
 use crate::service::statements::{self, StatementResult, WriteSummary};
-use crate::service::update_many::UpdateResult;
+use crate::service::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] =

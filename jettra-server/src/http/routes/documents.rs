@@ -114,21 +114,24 @@ async fn bulk(app: &Arc<App>, request: Request) -> Result<Response> {
 /// The documents of a JSON array, or of lines with one each.
 fn bulk_documents(body: &Bytes, max_bytes: usize, model: ValueModel) -> Result<Vec<IdentifiedDocument>> {
     let is_array = body.iter().find(|b| !b.is_ascii_whitespace()) == Some(&b'[');
+    let lines = || body.split(|b| *b == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
+    let invalid = |e| Error::bad_request(format!("the body: {e}"));
+    let check_count = |count: usize| match count > limits::BULK_DOCUMENTS {
+        true => Err(Error::too_large(format!(
+            "the request has {count} documents, and the limit is {}: send several requests",
+            limits::BULK_DOCUMENTS
+        ))),
+        false => Ok(()),
+    };
     let pieces: Vec<Bytes> = if is_array {
-        let raws: Vec<&serde_json::value::RawValue> =
-            serde_json::from_slice(body).map_err(|e| Error::bad_request(format!("the body: {e}")))?;
+        // A vector of `IgnoredAny` counts the elements without allocating.
+        check_count(serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(body).map_err(invalid)?.len())?;
+        let raws: Vec<&serde_json::value::RawValue> = serde_json::from_slice(body).map_err(invalid)?;
         raws.into_iter().map(|raw| body.slice_ref(raw.get().as_bytes())).collect()
     } else {
-        let lines = body.split(|b| *b == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
-        lines.map(|line| body.slice_ref(line)).collect()
+        check_count(lines().count())?;
+        lines().map(|line| body.slice_ref(line)).collect()
     };
-    if pieces.len() > limits::BULK_DOCUMENTS {
-        return Err(Error::too_large(format!(
-            "the request has {} documents, and the limit is {}: send several requests",
-            pieces.len(),
-            limits::BULK_DOCUMENTS
-        )));
-    }
     pieces
         .iter()
         .enumerate()

@@ -1,7 +1,8 @@
 //! The arguments that several commands share: filters, pipelines, sorts and hints.
 
-use bson::RawBsonRef;
+use bson::{RawBsonRef, RawDocument};
 
+use crate::document::json::MAX_DEPTH;
 use crate::document::{Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
@@ -9,6 +10,8 @@ use crate::mongo::failure::unsupported;
 use crate::mongo::fields::Fields;
 use crate::mongo::request::Request;
 use crate::query::logical::Variables;
+use crate::service::parsing::{ParseCost, off_runtime};
+use crate::service::response_budget::BudgetPermit;
 use crate::service::{Namespace, indexes};
 
 /// Parses arguments in the value model of a database, with the variables of a command's `let`.
@@ -19,7 +22,10 @@ pub struct Parser {
 
 impl Parser {
     pub fn new(model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
-        Ok(Parser { model, variables: Variables::parse(model.value(&command.object("let", Target::query(model))?))? })
+        let evaluate = || Variables::parse(model.value(&command.object("let", Target::query(model))?));
+        // Even a short expression can take long.
+        let variables = if command.get("let").is_some() { off_runtime(evaluate) } else { evaluate() }?;
+        Ok(Parser { model, variables })
     }
 
     pub fn filter(&self, fields: &Fields<'_>, name: &str) -> Result<Filter> {
@@ -65,4 +71,30 @@ pub async fn check_hint(request: &Request<'_>, namespace: &Namespace, fields: &F
         None if list.documents > 0 => Err(Error::bad_request("hint provided does not correspond to an existing index")),
         _ => Ok(()),
     }
+}
+
+/// The cost of parsing a command, or one statement of a bulk write.
+pub fn parse_cost(document: &RawDocument) -> ParseCost {
+    let size = ParseCost { bytes: document.as_bytes().len(), patterns: 0 };
+    ParseCost { patterns: size.run(|| count_patterns(RawBsonRef::Document(document), MAX_DEPTH)), ..size }
+}
+
+/// Malformed and too deeply nested values are left to the parser, which rejects them.
+fn count_patterns(value: RawBsonRef<'_>, depth: usize) -> usize {
+    let below = |value| count_patterns(value, depth - 1);
+    match value {
+        RawBsonRef::RegularExpression(_) => 1,
+        RawBsonRef::Array(array) if depth > 0 => array.into_iter().map_while(Result::ok).map(below).sum(),
+        RawBsonRef::Document(document) if depth > 0 => {
+            let fields = document.into_iter().map_while(Result::ok);
+            fields.map(|(name, value)| usize::from(name.as_str().starts_with("$regex")) + below(value)).sum()
+        }
+        _ => 0,
+    }
+}
+
+/// Reserves the memory for the parsed arguments of a command.
+pub async fn admit(request: &Request<'_>) -> Result<(ParseCost, Option<BudgetPermit>)> {
+    let cost = parse_cost(request.message.body);
+    Ok((cost, request.service.parse_budget.admit(cost, request.context.call.left()).await?))
 }

@@ -25,6 +25,7 @@ use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, Token};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
+use crate::service::parsing::ParseCost;
 use crate::service::{changes, documents};
 use crate::state::{Change, Changed};
 
@@ -37,7 +38,7 @@ const WAIT: Duration = Duration::from_secs(1);
 const MAX_WAIT: Duration = Duration::from_secs(30);
 const BATCH_BYTES: usize = 1 << 20;
 
-pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u8], size: usize) -> Result<Reply> {
+pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], size: usize) -> Result<Reply> {
     options.check_known("$changeStream", |name| OPTIONS.contains(&name))?;
     if request.context.transaction.is_some() {
         return Err(fail(Cause::NOT_IN_TRANSACTION, "a change stream cannot be opened in a transaction"));
@@ -46,8 +47,9 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u
         return Err(unsupported("fullDocumentBeforeChange"));
     }
     if let Some((name, _)) = ValueModel::Bson
-        .value(later_stages)
+        .value(stages)
         .elements()
+        .skip(1)
         .flat_map(Value::members)
         .find(|(name, _)| !STAGES.contains(&&**name))
     {
@@ -61,7 +63,7 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, later_stages: &[u
     let mut stream = ChangeStream {
         col: request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?,
         db,
-        pipeline: Pipeline::parse(later_stages, ValueModel::Bson)?,
+        pipeline: ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?,
         full_document: match options.text("fullDocument")?.unwrap_or("default") {
             "default" => FullDocument::None,
             "updateLookup" => FullDocument::Lookup,

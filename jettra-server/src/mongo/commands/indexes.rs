@@ -78,6 +78,13 @@ fn definition(fields: &Fields<'_>, model: ValueModel) -> Result<Option<IndexDefi
     index.definition(model)?.map(|definition| definition.settled()).transpose()
 }
 
+/// The name that drivers give an index by default, such as `a_1_b_-1`.
+fn driver_name(definition: &IndexDefinition) -> String {
+    let keys =
+        definition.keys.iter().map(|key| format!("{}_{}", key.path.text(), if key.is_descending { -1 } else { 1 }));
+    keys.collect::<Vec<_>>().join("_")
+}
+
 /// The indexes that exist or are being built.
 async fn existing(request: &Request<'_>, context: &Context, namespace: &Namespace) -> Result<Vec<IndexDefinition>> {
     let list = indexes::list(request.service, context, namespace).await?;
@@ -100,16 +107,18 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     if !context.has_timeout {
         context.call.deadline = Instant::now() + limits::TIMEOUT;
     }
-    for definition in wanted.into_iter().flatten() {
+    for mut definition in wanted.into_iter().flatten() {
         let renamed = |other: &&IndexDefinition| {
             other.name != definition.name
                 && IndexDefinition { name: definition.name.clone(), ..(*other).clone() } == definition
         };
         if let Some(other) = before.iter().find(renamed) {
-            return Err(fail(
-                Cause::INDEX_OPTIONS_CONFLICT,
-                format!("the index already exists with a different name: {}", other.name),
-            ));
+            // Text statements and drivers have different default names for the same index.
+            if other.name != IndexDefinition::name_of(&other.keys) || definition.name != driver_name(&definition) {
+                let message = format!("the index already exists with a different name: {}", other.name);
+                return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
+            }
+            definition = other.clone();
         }
         // Drivers expect the index to be ready when the command returns. Asking again waits for the same build.
         while indexes::create(request.service, &context, namespace.clone(), Some(definition.clone()), false)

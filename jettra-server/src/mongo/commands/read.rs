@@ -4,13 +4,12 @@ use bson::RawBsonRef;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 
-use super::arguments::{Parser, check_hint};
+use super::arguments::{Parser, admit, check_hint};
 use super::{change_stream, statistics};
 use crate::dialect::{Find, Statement};
 use crate::document::extended::Typed;
 use crate::document::path::Path;
 use crate::document::size::bson_bytes_over;
-use crate::document::value::Value;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -21,7 +20,7 @@ use crate::mongo::fields::{self, Fields, missing};
 use crate::mongo::request::{self, Reply, Request};
 use crate::mongo::sessions::session_id;
 use crate::query::logical::FindProjection;
-use crate::query::logical::{Pipeline, Plan};
+use crate::query::logical::{Pipeline, Plan, Scan};
 use crate::service::Namespace;
 use crate::service::cursors::{self, Query};
 use crate::service::query::JsonArray;
@@ -35,9 +34,12 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let (namespace, fields) = (request.namespace()?, request.fields);
     let parser = Parser::new(request.model(&namespace.0).await, fields)?;
     check_hint(request, &namespace, fields).await?;
-    let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
-    let (scan, projection) = parse_find(&parser, namespace.1.clone(), fields, ("filter", &projection))?.into_parts();
-    let plan = Plan::find(scan, projection);
+    let (cost, _permit) = admit(request).await?;
+    let plan = cost.run(|| {
+        let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
+        parse_find(&parser, &namespace.1, fields, ("filter", &projection))
+            .map(|find| Plan::find(find.scan, find.fields))
+    })?;
     let (is_single_batch, limit) = (fields.is_set("singleBatch")?, fields.count("limit")?.filter(|limit| *limit > 0));
     let size = fields.count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
     open(request, namespace, plan, size, is_single_batch).await
@@ -45,21 +47,19 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
 
 fn parse_find(
     parser: &Parser,
-    collection: CollectionName,
+    collection: &CollectionName,
     fields: &Fields<'_>,
     (filter, projection): (&str, &[u8]),
 ) -> Result<Box<Find>> {
-    Ok(Box::new(Find {
-        collection,
-        filter: parser.filter(fields, filter)?,
-        fields: FindProjection::of_json(parser.model.value(projection))?,
-        hint: None,
+    let filter = parser.filter(fields, filter)?;
+    let projection = FindProjection::of_json(parser.model.value(projection))?;
+    let scan = Scan {
         sort: parser.sort(fields)?,
-        skip: fields.count("skip")?.unwrap_or(0),
+        offset: fields.count("skip")?.unwrap_or(0),
         limit: fields.count("limit")?.filter(|limit| *limit > 0),
-        is_one: false,
-        is_explained: false,
-    }))
+        ..Scan::new(collection.as_str(), filter)
+    };
+    Ok(Box::new(Find { scan, fields: projection, is_one: false, is_explained: false }))
 }
 
 async fn open(
@@ -82,18 +82,16 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let size = fields.nested("cursor")?.count("batchSize")?.unwrap_or(FIRST_BATCH);
     let stages = fields.array("pipeline", 1_000)?.ok_or_else(|| missing("pipeline"))?;
     let parser = Parser::new(request.model(&db).await, fields)?;
-    let json =
-        parser.variables.bind_pipeline(fields.json("pipeline", Target::query(parser.model))?.unwrap_or_default())?;
+    let (cost, _permit) = admit(request).await?;
+    let json = cost.run(|| {
+        parser.variables.bind_pipeline(fields.json("pipeline", Target::query(parser.model))?.unwrap_or_default())
+    })?;
     let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
-    let later_stages = || {
-        let stages: Vec<_> = parser.model.value(&json).elements().skip(1).map(Value::bytes).collect();
-        [b"[", &stages.join(&b',')[..], b"]"].concat()
-    };
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
         Some((name @ "$changeStream", stage)) => {
-            return change_stream::open(request, &stage.nested(name)?, &later_stages(), size).await;
+            return change_stream::open(request, &stage.nested(name)?, &json, size).await;
         }
-        Some(("$collStats", _)) => return statistics::stage(request, &later_stages()).await,
+        Some(("$collStats", _)) => return statistics::stage(request, &json).await,
         _ if fields.first().is_some_and(|(_, target)| target.as_str().is_none()) => {
             return Err(unsupported("aggregate without a collection, other than for $changeStream,"));
         }
@@ -101,7 +99,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     }
     let namespace = request.namespace()?;
     check_hint(request, &namespace, fields).await?;
-    let plan = Plan::aggregate(namespace.1.as_str(), Pipeline::parse(&json, parser.model)?);
+    let plan = Plan::aggregate(namespace.1.as_str(), cost.run(|| Pipeline::parse(&json, parser.model))?);
     open(request, namespace, plan, size, false).await
 }
 
@@ -157,7 +155,8 @@ async fn prepare(request: &Request<'_>) -> Result<(Namespace, Parser)> {
 pub async fn count(request: &Request<'_>) -> Result<Reply> {
     let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
     let (skip, limit) = (fields.count("skip")?.unwrap_or(0), fields.integer("limit")?.filter(|limit| *limit != 0));
-    let statement = Statement::Count { collection, filter: parser.filter(fields, "query")?, hint: None };
+    let (cost, _permit) = admit(request).await?;
+    let statement = Statement::Count(Scan::new(collection.as_str(), cost.run(|| parser.filter(fields, "query"))?));
     let StatementResult::Count(counted) = run(request, (db, parser.model), statement).await? else {
         return Err(unexpected());
     };
@@ -169,10 +168,11 @@ pub async fn count(request: &Request<'_>) -> Result<Reply> {
 pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
     let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
     let key = fields.text("key")?.ok_or_else(|| missing("key"))?;
+    let (cost, _permit) = admit(request).await?;
     let statement = Statement::Distinct {
         collection,
         path: Path::parse(key, parser.model)?,
-        filter: parser.filter(fields, "query")?,
+        filter: cost.run(|| parser.filter(fields, "query"))?,
     };
     let values = collect(request, parser.model, run(request, (db, parser.model), statement).await?).await?;
     let mut reply = Reply::empty();
@@ -195,7 +195,8 @@ pub async fn explain(request: &Request<'_>) -> Result<Reply> {
     let mut reply = Reply::empty();
     reply.body.document("queryPlanner");
     reply.body.string("namespace", &format!("{db}.{collection}"));
-    let mut find = parse_find(&parser, collection, &fields, (filter, b"{}"))?;
+    let (cost, _permit) = admit(request).await?;
+    let mut find = cost.run(|| parse_find(&parser, &collection, &fields, (filter, b"{}")))?;
     find.is_explained = true;
     let plan = collect(request, parser.model, run(request, (db, parser.model), Statement::Find(find)).await?).await?;
     reply.body.json("winningPlan", &plan, parser.model)?;

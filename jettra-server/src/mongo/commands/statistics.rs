@@ -10,6 +10,7 @@ use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::catalog::{self, CollectionSize};
+use crate::service::parsing::ParseCost;
 
 fn scale(request: &Request<'_>) -> Result<u64> {
     Ok(request.fields.count("scale")?.unwrap_or(1).max(1) as u64)
@@ -64,10 +65,10 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 }
 
 /// A pipeline that begins with `$collStats`.
-pub async fn stage(request: &Request<'_>, later_stages: &[u8]) -> Result<Reply> {
+pub async fn stage(request: &Request<'_>, stages: &[u8]) -> Result<Reply> {
     let stats = describe(request).await?;
     let row = json!({ "ns": stats["ns"], "count": stats["count"], "storageStats": stats });
-    let pipeline = Pipeline::parse(later_stages, ValueModel::Bson)?;
+    let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
     let rows = run_on_documents(&pipeline, &[row.to_string().into()], Budget::until(request.context.call.deadline))?;
     Batch::whole(request.server, row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
 }

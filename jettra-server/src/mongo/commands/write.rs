@@ -2,7 +2,7 @@
 
 use bson::{RawBsonRef, RawDocument};
 
-use super::arguments::{Parser, check_hint};
+use super::arguments::{Parser, admit, check_hint, parse_cost};
 use crate::dialect::{BulkOperation, Change, Modification};
 use crate::document::ValueModel;
 use crate::document::extended::id;
@@ -13,8 +13,10 @@ use crate::mongo::failure::{Cause, fail, write_brief_error, write_error};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
 use crate::query::logical::FindProjection;
-use crate::service::bulk_write::{Bulk, BulkResult};
-use crate::service::update_many::{self, UpdateSpec};
+use crate::service::bulk_write::{Bulk, BulkResult, Operations};
+use crate::service::parsing::ParseCost;
+use crate::service::update_many;
+use crate::service::update_spec::UpdateSpec;
 use crate::service::{Namespace, access};
 use crate::state::Image;
 
@@ -35,11 +37,14 @@ async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, P
 pub async fn insert(request: &Request<'_>) -> Result<Reply> {
     let documents = request.documents("documents")?;
     let (namespace, parser) = target(request, true).await?;
-    let operation = |document| {
-        Ok(BulkOperation::Insert(decode::to_json(RawBsonRef::Document(document), Target::data(parser.model))?.into()))
+    let parse = |n: usize| {
+        Ok(BulkOperation::Insert(
+            decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model))?.into(),
+        ))
     };
-    let (result, mut reply) =
-        run(request, namespace, parser.model, documents.into_iter().map(operation).collect()).await?;
+    // Documents stay text, which needs no admission.
+    let operations = Operations { costs: vec![ParseCost::default(); documents.len()], parse: &parse };
+    let (result, mut reply) = run(request, namespace, parser.model, operations).await?;
     reply.body.count("n", result.summary.inserted.len() as u64);
     Ok(reply)
 }
@@ -47,7 +52,7 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
 pub async fn update(request: &Request<'_>) -> Result<Reply> {
     let statements = statements(request, "updates", &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint"])?;
     let (namespace, parser) =
-        target(request, statements.iter().any(|statement| statement.is_set("upsert") == Ok(true))).await?;
+        target(request, statements.iter().any(|(statement, _)| statement.is_set("upsert") == Ok(true))).await?;
     let parse = |statement: &Fields<'_>| {
         let (change, is_many) =
             (change(&parser, statement, "u")?.ok_or_else(|| missing("u"))?, statement.is_set("multi")?);
@@ -58,8 +63,7 @@ pub async fn update(request: &Request<'_>) -> Result<Reply> {
         let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
         Ok(Modification { condition, change: Some(change), is_many, is_upsert: statement.is_set("upsert")?, sort })
     };
-    let operations = operations(request, &namespace, &statements, parse).await;
-    let (BulkResult { summary, .. }, mut reply) = run(request, namespace, parser.model, operations).await?;
+    let (BulkResult { summary, .. }, mut reply) = modify(request, namespace, parser.model, &statements, parse).await?;
     let out = &mut reply.body;
     out.count("n", summary.matched + summary.upserted.len() as u64);
     out.count("nModified", summary.modified);
@@ -88,8 +92,7 @@ pub async fn delete(request: &Request<'_>) -> Result<Reply> {
         let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
         Ok(Modification { condition, change: None, is_many: limit == 0, is_upsert: false, sort })
     };
-    let operations = operations(request, &namespace, &statements, parse).await;
-    let (result, mut reply) = run(request, namespace, parser.model, operations).await?;
+    let (result, mut reply) = modify(request, namespace, parser.model, &statements, parse).await?;
     reply.body.count("n", result.summary.deleted);
     Ok(reply)
 }
@@ -99,7 +102,8 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     let (is_upsert, is_remove, is_new) = (fields.is_set("upsert")?, fields.is_set("remove")?, fields.is_set("new")?);
     let (namespace, parser) = target(request, is_upsert).await?;
     check_hint(request, &namespace, fields).await?;
-    let (change, model) = (change(&parser, fields, "update")?, parser.model);
+    let (cost, _permit) = admit(request).await?;
+    let (change, model) = (cost.run(|| change(&parser, fields, "update"))?, parser.model);
     if change.is_some() == is_remove || (is_remove && (is_upsert || is_new)) {
         return Err(fail(
             Cause::FAILED_TO_PARSE,
@@ -107,15 +111,17 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
         ));
     }
     let modification = Modification {
-        condition: parser.filter(fields, "query")?.into(),
+        condition: cost.run(|| parser.filter(fields, "query"))?.into(),
         change,
         is_many: false,
         is_upsert,
         sort: parser.sort(fields)?,
     };
     let projection = fields.object("fields", Target::query(model))?;
-    let returns =
-        (if is_new { Image::After } else { Image::Before }, &FindProjection::of_json(model.value(&projection))?);
+    let returns = (
+        if is_new { Image::After } else { Image::Before },
+        &cost.run(|| FindProjection::of_json(model.value(&projection)))?,
+    );
     let result = update_many::find_and_modify(
         request.service,
         &request.context,
@@ -137,27 +143,34 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Vec<Fields<'a>>> {
+fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Vec<(Fields<'a>, &'a RawDocument)>> {
     let parse = |statement: &'a RawDocument| {
         let fields = Fields::of(statement)?;
         fields.check_known(name, |field| options.contains(&field))?;
-        Ok(fields)
+        Ok((fields, statement))
     };
     request.documents(name)?.into_iter().map(parse).collect()
 }
 
-async fn operations(
+/// Runs update or delete statements.
+async fn modify(
     request: &Request<'_>,
-    namespace: &Namespace,
-    statements: &[Fields<'_>],
-    parse: impl Fn(&Fields<'_>) -> Result<Modification>,
-) -> Vec<Result<BulkOperation>> {
-    let mut operations = Vec::with_capacity(statements.len());
-    for statement in statements {
-        let modification = check_hint(request, namespace, statement).await.and_then(|()| parse(statement));
-        operations.push(modification.map(|modification| BulkOperation::Modify(Box::new(modification))));
+    namespace: Namespace,
+    model: ValueModel,
+    statements: &[(Fields<'_>, &RawDocument)],
+    parse: impl Fn(&Fields<'_>) -> Result<Modification> + Sync,
+) -> Result<(BulkResult, Reply)> {
+    let (mut hints, mut costs) = (Vec::new(), Vec::new());
+    for (statement, document) in statements {
+        hints.push(check_hint(request, &namespace, statement).await);
+        costs.push(parse_cost(document));
+        tokio::task::coop::consume_budget().await;
     }
-    operations
+    let parse = |n: usize| {
+        hints[n].clone()?;
+        Ok(BulkOperation::Modify(Box::new(parse(&statements[n].0)?)))
+    };
+    run(request, namespace, model, Operations { costs, parse: &parse }).await
 }
 
 /// The operators, the pipeline or the replacement in the field `name`.
@@ -193,7 +206,7 @@ async fn run(
     request: &Request<'_>,
     namespace: Namespace,
     model: ValueModel,
-    operations: Vec<Result<BulkOperation>>,
+    operations: Operations<'_>,
 ) -> Result<(BulkResult, Reply)> {
     // The first error aborts a transaction.
     let is_transaction = request.context.transaction.is_some();

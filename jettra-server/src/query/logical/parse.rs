@@ -78,12 +78,20 @@ impl Pipeline {
     /// # Errors
     /// `bad_request`, with the place as `at`, such as `2.$group.total`.
     pub fn parse(text: &[u8], model: ValueModel) -> Result<Pipeline> {
+        Pipeline::parse_from(text, 0, model)
+    }
+
+    /// Parses the stages from position `first` on, for a caller that handles the earlier ones itself.
+    ///
+    /// # Errors
+    /// As [`Pipeline::parse`]. Places count from `first`.
+    pub fn parse_from(text: &[u8], first: usize, model: ValueModel) -> Result<Pipeline> {
         if text.len() > MAX_BYTES {
             return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {MAX_BYTES}", text.len())));
         }
         let json = json::compact(text, model)
             .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        pipeline(model.value(&json), &Place::query(model))
+        stages_from(model.value(&json), first, &Place::query(model))
     }
 
     /// Parses the pipeline of an update, whose stages turn one document into another.
@@ -103,6 +111,10 @@ impl Pipeline {
 }
 
 fn pipeline(json: Value<'_>, at: &Place) -> Result<Pipeline> {
+    stages_from(json, 0, at)
+}
+
+fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
     if json.kind() != Kind::Array {
         return Err(
             at.error(format!("a pipeline is an array of stages such as [{{\"$match\":{{…}}}}], not {}", quoted(json)))
@@ -114,7 +126,7 @@ fn pipeline(json: Value<'_>, at: &Place) -> Result<Pipeline> {
     }
     let mut stages: Vec<Stage> = Vec::new();
     let mut has_text_ids = at.has_text_ids;
-    for (n, json) in json.elements().enumerate() {
+    for (n, json) in json.elements().skip(first).enumerate() {
         if n == MAX_STAGES {
             return Err(at.error(format!("the pipeline has more than {MAX_STAGES} stages")));
         }

@@ -12,6 +12,7 @@ use crate::query::logical::{FindProjection, IndexChoice, Input, Pipeline, Plan, 
 use crate::query::{Cursor, exec};
 use crate::service::access;
 use crate::service::context::{Context, Namespace};
+use crate::service::parsing::ParseCost;
 use crate::service::relay::{self, Operation};
 use crate::service::shared::Service;
 use crate::service::stream::{Output, Sink};
@@ -32,7 +33,9 @@ pub async fn find(
         let rows: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;
         return rows.try_map(|rows| convert_rows(&rows, format));
     }
-    let (scope, scan, fields) = parse(service.model(context, &db).await, (db, col), spec)?;
+    let (model, cost) = (service.model(context, &db).await, spec.cost());
+    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let (scope, scan, fields) = cost.run(|| parse(model, (db, col), spec))?;
     view::stream(service, context, scope, move |sink, view| write_page(sink, view, scan, fields, format)).await
 }
 
@@ -48,7 +51,9 @@ pub async fn explain(
         let plan: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;
         return Ok(plan.map(relay::bytes_of));
     }
-    let (scope, scan, _) = parse(service.model(context, &db).await, (db, col), spec)?;
+    let (model, cost) = (service.model(context, &db).await, spec.cost());
+    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let (scope, scan, _) = cost.run(|| parse(model, (db, col), spec))?;
     view::compute(service, context, scope, move |view, _| Ok(view.explain(&scan)?.into())).await
 }
 
@@ -70,7 +75,9 @@ pub async fn count(
         return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
     }
     let model = service.model(context, &db).await.unwrap_or_default();
-    let filter = parse_filter(filter.as_deref(), model)?;
+    let cost = ParseCost::of_json(&filter);
+    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let filter = cost.run(|| parse_filter(filter.as_deref(), model))?;
     view::compute(service, context, Scope { at, ..Scope::parsed_in(model, (db, col.clone())) }, move |view, _| {
         view.count(&Scan { hint: hint.map(IndexChoice::Name), ..Scan::new(col.as_str(), filter) })
     })
@@ -86,8 +93,11 @@ pub async fn aggregate(
     format: impl RowFormat,
 ) -> Result<QueryResult<Output>> {
     let model = service.model(context, &db).await.unwrap_or_default();
-    let pipeline = Pipeline::parse(json, model)?;
+    let cost = ParseCost::of_json([json]);
+    let permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let pipeline = cost.run(|| Pipeline::parse(json, model))?;
     if let Some(owner) = relay::owner(service, context) {
+        drop((pipeline, permit));
         let pipeline = String::from_utf8_lossy(json).into_owned();
         let operation = Operation::Aggregate { db: db.to_string(), col: col.to_string(), pipeline };
         let rows: QueryResult<Box<RawValue>> = owner.call(service, context, operation).await?;

@@ -6,6 +6,7 @@ use crate::document::{CollectionName, Filter, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::{FindProjection, IndexChoice, Scan};
+use crate::service::parsing::ParseCost;
 
 /// The number of documents that a query returns by default.
 const DEFAULT_LIMIT: i64 = 100;
@@ -39,6 +40,10 @@ pub struct CountSpec {
 }
 
 impl FindSpec {
+    pub(super) fn cost(&self) -> ParseCost {
+        ParseCost::of_json([&self.filter, &self.sort, &self.fields].into_iter().flatten())
+    }
+
     pub fn parse(self, collection: &CollectionName, model: ValueModel) -> Result<(Scan, FindProjection)> {
         let fields = FindProjection::parse(self.fields.as_deref(), model)?;
         let filter = parse_filter(self.filter.as_deref(), model)?;

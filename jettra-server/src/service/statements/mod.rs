@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 
 pub use self::result::{StatementResult, WriteSummary};
 use super::context::Context;
+use super::parsing::ParseCost;
 use super::query::rows::{RowFormat, convert_rows};
 use super::relay::{self, Operation};
 use super::shared::Service;
@@ -39,7 +40,9 @@ pub async fn execute(
         });
     }
     let model = service.model(context, &db).await.unwrap_or_default();
-    let statement = dialect::parse(&text, &parameters, service.cluster.time_ms(), model)?;
+    let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
+    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let statement = cost.run(|| dialect::parse(&text, &parameters, service.cluster.time_ms(), model))?;
     run(service, context, (db, model), statement, format).await
 }
 

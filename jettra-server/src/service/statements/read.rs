@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::result::StatementResult;
-use crate::dialect::Statement;
+use crate::dialect::{Find, Statement};
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
 use crate::document::{CollectionName, DatabaseName, Sort, ValueModel};
@@ -27,10 +27,8 @@ pub(super) async fn execute(
 ) -> Result<StatementResult<Output>> {
     // A statement may read any collection, and `_clusternodes` is the only one with an overlay.
     let scope = Scope::parsed_in(model, (db, CollectionName::parse(CLUSTERNODES)?));
-    if let Statement::Count { collection, filter, hint } = statement {
-        let counted = view::compute(service, context, scope, move |view, _| {
-            view.count(&Scan { hint, ..Scan::new(collection.as_str(), filter) })
-        });
+    if let Statement::Count(scan) = statement {
+        let counted = view::compute(service, context, scope, move |view, _| view.count(&scan));
         return counted.await.map(StatementResult::Count);
     }
     let is_single_value = match &statement {
@@ -49,7 +47,7 @@ fn write(sink: &mut Sink<Head>, view: &View, statement: Statement, format: impl 
             return write_value(&with_joins(view.explain(&scan)?, &joins, &view.executor)?);
         }
         Statement::Find(find) => {
-            let (is_explained, is_one, (scan, fields)) = (find.is_explained, find.is_one, find.into_parts());
+            let Find { scan, fields, is_one, is_explained } = *find;
             if is_explained {
                 return write_value(&view.explain(&scan)?);
             }
@@ -62,9 +60,7 @@ fn write(sink: &mut Sink<Head>, view: &View, statement: Statement, format: impl 
         Statement::Distinct { collection, path, filter } => {
             Plan::distinct(Scan::new(collection.as_str(), filter), path)
         }
-        Statement::Aggregate { collection, pipeline } => {
-            Plan::aggregate(collection.as_str(), Pipeline::parse(&pipeline, view.database.model())?)
-        }
+        Statement::Aggregate { collection, pipeline } => Plan::aggregate(collection.as_str(), pipeline),
         Statement::Select(select) => select.plan(&view.executor)?,
         Statement::ListIndexes { collection } => {
             let source = view.database.source(collection.as_str());

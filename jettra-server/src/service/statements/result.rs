@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::service::bulk_write::BulkSummary;
 use crate::service::indexes::IndexCreation;
 use crate::service::query::rows::QueryResult;
-use crate::service::update_many::UpdateResult;
+use crate::service::update_spec::UpdateResult;
 
 /// The result of a statement. `R` holds the bytes of a read.
 #[derive(Debug, Serialize, Deserialize)]

@@ -4,20 +4,21 @@ use bytes::{Bytes, BytesMut};
 use jettra_client::wire::ErrorCode;
 
 use super::result::{StatementResult, WriteSummary};
-use crate::dialect::Modification;
 use crate::dialect::{Index, IndexChoice, Returning, Statement};
 use crate::document::ValueModel;
 use crate::document::extended::id::for_client;
 use crate::document::{DatabaseName, Document, DocumentId, IdentifiedDocument, Sort};
 use crate::error::{Error, Result};
 use crate::query::Budget;
-use crate::service::bulk_write::Bulk;
+use crate::service::bulk_write::{Bulk, Operations};
 use crate::service::context::{Context, Namespace};
 use crate::service::indexes::{CreationStatus, IndexCreation};
+use crate::service::parsing::ParseCost;
 use crate::service::query::rows::{QueryResult, ReadPosition, RowFormat};
 use crate::service::shared::Service;
 use crate::service::stream::Output;
-use crate::service::update_many::{self, UpdateSpec};
+use crate::service::update_many;
+use crate::service::update_spec::UpdateSpec;
 use crate::service::{access, documents, indexes};
 use crate::state::{Action, Condition, IndexBy, Op, Write};
 
@@ -40,16 +41,8 @@ pub(super) async fn execute(
         Statement::Replace { collection, documents } => {
             save(service, context, ((db, collection), model), documents, None, returning).await?
         }
-        Statement::Update { collection, condition, change, is_many, is_upsert } => {
-            let modification =
-                Modification { condition, change: Some(change), is_many, is_upsert, sort: Sort::by_id(model) };
-            let spec = UpdateSpec { returning, ..UpdateSpec::new(model, modification) };
-            update(service, context, (db, collection), spec).await?
-        }
-        Statement::Delete { collection, condition, is_many } => {
-            let modification =
-                Modification { condition, change: None, is_many, is_upsert: false, sort: Sort::by_id(model) };
-            let spec = UpdateSpec { returning, ..UpdateSpec::new(model, modification) };
+        Statement::Modify { collection, modification } => {
+            let spec = UpdateSpec { returning, ..UpdateSpec::new(model, *modification) };
             update(service, context, (db, collection), spec).await?
         }
         Statement::FindAndModify { collection, modification, image, fields } => {
@@ -62,7 +55,9 @@ pub(super) async fn execute(
         }
         Statement::Bulk { collection, operations, is_ordered } => {
             let bulk = Bulk { namespace: (db, collection), model, is_ordered, may_split: false };
-            let result = Box::pin(bulk.run(service, context, operations.into_iter().map(Ok).collect())).await?;
+            // The statement was admitted and parsed as a whole.
+            let (costs, parse) = (vec![ParseCost::default(); operations.len()], |n: usize| Ok(operations[n].clone()));
+            let result = Box::pin(bulk.run(service, context, Operations { costs, parse: &parse })).await?;
             (WriteSummary::Bulk(result.into_summary()?), None)
         }
         statement => (Box::pin(change_schema(service, context, (db, model), statement)).await?, None),

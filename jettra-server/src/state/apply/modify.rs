@@ -14,7 +14,7 @@ use crate::document::steps::{Shape, StepBudget};
 use crate::document::update::{Update, UpdateTime};
 use crate::document::{Document, DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error};
-use crate::state::command::{Access, Action, Image, Modify, Range, Write};
+use crate::state::command::{Access, Action, Edit, Image, Modify, Range, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Envelope};
 use crate::state::stage::Stage;
 use crate::storage::Order;
@@ -49,14 +49,16 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
     if model != command.model {
         return Err(model.mismatch(command.db.as_str()).into());
     }
-    let bytes =
-        command.filter.len() + command.update.as_ref().map_or(0, |(update, filters)| update.len() + filters.len());
+    let bytes = command.filter.len() + command.update.as_ref().map_or(0, Edit::bytes);
     let mut search = Search { filter: Filter::all(model), budget: StepBudget::new(MAX_STEPS) };
     search.charge(stage, PARSE_STEPS * bytes as u64)?;
     search.filter =
         Filter::parse_replicated(&command.filter, stage.core.feature_level, model).map_err(|_| declined())?;
-    let update =
-        command.update.as_ref().map(|(update, filters)| Update::parse_filtered(update, filters, model)).transpose()?;
+    let update = match &command.update {
+        Some(Edit::Update(update, filters)) => Some(Update::parse_filtered(update, filters, model)?),
+        Some(Edit::Computed(assignments)) => Some(Update::decode_computed(assignments, model).map_err(|_| declined())?),
+        None => None,
+    };
     let update = update.map(|update| update.at_level(stage.core.feature_level));
     if search.filter.has_regex() || update.as_ref().is_some_and(|update| !update.is_replicable()) {
         return Err(declined());
@@ -67,8 +69,8 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
         (Some((id, old)), Some(update), _) => {
             search.charge(stage, update.steps(Shape::of(old)))?;
             let json = Bytes::from(update.apply_matched(old, &search.filter, time(stage))?);
-            let action = if model.is_json() || update.is_replacement() { Action::Save } else { Action::Rewrite };
-            (json != old).then(|| action(IdentifiedDocument { id: id.clone(), json }))
+            (json != old)
+                .then(|| Action::updating(IdentifiedDocument { id: id.clone(), json }, update.is_replacement(), model))
         }
         (None, Some(update), Some(fresh)) => {
             Some(Action::Save(upserted(stage, command, update, &search.filter, fresh)?))
@@ -142,6 +144,13 @@ impl Search {
         let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
         let (index, ranges, is_descending, is_multikey) = match &command.access {
             Access::Id(id) => return collection.map_or(Ok(None), |collection| self.matching(stage, collection, id)),
+            Access::EitherId(first, second) => {
+                let Some(collection) = collection else { return Ok(None) };
+                return match (self.matching(stage, collection, first)?, self.matching(stage, collection, second)?) {
+                    (Some(_), Some(_)) => Err(declined()),
+                    (first, second) => Ok(first.or(second)),
+                };
+            }
             Access::Index { index, ranges, is_descending, is_multikey } => {
                 (CollectionId(*index), ranges, *is_descending, *is_multikey)
             }

@@ -15,6 +15,7 @@ use crate::document::steps::StepBudget;
 use crate::document::{ValueModel, difference};
 use crate::error::{Error, Result};
 use crate::feature;
+use crate::state::command::Edit;
 use crate::state::command::{Action, Op, Write};
 use crate::state::model::{Envelope, RULES};
 use crate::state::stage::Stage;
@@ -34,7 +35,8 @@ pub fn is_needed(core: &Core, op: &Op) -> bool {
         Op::CreateIndex { .. } => true,
         Op::Load { col, .. } => col.as_str() == RULES,
         Op::Modify(modify) => {
-            !modify.model.is_json() && modify.update.as_ref().is_some_and(|(update, _)| may_change_many_paths(update))
+            !modify.model.is_json()
+                && matches!(&modify.update, Some(Edit::Update(update, _)) if may_change_many_paths(update))
         }
         _ => writes_of(op).iter().any(|write| write.col.as_str() == RULES || (is_update(write) && is_bson(write))),
     }

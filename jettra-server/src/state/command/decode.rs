@@ -7,11 +7,11 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
-use super::Modify;
 use super::{
     Action, By, COMMAND_FORMAT, Command, Condition, Head, IndexBy, NewUser, NodeChange, Op, Reads, RequestKey, Search,
     Version, Write,
 };
+use super::{Edit, Modify};
 use crate::document::ValueModel;
 use crate::document::json::{Fields, JsonError, parse_u64, unquote};
 use crate::document::{
@@ -204,15 +204,17 @@ fn op(record: &Record<'_>) -> Result<Op> {
 }
 
 fn modify(record: &Record<'_>) -> Result<Modify> {
-    let update =
-        record.find("update").map(|_| Ok::<_, CommandError>((record.slice("update")?, record.slice("array_filters")?)));
+    let update = match record.find("update") {
+        Some(_) => Some(Edit::Update(record.slice("update")?, record.slice("array_filters")?)),
+        None => record.find("computed").map(|_| record.slice("computed").map(Edit::Computed)).transpose()?,
+    };
     Ok(Modify {
         db: record.database("db")?,
         col: record.collection("col")?,
         model: record.model()?,
         filter: record.slice("filter")?,
         access: record.value("access")?,
-        update: update.transpose()?,
+        update,
         upsert_id: record.optional_text("upsert_id")?.map(|id| DocumentId::parse(&id)).transpose()?,
         returns: record.find("returns").map(|_| record.value("returns")).transpose()?,
         max_bson_bytes: record.find("max_bson_bytes").map(|_| record.value("max_bson_bytes")).transpose()?,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use super::{Action, By, Command, Condition, NodeChange, Op, RequestKey, Write};
-use super::{Models, Modify};
+use super::{Edit, Models, Modify};
 use crate::document::ValueModel;
 use crate::document::json::push_string;
 use crate::error::{Error, Result};
@@ -292,9 +292,13 @@ fn modify_fields(modify: &Modify, object: &mut Object<'_>) {
     object.model(modify.model);
     object.raw("filter", &modify.filter);
     object.value("access", &modify.access);
-    if let Some((update, array_filters)) = &modify.update {
-        object.raw("update", update);
-        object.raw("array_filters", array_filters);
+    match &modify.update {
+        Some(Edit::Update(update, array_filters)) => {
+            object.raw("update", update);
+            object.raw("array_filters", array_filters);
+        }
+        Some(Edit::Computed(assignments)) => object.raw("computed", assignments),
+        None => {}
     }
     object.optional_text("upsert_id", modify.upsert_id.as_ref().map(|id| id.as_str()));
     modify.returns.iter().for_each(|image| object.value("returns", image));

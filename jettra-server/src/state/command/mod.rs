@@ -34,7 +34,7 @@ use crate::error::Error;
 pub use decode::CommandError;
 pub use encode::stamp;
 pub use models::Models;
-pub use modify::{Access, Image, Modify};
+pub use modify::{Access, Edit, Image, Modify};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
 pub use reads::{Range, Ranges, Reads, Seen};
 pub use rejection::KeyRejection;

@@ -19,8 +19,8 @@ pub struct Modify {
     pub filter: Bytes,
     /// Where the documents that may match are, in the order in which they are examined.
     pub access: Access,
-    /// The update as JSON, and its `arrayFilters`; `None` deletes the document.
-    pub update: Option<(Bytes, Bytes)>,
+    /// The change; `None` deletes the document.
+    pub update: Option<Edit>,
     /// Makes it an upsert, and is the id of the new document unless the filter or the update sets one.
     pub upsert_id: Option<DocumentId>,
     /// The version of the document that the answer contains.
@@ -29,12 +29,40 @@ pub struct Modify {
     pub max_bson_bytes: Option<usize>,
 }
 
+impl Modify {
+    /// Whether it uses a form that only SQL statements need.
+    pub(super) fn has_sql_form(&self) -> bool {
+        matches!(self.update, Some(Edit::Computed(_))) || matches!(self.access, Access::EitherId(..))
+    }
+}
+
+/// The change of a [`Modify`], as JSON.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Edit {
+    /// Update operators or a replacement, and the `arrayFilters`.
+    Update(Bytes, Bytes),
+    /// Assignments from `Update::encode_computed`.
+    Computed(Bytes),
+}
+
+impl Edit {
+    /// The length of its JSON.
+    pub fn bytes(&self) -> usize {
+        match self {
+            Edit::Update(update, array_filters) => update.len() + array_filters.len(),
+            Edit::Computed(assignments) => assignments.len(),
+        }
+    }
+}
+
 /// The candidates of a [`Modify`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
     /// One document.
     Id(String),
+    /// One of two documents. The command is declined if both match.
+    EitherId(String, String),
     /// The entries of an index. Documents with equal keys are examined in the order of their ids.
     Index {
         /// The number of the index.

@@ -93,6 +93,7 @@ impl Op {
     pub fn feature_level(&self) -> u64 {
         let plain = |db: &DatabaseName, col: &CollectionName| db.is_plain() && col.is_plain();
         let is_plain = match self {
+            Op::Modify(modify) if modify.has_sql_form() => return feature::SQL_MODIFY,
             Op::Modify(modify) if modify.max_bson_bytes.is_some() => return feature::BSON_SIZES,
             Op::Modify(_) | Op::Amend { returned: Some(_), .. } => return feature::MODIFY,
             Op::CreateDatabase { model: ValueModel::Bson, .. } => return feature::BSON,

@@ -1,5 +1,6 @@
 use bytes::Bytes;
 
+use super::Edit;
 use super::*;
 use crate::document::IdentifiedDocument;
 use crate::document::ValueModel;
@@ -54,7 +55,7 @@ fn commands() -> Vec<Command> {
         model: ValueModel::Json,
         filter: r#"{"_id":"u1"}"#.into(),
         access: Access::Id("u1".into()),
-        update: Some((r#"{"$inc":{"n":1}}"#.into(), "[]".into())),
+        update: Some(Edit::Update(r#"{"$inc":{"n":1}}"#.into(), "[]".into())),
         upsert_id: Some(id("u1")),
         returns: Some(Image::After),
         max_bson_bytes: None,
@@ -224,7 +225,7 @@ fn commands() -> Vec<Command> {
                 update: None,
                 upsert_id: None,
                 returns: None,
-                ..modify
+                ..modify.clone()
             })),
             Op::SetVerifier {
                 name: "ann".into(),
@@ -236,6 +237,13 @@ fn commands() -> Vec<Command> {
                     server_key: "Ag==".into(),
                 },
             },
+            Op::Modify(Box::new(Modify {
+                access: Access::EitherId("u1".into(), "u2".into()),
+                update: Some(Edit::Computed(r#"[["n",["ARITHMETIC",["+"],["field","n"],["value","1.50"]]]]"#.into())),
+                upsert_id: None,
+                returns: None,
+                ..modify
+            })),
         ]
         .map(Command::new),
     );

@@ -68,6 +68,11 @@ impl Write {
 }
 
 impl Action {
+    /// The write of a document that an update has changed or replaced.
+    pub fn updating(document: IdentifiedDocument, is_replacement: bool, model: ValueModel) -> Action {
+        if model.is_json() || is_replacement { Action::Save(document) } else { Action::Rewrite(document) }
+    }
+
     /// The whole document that it writes, if it has one.
     pub fn document(&self) -> Option<&Bytes> {
         if let Action::Save(document) | Action::Rewrite(document) = self { Some(&document.json) } else { None }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::document::IndexDefinition;
-use crate::state::command::{Access, Image, Modify};
+use crate::state::command::{Access, Edit, Image, Modify};
 
 fn modify(filter: &'static str, access: Access, update: &'static str) -> Modify {
     Modify {
@@ -11,7 +11,7 @@ fn modify(filter: &'static str, access: Access, update: &'static str) -> Modify 
         model: ValueModel::Json,
         filter: filter.into(),
         access,
-        update: Some((update.into(), "[]".into())),
+        update: Some(Edit::Update(update.into(), "[]".into())),
         upsert_id: None,
         returns: Some(Image::After),
         max_bson_bytes: None,

@@ -7,6 +7,7 @@ use super::*;
 use crate::document::IndexDefinition;
 use crate::document::rule::{RuleCache, Rules, Work};
 use crate::document::steps::{MAX_STEPS, StepBudget};
+use crate::state::Edit;
 use crate::storage::keys;
 
 const LEGACY: u64 = feature::SIZE_LIMITS - 1;
@@ -151,7 +152,7 @@ fn modify(update: &Value) -> Op {
         model: ValueModel::Json,
         filter: "{}".into(),
         access: Access::Id("a".to_owned()),
-        update: Some((update.to_string().into(), "[]".into())),
+        update: Some(Edit::Update(update.to_string().into(), "[]".into())),
         upsert_id: None,
         returns: Some(Image::After),
         max_bson_bytes: None,

@@ -1,0 +1,104 @@
+//! An update or a delete as the service runs it, and its result.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::documents::unexpected_result;
+use super::parsing::ParseCost;
+use crate::dialect::{Change, Editor, Modification, Returning};
+use crate::document::ValueModel;
+use crate::error::Result;
+use crate::query::Cursor;
+use crate::query::logical::FindProjection;
+use crate::state::{self, Image};
+
+/// The result of an update or a delete.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct UpdateResult {
+    /// The number of documents that matched.
+    pub matched: u64,
+    /// The number of documents that were written, including an upserted one.
+    pub written: u64,
+    /// The id of the document that an upsert inserted.
+    pub upserted: Option<String>,
+    /// The revision of the writes, if there were any.
+    pub rev: Option<u64>,
+    /// The log index that the result reflects.
+    pub index: u64,
+    /// The rows of `RETURNING`; `None` if the result is that of an earlier attempt.
+    #[serde(skip)]
+    pub rows: Option<Vec<Bytes>>,
+    /// The version of the document that was asked for, or the position at which a split update continues, as a JSON string.
+    /// A retry gets it from the stored result.
+    #[serde(skip)]
+    pub document: Option<Bytes>,
+}
+
+impl UpdateResult {
+    pub(super) fn new(matched: u64, written: &[state::WriteResult], index: u64) -> Self {
+        let first = written.first();
+        let upserted = first.filter(|_| matched == 0).map(|result| result.id.clone());
+        UpdateResult {
+            matched,
+            written: written.len() as u64,
+            upserted,
+            rev: first.map(|result| result.rev),
+            index,
+            rows: None,
+            document: None,
+        }
+    }
+
+    /// The result in the outcome of an `amend` or a `modify`, which reflects the log up to `index`.
+    pub(super) fn of_outcome(outcome: state::Outcome, index: u64) -> Result<Self> {
+        let rev = outcome.rev;
+        let state::Answer::Amended { matched, mut written, document } = outcome.into_result()? else {
+            return Err(unexpected_result());
+        };
+        // The result of a check has the document's earlier revision.
+        written.retain(|result| result.rev == rev);
+        Ok(UpdateResult { document: document.map(Bytes::from), ..UpdateResult::new(matched, &written, index) })
+    }
+}
+
+/// An update or a delete, and how it is carried out.
+#[derive(Clone)]
+pub struct UpdateSpec {
+    /// The value model in which it was parsed.
+    pub(super) model: ValueModel,
+    pub(super) modification: Modification,
+    /// The parsed change. Its error is reported only after the checks of access and of earlier attempts.
+    pub(super) editor: Option<Result<Arc<Editor>>>,
+    pub(super) returning: Option<Returning>,
+    /// The version of a single document to return.
+    pub(super) image: Option<Image>,
+    /// The fields of that version that the caller receives.
+    pub(super) fields: FindProjection,
+    /// Whether more documents than fit into one command are changed in several, and so not atomically.
+    pub(super) may_split: bool,
+    /// The last document of the previous part.
+    pub(super) after: Option<Cursor>,
+}
+
+impl UpdateSpec {
+    pub fn new(model: ValueModel, modification: Modification) -> Self {
+        let parse = |change: &Change| ParseCost::of_change(change).run(|| change.editor(model).map(Arc::new));
+        UpdateSpec {
+            model,
+            editor: modification.change.as_ref().map(parse),
+            modification,
+            returning: None,
+            image: None,
+            fields: FindProjection::whole(model),
+            may_split: false,
+            after: None,
+        }
+    }
+
+    /// The parsed change; `None` for a delete.
+    pub(super) fn editor(&self) -> Result<Option<Arc<Editor>>> {
+        self.editor.clone().transpose()
+    }
+}
