@@ -11,11 +11,11 @@ use crate::config::{Config, FileText, Flags};
 use crate::dialect;
 use crate::document::rule::{Rules, Work};
 use crate::document::update::Update;
-use crate::document::{Document, Filter, Projection, Sort, ValueModel};
+use crate::document::{Document, Filter, Sort, ValueModel};
 use crate::formats::Format;
 use crate::formats::documents::documents;
 use crate::peers::{Handshake, ProveRequest};
-use crate::query::logical::Pipeline;
+use crate::query::logical::{FindProjection, Pipeline};
 use crate::raft::fuzzed;
 use crate::state::Command;
 
@@ -61,7 +61,7 @@ fn filter(input: &[u8]) {
     Filter::parse(first, ValueModel::Json).and_then(|filter| filter.matches(&document)).ok();
     if let Ok(text) = std::str::from_utf8(first) {
         Sort::parse(text, ValueModel::Json).ok();
-        Projection::parse(Some(text), ValueModel::Json).ok();
+        FindProjection::parse(Some(text), ValueModel::Json).ok();
     }
 }
 

@@ -67,6 +67,5 @@ pub use index::IndexDefinition;
 pub use model::ValueModel;
 pub use names::{CollectionName, DatabaseName, DocumentId, NodeName};
 pub use patch::MergePatch;
-pub use projection::Projection;
 pub use sort::Sort;
 pub use value::Value;

@@ -25,11 +25,14 @@ struct Partial {
     /// The values of the keys, packed.
     values: Box<[u8]>,
     states: Box<[State]>,
+    /// The memory of the values that the states retain.
+    bytes: usize,
 }
 
 impl Partial {
     fn new(spec: &Group, values: &[u8]) -> Partial {
         Partial {
+            bytes: 0,
             values: values.into(),
             states: spec.accumulators.iter().map(|accumulator| accumulator.start()).collect(),
         }
@@ -97,10 +100,15 @@ pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) ->
             false => overflow.get_or_insert_with(|| memory.sibling()).grow(bytes),
         };
         reserve(growth)?;
-        for (accumulator, state) in spec.accumulators.iter().zip(&mut groups[position].states) {
+        let group = &mut groups[position];
+        for (accumulator, state) in spec.accumulators.iter().zip(&mut group.states) {
             let (sort_key, value) = accumulator.input(row.columns())?;
-            reserve(accumulator.add(state, &sort_key, value.as_deref())?)?;
+            let bytes = accumulator.add(state, &sort_key, value.as_deref())?;
+            group.bytes += bytes;
+            reserve(bytes)?;
         }
+        // A group that could not be completed after a spill fails with any amount of free memory.
+        memory.check_limit(group.bytes)?;
         if overflow.take().is_some() {
             return spill(&spec, positions, groups, input, memory);
         }
@@ -161,7 +169,7 @@ fn spill(
 ) -> Result<Rows> {
     let mut writer = InputWriter { spec, sorter: Sorter::new(memory.sibling(), None), payload: Vec::new() };
     for (key, position) in positions {
-        let Partial { values, states } = &mut groups[position];
+        let Partial { values, states, .. } = &mut groups[position];
         InputWriter::begin(&mut writer.payload, position, &std::mem::take(values));
         for (number, (accumulator, state)) in spec.accumulators.iter().zip(states).enumerate() {
             accumulator.drain(state, &mut |sort_key, value| writer.add(&key, number, sort_key, value))?;

@@ -30,6 +30,8 @@ mod tests;
 mod unwind;
 
 pub use build::{run, run_on_documents};
-pub use context::{Access, Collections, Executor, Sources};
+#[cfg(test)]
+pub use context::{Access, Collections};
+pub use context::{Executor, Sources};
 pub use join::is_indexed;
 pub use suspended::Resumable;

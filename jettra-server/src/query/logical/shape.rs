@@ -57,7 +57,7 @@ impl Source<'_> {
     /// Appends a computed value. Many fields, or one field in many array elements, must not outgrow the limit unchecked.
     fn append(self, out: &mut Vec<u8>, value: &[u8]) -> Result<()> {
         out.extend_from_slice(value);
-        compose::check_length(out.len()).map_err(|error| placed(error, self.at))
+        compose::check_object_length(out.len()).map_err(|error| placed(error, self.at))
     }
 }
 

@@ -217,6 +217,15 @@ impl Reservation {
         if is_minimal { self.grow(bytes).map(|()| true) } else { Ok(false) }
     }
 
+    /// Checks that one value is within the memory that a query may require.
+    ///
+    /// # Errors
+    /// `too_large`.
+    pub fn check_limit(&self, bytes: usize) -> Result<()> {
+        let limit = self.budget.max_required_bytes();
+        if bytes <= limit { Ok(()) } else { Err(self.consumer.too_large(limit)) }
+    }
+
     /// Releases up to `bytes`.
     pub fn shrink(&mut self, bytes: usize) {
         let required = bytes.min(self.required);

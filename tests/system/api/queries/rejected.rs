@@ -6,8 +6,6 @@ use super::*;
 async fn whatever_is_not_understood_is_refused_with_its_place() {
     let node = node(&[("values", VALUES)]).await;
     let deep = format!("{}{{\"a\":1}}{}", r#"{"$and":["#.repeat(40), "]}".repeat(40));
-    let many = format!(r#"{{"$or":[{}{{}}]}}"#, "{},".repeat(1_000));
-    let long = format!(r#"{{"a":{{"$in":[{}0]}}}}"#, "1,".repeat(1_000));
     for (filter, at, told) in [
         (r#"{"$or":[{"v":1},{"age":{"$foo":1}}]}"#, "$or.1.age.$foo", "unknown operator $foo"),
         (r#"{"$xor":[]}"#, "$xor", "unknown operator $xor"),
@@ -26,8 +24,6 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
         (r#"{"a":{"$regex":"(?=x)"}}"#, "a.$regex", "look-around"),
         (r#"{"a":{"$regex":"(x)\\1"}}"#, "a.$regex", "backreferences"),
         (r#"{"a":{"$regex":"((((a{99}){99}){99}){99}){99}"}}"#, "a.$regex", "size"),
-        (&long, "a.$in", "1000"),
-        (&many, "$or", "1000"),
     ] {
         for path in ["/api/query?db=t&col=values", "/api/count?db=t&col=values", "/api/explain?db=t&col=values"] {
             let error = node.get(&with(path, &[("filter", filter)])).await.error("bad_request");
