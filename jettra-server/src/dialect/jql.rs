@@ -1,8 +1,8 @@
 //! The commands of JQL that are not read as SQL: `INSERT INTO c DOC {…}` and `AGGREGATE IN c PIPELINE […]`.
 
+use super::operation::Statement;
 use super::parameters::Dollars;
 use super::relaxed::{self, Dates, Position};
-use super::statement::Statement;
 use super::text::Reader;
 use crate::document::ValueModel;
 use crate::document::names::CollectionName;

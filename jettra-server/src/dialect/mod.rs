@@ -3,7 +3,7 @@
 //! - `sql`: all of SQL, and `FIND` of JQL, over the syntax tree of `sqlparser`
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
 //!   `parameters`: what stands for `?` in all of them
-//! - `statement`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
+//! - `operation`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions
 //!
 //! Pure: what a statement reads comes through the query engine, and what it writes is done by
@@ -13,12 +13,12 @@ mod ambiguity;
 mod change;
 mod jql;
 mod mongo;
+mod operation;
 mod parameters;
 mod relaxed;
 mod scalar;
 mod select;
 mod sql;
-mod statement;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
@@ -27,7 +27,9 @@ mod text;
 use serde_json::value::RawValue;
 
 pub use change::{Change, Editor};
-pub use statement::{BulkOperation, Find, Index, IndexChoice, Modification, Returning, Statement};
+pub use operation::{
+    BulkOperation, BulkOperations, Find, Index, IndexChoice, Modification, Operation, ParseCost, Returning, Statement,
+};
 
 use crate::document::ValueModel;
 use crate::document::json;

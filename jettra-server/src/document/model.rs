@@ -5,7 +5,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::value::Value;
 use crate::error::{Cause, Error, Result, ValueFault};
 
 /// The types, order and arithmetic of a database's values. It is fixed when the database is created.
@@ -20,11 +19,6 @@ pub enum ValueModel {
 }
 
 impl ValueModel {
-    /// Interprets checked, compact JSON in this model.
-    pub fn value(self, bytes: &[u8]) -> Value<'_> {
-        Value::new(bytes, self)
-    }
-
     /// Whether values have BSON's types.
     pub fn is_bson(self) -> bool {
         self == ValueModel::Bson

@@ -54,11 +54,14 @@ pub struct Value<'a> {
     model: ValueModel,
 }
 
-impl<'a> Value<'a> {
-    pub(super) fn new(bytes: &'a [u8], model: ValueModel) -> Self {
-        Value { bytes, model }
+impl ValueModel {
+    /// Interprets checked, compact JSON in this model.
+    pub fn value(self, bytes: &[u8]) -> Value<'_> {
+        Value { bytes, model: self }
     }
+}
 
+impl<'a> Value<'a> {
     /// The stored bytes. Unlike a dereference, the result may outlive `self`.
     pub fn bytes(self) -> &'a [u8] {
         self.bytes

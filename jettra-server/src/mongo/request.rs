@@ -9,8 +9,10 @@ use super::fields::{Fields, missing};
 use super::frame::{MAX_DOCUMENTS, Message};
 use super::server::Server;
 use super::sessions::Session;
+use crate::dialect::Operation;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
+use crate::service::execute::{Delivery, Outcome, execute};
 use crate::service::{Context, Namespace, Service, catalog};
 
 /// A command.
@@ -25,6 +27,11 @@ pub struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
+    /// Executes an operation whose result is not a cursor.
+    pub async fn execute(&self, db: DatabaseName, model: ValueModel, operation: Operation<'_>) -> Result<Outcome> {
+        execute(self.service, &self.context, (db, model), operation, Delivery::Whole).await
+    }
+
     pub fn database(&self) -> Result<DatabaseName> {
         DatabaseName::parse(self.fields.text("$db")?.ok_or_else(|| missing("$db"))?)
     }

@@ -8,11 +8,10 @@ use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::parsing::ParseCost;
 use super::update_many;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, access, documents};
-use crate::dialect::{BulkOperation, Modification};
+use crate::dialect::{BulkOperation, BulkOperations, Modification};
 use crate::document::{Document, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -23,14 +22,6 @@ const BATCH_BYTES: usize = 2 << 20;
 
 /// Inserts and failed operations wait for nothing, so the task yields after this many operations.
 const YIELD_INTERVAL: usize = 32;
-
-/// The operations of a bulk write. Each is parsed in its turn, so only one filter is in memory at a time.
-pub struct Operations<'a> {
-    /// One for each operation.
-    pub costs: Vec<ParseCost>,
-    /// Parses the operation at a position.
-    pub parse: &'a (dyn Fn(usize) -> Result<BulkOperation> + Sync),
-}
 
 /// How a bulk write is carried out.
 pub struct Bulk {
@@ -154,7 +145,12 @@ impl Bulk {
     ///
     /// # Errors
     /// `forbidden`, a [`KeyRejection`], or a failure of the cluster. The detail `result` counts the writes before it.
-    pub async fn run(&self, service: &Service, context: &Context, operations: Operations<'_>) -> Result<BulkResult> {
+    pub async fn run(
+        &self,
+        service: &Service,
+        context: &Context,
+        operations: BulkOperations<'_>,
+    ) -> Result<BulkResult> {
         access::check_write(&context.principal, &self.namespace.0, &self.namespace.1)?;
         let mut result = BulkResult::default();
         let done = self.apply(service, context, operations, &mut result).await;
@@ -171,7 +167,7 @@ impl Bulk {
         &self,
         service: &Service,
         context: &Context,
-        operations: Operations<'_>,
+        operations: BulkOperations<'_>,
         result: &mut BulkResult,
     ) -> Result<()> {
         let limit = service.document_limit(context, self.model)?;

@@ -3,7 +3,8 @@
 //! A protocol builds a [`Context`] for each request, calls a function of one of these modules, and renders the typed result.
 //!
 //! - [`access`]: the roles that operations require; every operation checks them itself
-//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, [`bulk_write`], [`query`], [`cursors`], [`statements`], [`transactions`]: reads and writes
+//! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
+//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
@@ -22,6 +23,7 @@ pub mod changes;
 mod context;
 pub mod cursors;
 pub mod documents;
+pub mod execute;
 pub mod export;
 pub mod health;
 pub mod import;
@@ -30,6 +32,7 @@ pub mod limit_table;
 pub mod metric_table;
 mod models;
 pub mod parsing;
+pub mod queries;
 pub mod query;
 mod query_pool;
 pub mod quotas;

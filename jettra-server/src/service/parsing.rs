@@ -9,6 +9,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::response_budget::{BudgetPermit, ResponseBudget};
 use crate::dialect::Change;
+pub use crate::dialect::ParseCost;
 use crate::error::{Error, Result};
 use crate::limits::PARSED_BYTES_PER_BYTE;
 
@@ -16,13 +17,6 @@ use crate::limits::PARSED_BYTES_PER_BYTE;
 const SMALL_REQUEST_BYTES: usize = 16 << 10;
 /// The estimated memory of a compiled pattern.
 const PATTERN_BYTES: usize = 128 << 10;
-
-/// The measures of a request that determine the cost of parsing it.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct ParseCost {
-    pub bytes: usize,
-    pub patterns: usize,
-}
 
 impl ParseCost {
     /// The cost of operands in JSON.

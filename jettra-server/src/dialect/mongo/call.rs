@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 
 use jettra_client::nearest;
 
+use crate::dialect::operation::{Condition, Index, IndexChoice};
 use crate::dialect::parameters::Dollars;
 use crate::dialect::relaxed::{self, Dates, Position};
-use crate::dialect::statement::{Condition, Index, IndexChoice};
 use crate::dialect::text::{Place, Reader};
 use crate::document::ValueModel;
 use crate::document::filter::Filter;

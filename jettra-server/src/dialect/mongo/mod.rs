@@ -5,7 +5,7 @@ mod writes;
 
 use call::Call;
 
-use super::statement::{Find, Statement};
+use super::operation::{Find, Statement};
 use super::text::Reader;
 use crate::document::ValueModel;
 use crate::document::filter::Filter;

@@ -112,7 +112,7 @@ pub(super) fn bulk(call: &mut Call, collection: CollectionName) -> Result<Statem
     }
     let options = call.options(&["ordered"])?;
     let is_ordered = call.model.value(&options.json).member("ordered").is_none() || options.truth("ordered")?;
-    Ok(Statement::Bulk { collection, operations, is_ordered })
+    Ok(Statement::Bulk { collection, operations: operations.into(), is_ordered, may_split: false })
 }
 
 fn bulk_operation(call: &mut Call) -> Result<BulkOperation> {

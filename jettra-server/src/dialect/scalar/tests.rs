@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde_json::value::RawValue;
 
-use crate::dialect::statement::Condition;
+use crate::dialect::operation::Condition;
 use crate::dialect::{Change, Statement, parse};
 use crate::document::ValueModel::{self, Bson, Json};
 use crate::document::filter::Filter;

@@ -5,7 +5,7 @@ use sqlparser::ast::{
 };
 
 use super::binder::Binder;
-use crate::dialect::statement::{Index, IndexChoice, Statement};
+use crate::dialect::operation::{Index, IndexChoice, Statement};
 use crate::document::sort::{self, Sort, SortPart};
 use crate::error::Result;
 

@@ -16,7 +16,7 @@ mod write;
 
 use sqlparser::ast::{DescribeAlias, Statement as Tree};
 
-use super::statement::Statement;
+use super::operation::Statement;
 use crate::document::ValueModel;
 use crate::error::Result;
 use binder::Binder;

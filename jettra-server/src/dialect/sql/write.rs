@@ -8,8 +8,8 @@ use sqlparser::ast::{
 use super::binder::{Binder, Clause, Named};
 use crate::dialect::ambiguity::Usage;
 use crate::dialect::change::Change;
+use crate::dialect::operation::{Condition, Returning, Statement};
 use crate::dialect::scalar::{Scalar, superset};
-use crate::dialect::statement::{Condition, Returning, Statement};
 use crate::document::json::push_string;
 use crate::document::names::{CollectionName, shown};
 use crate::document::path::Path;

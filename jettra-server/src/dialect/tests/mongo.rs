@@ -1,6 +1,6 @@
 use super::*;
 use crate::dialect::Modification;
-use crate::dialect::statement::Find;
+use crate::dialect::operation::Find;
 use crate::query::logical::Scan;
 
 fn shown(json: &[u8]) -> String {

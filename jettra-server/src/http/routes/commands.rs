@@ -17,7 +17,6 @@ use crate::http::route::{Access, Route, route};
 use crate::service::access::READ;
 use crate::service::bulk_write::BulkSummary;
 use crate::service::indexes::{CreationStatus, IndexCreation};
-use crate::service::query::JsonArray;
 use crate::service::statements::{self, StatementResult, WriteSummary};
 use crate::service::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
@@ -66,8 +65,8 @@ impl<'de> de::Visitor<'de> for Parameters {
 async fn command(app: &Arc<App>, request: Request) -> Result<Response> {
     let db = request.query.database()?;
     let Body { command, params } = request.json()?;
-    let (text, format) = (required(command, "command")?, JsonArray::default());
-    match statements::execute(&app.service, &request.context, db, text, params.0, format).await? {
+    let text = required(command, "command")?;
+    match statements::run(&app.service, &request.context, db, text, params.0).await? {
         StatementResult::Rows(output) | StatementResult::Value(output) => Response::query_output(output),
         StatementResult::Count(count) => {
             Response::query(count, |count| Response::json(&json!({ "message": count.to_string(), "count": count })))

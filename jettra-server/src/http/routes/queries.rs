@@ -15,7 +15,8 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::READ;
-use crate::service::query::{self, CountSpec, FindSpec, JsonArray, NEWEST};
+use crate::service::queries;
+use crate::service::query::{CountSpec, FindSpec, NEWEST};
 use crate::service::{Namespace, violations};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -109,24 +110,20 @@ fn object_or_text(name: &str, value: Option<Box<RawValue>>) -> Result<String> {
 }
 
 async fn find(app: &App, request: &Request, namespace: Namespace, spec: FindSpec, explains: bool) -> Result<Response> {
-    if explains {
-        let plan = query::explain(&app.service, &request.context, namespace, spec).await?;
-        return Response::query(plan, |json| Ok(Response::raw_json(json)));
-    }
-    Response::query_output(query::find(&app.service, &request.context, namespace, spec, JsonArray::default()).await?)
+    Response::query_output(queries::find(&app.service, &request.context, namespace, spec, explains).await?)
 }
 
 async fn counted(app: &Arc<App>, request: Request) -> Result<Response> {
     let (parameters, namespace) = (&request.query, request.query.namespace()?);
     let (filter, hint) = (parameters.non_empty("filter"), parameters.non_empty("hint"));
     let spec = CountSpec { filter, hint, at: snapshot(parameters)? };
-    let count = query::count(&app.service, &request.context, namespace, spec).await?;
+    let count = queries::count(&app.service, &request.context, namespace, spec).await?;
     Response::query(count, |count| Response::json(&CountAnswer { count }))
 }
 
 async fn aggregate(app: &Arc<App>, request: Request) -> Result<Response> {
-    let (namespace, format) = (request.query.namespace()?, JsonArray::default());
-    Response::query_output(query::aggregate(&app.service, &request.context, namespace, &request.body, format).await?)
+    let namespace = request.query.namespace()?;
+    Response::query_output(queries::aggregate(&app.service, &request.context, namespace, &request.body).await?)
 }
 
 async fn check_rules(app: &Arc<App>, request: Request) -> Result<Response> {

@@ -6,11 +6,11 @@ use futures_util::StreamExt;
 
 use super::arguments::{Parser, admit, check_hint};
 use super::{change_stream, statistics};
-use crate::dialect::{Find, Statement};
+use crate::dialect::{Find, Operation};
 use crate::document::extended::Typed;
 use crate::document::path::Path;
 use crate::document::size::bson_bytes_over;
-use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::mongo::batch::Batch;
@@ -19,12 +19,10 @@ use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
 use crate::mongo::request::{self, Reply, Request};
 use crate::mongo::sessions::session_id;
-use crate::query::logical::FindProjection;
-use crate::query::logical::{Pipeline, Plan, Scan};
+use crate::query::logical::{FindProjection, Pipeline, Scan};
 use crate::service::Namespace;
-use crate::service::cursors::{self, Query};
-use crate::service::query::JsonArray;
-use crate::service::statements::{self, StatementResult};
+use crate::service::cursors::{self, FirstBatch};
+use crate::service::execute::{Delivery, Outcome, execute};
 use crate::service::stream::{Chunk, Output};
 
 /// MongoDB's default.
@@ -35,14 +33,13 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let parser = Parser::new(request.model(&namespace.0).await, fields)?;
     check_hint(request, &namespace, fields).await?;
     let (cost, _permit) = admit(request).await?;
-    let plan = cost.run(|| {
+    let operation = cost.run(|| {
         let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
-        parse_find(&parser, &namespace.1, fields, ("filter", &projection))
-            .map(|find| Plan::find(find.scan, find.fields))
+        parse_find(&parser, &namespace.1, fields, ("filter", &projection)).map(Operation::Find)
     })?;
     let (is_single_batch, limit) = (fields.is_set("singleBatch")?, fields.count("limit")?.filter(|limit| *limit > 0));
     let size = fields.count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
-    open(request, namespace, plan, size, is_single_batch).await
+    open(request, namespace, parser.model, operation, size, is_single_batch).await
 }
 
 fn parse_find(
@@ -64,16 +61,20 @@ fn parse_find(
 
 async fn open(
     request: &Request<'_>,
-    namespace: Namespace,
-    plan: Plan,
+    (db, collection): Namespace,
+    model: ValueModel,
+    operation: Operation<'_>,
     size: usize,
     is_single_batch: bool,
 ) -> Result<Reply> {
-    let query = Query { namespace, plan, session: request.fields.document("lsid")?.map(session_id) };
-    let name = format!("{}.{}", query.namespace.0, query.namespace.1);
+    let (name, session) = (format!("{db}.{collection}"), request.fields.document("lsid")?.map(session_id));
     let mut batch = Batch::first(request.server);
     let sink = &mut |row: &[u8], model| batch.add(row, model);
-    let cursor = cursors::open(request.service, &request.context, query, size, is_single_batch, sink).await?;
+    let delivery = Delivery::Cursor(FirstBatch { size, is_single_batch, session, sink });
+    let Outcome::Cursor(cursor) = execute(request.service, &request.context, (db, model), operation, delivery).await?
+    else {
+        return Err(Outcome::unexpected());
+    };
     batch.finish(&name, cursor, b"{}")
 }
 
@@ -99,8 +100,11 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     }
     let namespace = request.namespace()?;
     check_hint(request, &namespace, fields).await?;
-    let plan = Plan::aggregate(namespace.1.as_str(), cost.run(|| Pipeline::parse(&json, parser.model))?);
-    open(request, namespace, plan, size, false).await
+    let operation = Operation::Aggregate {
+        collection: namespace.1.clone(),
+        pipeline: cost.run(|| Pipeline::parse(&json, parser.model))?,
+    };
+    open(request, namespace, parser.model, operation, size, false).await
 }
 
 pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
@@ -156,10 +160,8 @@ pub async fn count(request: &Request<'_>) -> Result<Reply> {
     let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
     let (skip, limit) = (fields.count("skip")?.unwrap_or(0), fields.integer("limit")?.filter(|limit| *limit != 0));
     let (cost, _permit) = admit(request).await?;
-    let statement = Statement::Count(Scan::new(collection.as_str(), cost.run(|| parser.filter(fields, "query"))?));
-    let StatementResult::Count(counted) = run(request, (db, parser.model), statement).await? else {
-        return Err(unexpected());
-    };
+    let operation = Operation::Count(Scan::new(collection.as_str(), cost.run(|| parser.filter(fields, "query"))?));
+    let counted = request.execute(db, parser.model, operation).await?.into_count()?;
     let mut reply = Reply::empty();
     reply.body.count("n", counted.value.saturating_sub(skip as u64).min(limit.map_or(u64::MAX, i64::unsigned_abs)));
     Ok(reply)
@@ -169,12 +171,12 @@ pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
     let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
     let key = fields.text("key")?.ok_or_else(|| missing("key"))?;
     let (cost, _permit) = admit(request).await?;
-    let statement = Statement::Distinct {
+    let operation = Operation::Distinct {
         collection,
         path: Path::parse(key, parser.model)?,
         filter: cost.run(|| parser.filter(fields, "query"))?,
     };
-    let values = collect(request, parser.model, run(request, (db, parser.model), statement).await?).await?;
+    let values = collect(request, parser.model, request.execute(db, parser.model, operation).await?).await?;
     let mut reply = Reply::empty();
     reply.body.json("values", &values, parser.model)?;
     Ok(reply)
@@ -198,34 +200,21 @@ pub async fn explain(request: &Request<'_>) -> Result<Reply> {
     let (cost, _permit) = admit(request).await?;
     let mut find = cost.run(|| parse_find(&parser, &collection, &fields, (filter, b"{}")))?;
     find.is_explained = true;
-    let plan = collect(request, parser.model, run(request, (db, parser.model), Statement::Find(find)).await?).await?;
+    let plan = collect(request, parser.model, request.execute(db, parser.model, Operation::Find(find)).await?).await?;
     reply.body.json("winningPlan", &plan, parser.model)?;
     reply.body.end();
     Ok(reply)
 }
 
-async fn run(
-    request: &Request<'_>,
-    db: (DatabaseName, ValueModel),
-    statement: Statement,
-) -> Result<StatementResult<Output>> {
-    Box::pin(statements::run(request.service, &request.context, db, statement, JsonArray::default())).await
-}
-
-fn unexpected() -> Error {
-    Error::internal("a statement returned a result of the wrong kind")
-}
-
 /// The JSON of a result that must fit into one reply.
-async fn collect(request: &Request<'_>, model: ValueModel, result: StatementResult<Output>) -> Result<Bytes> {
+async fn collect(request: &Request<'_>, model: ValueModel, result: Outcome) -> Result<Bytes> {
     let too_large =
         || Error::too_large("the result does not fit into one reply: use aggregate, which returns a cursor");
     let checked = |json: Bytes| match bson_bytes_over(&json, model, request.server.max_result_bytes()) {
         Some(_) => Err(too_large()),
         None => Ok(json),
     };
-    let (StatementResult::Rows(output) | StatementResult::Value(output)) = result else { return Err(unexpected()) };
-    let (mut chunks, mut json) = match output.value {
+    let (mut chunks, mut json) = match result.into_output()?.value {
         Output::Complete(json) => return checked(json),
         Output::Stream(chunks) => (chunks, BytesMut::new()),
     };

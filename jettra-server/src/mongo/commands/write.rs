@@ -1,9 +1,11 @@
 //! Inserts, updates and deletes.
 
+use std::sync::Arc;
+
 use bson::{RawBsonRef, RawDocument};
 
 use super::arguments::{Parser, admit, check_hint, parse_cost};
-use crate::dialect::{BulkOperation, Change, Modification};
+use crate::dialect::{BulkOperation, BulkOperations, Change, Modification, Operation};
 use crate::document::ValueModel;
 use crate::document::extended::id;
 use crate::error::{Error, Result};
@@ -13,10 +15,9 @@ use crate::mongo::failure::{Cause, fail, write_brief_error, write_error};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
 use crate::query::logical::FindProjection;
-use crate::service::bulk_write::{Bulk, BulkResult, Operations};
+use crate::service::bulk_write::BulkResult;
+use crate::service::execute::Outcome;
 use crate::service::parsing::ParseCost;
-use crate::service::update_many;
-use crate::service::update_spec::UpdateSpec;
 use crate::service::{Namespace, access};
 use crate::state::Image;
 
@@ -43,7 +44,7 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
         ))
     };
     // Documents stay text, which needs no admission.
-    let operations = Operations { costs: vec![ParseCost::default(); documents.len()], parse: &parse };
+    let operations = BulkOperations { costs: vec![ParseCost::default(); documents.len()], parse: Arc::new(parse) };
     let (result, mut reply) = run(request, namespace, parser.model, operations).await?;
     reply.body.count("n", result.summary.inserted.len() as u64);
     Ok(reply)
@@ -117,19 +118,16 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
         is_upsert,
         sort: parser.sort(fields)?,
     };
-    let projection = fields.object("fields", Target::query(model))?;
-    let returns = (
-        if is_new { Image::After } else { Image::Before },
-        &cost.run(|| FindProjection::of_json(model.value(&projection)))?,
-    );
-    let result = update_many::find_and_modify(
-        request.service,
-        &request.context,
-        namespace,
-        UpdateSpec::new(model, modification),
-        returns,
-    )
-    .await?;
+    let projection = parser.variables.bind_projection(fields.object("fields", Target::query(model))?)?;
+    let operation = Operation::FindAndModify {
+        collection: namespace.1,
+        modification: Box::new(modification),
+        image: if is_new { Image::After } else { Image::Before },
+        fields: cost.run(|| FindProjection::of_json(model.value(&projection)))?,
+    };
+    let Outcome::Modified(result) = request.execute(namespace.0, model, operation).await? else {
+        return Err(Outcome::unexpected());
+    };
     let mut reply = Reply { index: request.write_index(result.rev, result.index), ..Reply::empty() };
     let out = &mut reply.body;
     out.document("lastErrorObject");
@@ -170,7 +168,7 @@ async fn modify(
         hints[n].clone()?;
         Ok(BulkOperation::Modify(Box::new(parse(&statements[n].0)?)))
     };
-    run(request, namespace, model, Operations { costs, parse: &parse }).await
+    run(request, namespace, model, BulkOperations { costs, parse: Arc::new(parse) }).await
 }
 
 /// The operators, the pipeline or the replacement in the field `name`.
@@ -206,21 +204,19 @@ async fn run(
     request: &Request<'_>,
     namespace: Namespace,
     model: ValueModel,
-    operations: Operations<'_>,
+    operations: BulkOperations<'_>,
 ) -> Result<(BulkResult, Reply)> {
     // The first error aborts a transaction.
     let is_transaction = request.context.transaction.is_some();
-    let bulk = Bulk {
-        namespace,
-        model,
-        is_ordered: request.fields.flag("ordered")? != Some(false) || is_transaction,
-        may_split: true,
+    let is_ordered = request.fields.flag("ordered")? != Some(false) || is_transaction;
+    let operation = Operation::Bulk { collection: namespace.1.clone(), operations, is_ordered, may_split: true };
+    let Outcome::Bulk(result) = request.execute(namespace.0.clone(), model, operation).await? else {
+        return Err(Outcome::unexpected());
     };
-    let result = bulk.run(request.service, &request.context, operations).await?;
     let index = request.write_index(result.summary.rev, result.summary.index);
     let mut reply = Reply { index, has_write_errors: !result.errors.is_empty(), ..Reply::empty() };
     if reply.has_write_errors {
-        let (out, name) = (&mut reply.body, format!("{}.{}", bulk.namespace.0, bulk.namespace.1));
+        let (out, name) = (&mut reply.body, format!("{}.{}", namespace.0, namespace.1));
         out.array("writeErrors");
         for (n, (index, error)) in result.errors.iter().enumerate() {
             out.document(n);

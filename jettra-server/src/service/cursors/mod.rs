@@ -29,12 +29,14 @@ const READ_AHEAD_BYTES: usize = 32 << 10;
 /// The memory that a row takes in addition to its bytes.
 const ROW_OVERHEAD: usize = 48;
 
-/// A query for a cursor.
-pub struct Query {
-    pub namespace: Namespace,
-    pub plan: Plan,
+/// The request for the first rows of a cursor.
+pub struct FirstBatch<'a> {
+    pub size: usize,
+    /// Whether the other rows are discarded.
+    pub is_single_batch: bool,
     /// The client session, with which the cursor ends.
     pub session: Option<String>,
+    pub sink: RowSink<'a>,
 }
 
 /// Receives the rows of a batch as JSON. It returns false to leave a row for the next batch, but never for the first.
@@ -54,13 +56,12 @@ struct BatchLimit {
 ///
 /// # Errors
 /// Those of the query, and `busy` if too many cursors are open.
-pub async fn open(
+pub(super) async fn open(
     service: &Service,
     context: &Context,
-    Query { namespace, plan, session }: Query,
-    size: usize,
-    is_single_batch: bool,
-    sink: RowSink<'_>,
+    namespace: Namespace,
+    plan: Plan,
+    FirstBatch { size, is_single_batch, session, sink }: FirstBatch<'_>,
 ) -> Result<Option<i64>> {
     let model = plan.pipeline.model;
     if let Input::Scan(scan) = &plan.input

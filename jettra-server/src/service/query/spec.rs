@@ -40,7 +40,7 @@ pub struct CountSpec {
 }
 
 impl FindSpec {
-    pub(super) fn cost(&self) -> ParseCost {
+    pub fn cost(&self) -> ParseCost {
         ParseCost::of_json([&self.filter, &self.sort, &self.fields].into_iter().flatten())
     }
 
@@ -55,6 +55,6 @@ impl FindSpec {
     }
 }
 
-pub(super) fn parse_filter(json: Option<&str>, model: ValueModel) -> Result<Filter> {
+pub fn parse_filter(json: Option<&str>, model: ValueModel) -> Result<Filter> {
     json.map_or(Ok(Filter::all(model)), |json| Filter::parse(json.as_bytes(), model))
 }

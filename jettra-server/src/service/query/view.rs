@@ -7,7 +7,7 @@ use std::time::Instant;
 use bytes::{BufMut as _, Bytes, BytesMut};
 use tokio::sync::oneshot;
 
-use super::rows::{QueryResult, ReadPosition, RowFormat};
+use super::rows::{QueryResult, ReadPosition};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
@@ -86,29 +86,31 @@ impl View {
     }
 
     /// Runs a plan and writes its rows.
-    pub fn write_plan(&self, sink: &mut Sink<Head>, format: impl RowFormat, plan: Plan) -> Result<(), QueryError> {
-        self.write_rows(sink, format, query::exec::run(plan, &self.executor)?, None)
+    pub fn write_plan(&self, sink: &mut Sink<Head>, plan: Plan) -> Result<(), QueryError> {
+        self.write_rows(sink, query::exec::run(plan, &self.executor)?, None)
     }
 
-    /// Writes rows that are JSON texts. `next` is the token of the next page.
+    /// Writes rows as a JSON array. `next` is the token of the next page.
     pub fn write_rows(
         &self,
         sink: &mut Sink<Head>,
-        mut format: impl RowFormat,
+
         rows: Items<Bytes>,
         mut next: Option<String>,
     ) -> Result<(), QueryError> {
         let mut buffer = BytesMut::new();
-        format.start(&mut buffer);
-        for row in rows {
-            let row = row?;
-            format.row(&mut buffer, |out| out.put_slice(row.as_ref()));
+        buffer.put_u8(b'[');
+        for (n, row) in rows.enumerate() {
+            if n > 0 {
+                buffer.put_u8(b',');
+            }
+            buffer.put_slice(&row?);
             if sink.has_started() || buffer.len() > BUFFERED_BYTES {
                 sink.start(Ok((self.pin.index(), next.take())));
                 sink.write(|out| out.put(buffer.split()))?;
             }
         }
-        format.finish(&mut buffer);
+        buffer.put_u8(b']');
         Ok(sink.complete(Ok((self.pin.index(), next)), buffer)?)
     }
 }

@@ -12,6 +12,7 @@ use crate::error::Result;
 use crate::service::context::{Context, ReadOptions};
 use crate::service::query::spec::{CountSpec, FindSpec};
 use crate::service::shared::internal;
+use crate::service::stream::Output;
 use crate::state::{Command, Models, Op, RequestKey, stamp};
 
 /// The maximum time that a node works on a relayed request.
@@ -177,4 +178,8 @@ pub(super) fn json_of(text: &[u8]) -> Result<Box<RawValue>> {
 
 pub fn bytes_of(json: Box<RawValue>) -> Bytes {
     Box::<str>::from(json).into_string().into()
+}
+
+pub fn output_of(json: Box<RawValue>) -> Output {
+    Output::Complete(bytes_of(json))
 }

@@ -11,6 +11,6 @@ pub mod server;
 
 pub use self::collect::Collector;
 pub use self::messages::{Caller, Request};
-pub(super) use self::messages::{Operation, RelayedDocument, bytes_of};
+pub(super) use self::messages::{Operation, RelayedDocument, bytes_of, output_of};
 pub(super) use self::owner::owner;
 pub use self::owner::{Owner, call_member, is_supported};

@@ -11,7 +11,8 @@ use crate::cluster::Call;
 use crate::document::{CollectionName, DatabaseName, DocumentId};
 use crate::error::{Error, Result};
 use crate::service::context::{Context, Namespace};
-use crate::service::query::{self, JsonArray, QueryResult};
+use crate::service::queries;
+use crate::service::query::QueryResult;
 use crate::service::shared::{Service, internal};
 use crate::service::statements::{self, StatementResult};
 use crate::service::stream::{Chunk, Output};
@@ -53,24 +54,24 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
             encode(&documents::apply(service, context, command.op).await?)
         }
         Operation::Find { db, col, spec } => {
-            let rows = query::find(service, context, namespace(&db, &col)?, spec, JsonArray::default()).await?;
+            let rows = queries::find(service, context, namespace(&db, &col)?, spec, false).await?;
             encode(&collect(service, rows, collector).await?)
         }
         Operation::Explain { db, col, spec } => {
-            let plan = query::explain(service, context, namespace(&db, &col)?, spec).await?;
-            encode(&plan.try_map(|json| json_of(&json))?)
+            let plan = queries::find(service, context, namespace(&db, &col)?, spec, true).await?;
+            encode(&collect(service, plan, collector).await?)
         }
         Operation::Count { db, col, spec } => {
-            encode(&query::count(service, context, namespace(&db, &col)?, spec).await?)
+            encode(&queries::count(service, context, namespace(&db, &col)?, spec).await?)
         }
         Operation::Aggregate { db, col, pipeline } => {
             let namespace = namespace(&db, &col)?;
-            let rows = query::aggregate(service, context, namespace, pipeline.as_bytes(), JsonArray::default()).await?;
+            let rows = queries::aggregate(service, context, namespace, pipeline.as_bytes()).await?;
             encode(&collect(service, rows, collector).await?)
         }
         Operation::Statement { db, text, parameters } => {
             let db = DatabaseName::parse(&db)?;
-            encode(&match statements::execute(service, context, db, text, parameters, JsonArray::default()).await? {
+            encode(&match statements::run(service, context, db, text, parameters).await? {
                 StatementResult::Rows(rows) => StatementResult::Rows(collect(service, rows, collector).await?),
                 StatementResult::Value(value) => StatementResult::Value(collect(service, value, collector).await?),
                 StatementResult::Count(count) => StatementResult::Count(count),

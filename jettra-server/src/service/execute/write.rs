@@ -1,20 +1,20 @@
-//! Statements that change documents, indexes or collections.
+//! Operations that change documents, indexes or collections.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 
-use super::result::{StatementResult, WriteSummary};
-use crate::dialect::{Index, IndexChoice, Returning, Statement};
+use super::outcome::{Outcome, WriteSummary};
+use crate::dialect::{Index, IndexChoice, Operation, Returning};
 use crate::document::ValueModel;
+use crate::document::compose::ArrayWriter;
 use crate::document::extended::id::for_client;
 use crate::document::{DatabaseName, Document, DocumentId, IdentifiedDocument, Sort};
 use crate::error::{Error, Result};
 use crate::query::Budget;
-use crate::service::bulk_write::{Bulk, Operations};
+use crate::service::bulk_write::Bulk;
 use crate::service::context::{Context, Namespace};
 use crate::service::indexes::{CreationStatus, IndexCreation};
-use crate::service::parsing::ParseCost;
-use crate::service::query::rows::{QueryResult, ReadPosition, RowFormat};
+use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::shared::Service;
 use crate::service::stream::Output;
 use crate::service::update_many;
@@ -26,49 +26,43 @@ pub(super) async fn execute(
     service: &Service,
     context: &Context,
     (db, model): (DatabaseName, ValueModel),
-    statement: Statement,
-    mut format: impl RowFormat,
-) -> Result<StatementResult<Output>> {
+    operation: Operation<'_>,
+) -> Result<Outcome> {
     context.principal.require(access::WRITE)?;
-    let (statement, returning) = match statement {
-        Statement::Returning(statement, returning) => (*statement, Some(returning)),
-        statement => (statement, None),
+    let (operation, returning) = match operation {
+        Operation::Returning(operation, returning) => (*operation, Some(returning)),
+        operation => (operation, None),
     };
-    let (summary, rows) = match statement {
-        Statement::Insert { collection, documents } => {
+    let (summary, rows) = match operation {
+        Operation::Insert { collection, documents } => {
             save(service, context, ((db, collection), model), documents, Some(Condition::Absent), returning).await?
         }
-        Statement::Replace { collection, documents } => {
+        Operation::Replace { collection, documents } => {
             save(service, context, ((db, collection), model), documents, None, returning).await?
         }
-        Statement::Modify { collection, modification } => {
+        Operation::Modify { collection, modification } => {
             let spec = UpdateSpec { returning, ..UpdateSpec::new(model, *modification) };
             update(service, context, (db, collection), spec).await?
         }
-        Statement::FindAndModify { collection, modification, image, fields } => {
+        Operation::FindAndModify { collection, modification, image, fields } => {
             let spec = UpdateSpec::new(model, *modification);
             let result =
                 update_many::find_and_modify(service, context, (db, collection), spec, (image, &fields)).await?;
-            let value = Output::Complete(result.document.unwrap_or(Bytes::from_static(b"null")));
-            let position = Some(ReadPosition { index: result.index, rev: None });
-            return Ok(StatementResult::Value(QueryResult { value, position, next: None }));
+            return Ok(Outcome::Modified(result));
         }
-        Statement::Bulk { collection, operations, is_ordered } => {
-            let bulk = Bulk { namespace: (db, collection), model, is_ordered, may_split: false };
-            // The statement was admitted and parsed as a whole.
-            let (costs, parse) = (vec![ParseCost::default(); operations.len()], |n: usize| Ok(operations[n].clone()));
-            let result = Box::pin(bulk.run(service, context, Operations { costs, parse: &parse })).await?;
-            (WriteSummary::Bulk(result.into_summary()?), None)
+        Operation::Bulk { collection, operations, is_ordered, may_split } => {
+            let bulk = Bulk { namespace: (db, collection), model, is_ordered, may_split };
+            return bulk.run(service, context, operations).await.map(Outcome::Bulk);
         }
-        statement => (Box::pin(change_schema(service, context, (db, model), statement)).await?, None),
+        operation => (Box::pin(change_schema(service, context, (db, model), operation)).await?, None),
     };
-    let Some(Returned { rows, index }) = rows else { return Ok(StatementResult::Write(summary)) };
-    let mut out = BytesMut::new();
-    format.start(&mut out);
-    rows.into_iter().for_each(|row| format.row(&mut out, |out| out.extend_from_slice(&row)));
-    format.finish(&mut out);
+    let Some(Returned { rows, index }) = rows else { return Ok(Outcome::Write(summary)) };
+    let mut out = Vec::new();
+    let mut array = ArrayWriter::new(&mut out);
+    rows.iter().for_each(|row| array.push(row));
+    array.end();
     let position = Some(ReadPosition { index, rev: None });
-    Ok(StatementResult::Rows(QueryResult { value: Output::Complete(out.freeze()), position, next: None }))
+    Ok(Outcome::Rows(QueryResult { value: Output::Complete(out.into()), position, next: None }))
 }
 
 /// The rows of `RETURNING`, and the log index that they reflect.
@@ -100,7 +94,7 @@ async fn change_schema(
     service: &Service,
     context: &Context,
     (db, model): (DatabaseName, ValueModel),
-    statement: Statement,
+    operation: Operation<'_>,
 ) -> Result<WriteSummary> {
     if context.transaction.is_some() {
         return Err(Error::bad_request(
@@ -108,17 +102,17 @@ async fn change_schema(
         ));
     }
     context.principal.require(access::CHANGE_SCHEMA)?;
-    match statement {
-        Statement::CreateIndex { collection, index } => {
+    match operation {
+        Operation::CreateIndex { collection, index } => {
             create_indexes(service, context, ((db, collection), model), &[index]).await
         }
-        Statement::CreateIndexes { collection, indexes } => {
+        Operation::CreateIndexes { collection, indexes } => {
             // An idempotency key covers one command. None is needed here, since creating an existing index succeeds.
             let context = Context { idempotency_key: Ok(None), ..context.clone() };
             create_indexes(service, &context, ((db, collection), model), &indexes).await
         }
-        Statement::DropIndex { collection, index } => drop_index(service, context, (db, collection), index).await,
-        Statement::DropCollection { collection } => {
+        Operation::DropIndex { collection, index } => drop_index(service, context, (db, collection), index).await,
+        Operation::DropCollection { collection } => {
             access::check_schema_change(&context.principal, &db, &collection)?;
             let name = collection.to_string();
             let committed = service.propose(context, Op::DeleteCollection { db, name: collection }).await?;

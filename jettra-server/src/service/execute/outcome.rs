@@ -1,22 +1,46 @@
-//! The results of statements.
+//! The results of operations.
 
 use serde::{Deserialize, Serialize};
 
-use crate::service::bulk_write::BulkSummary;
+use crate::error::{Error, Result};
+use crate::service::bulk_write::{BulkResult, BulkSummary};
 use crate::service::indexes::IndexCreation;
 use crate::service::query::rows::QueryResult;
+use crate::service::stream::Output;
 use crate::service::update_spec::UpdateResult;
 
-/// The result of a statement. `R` holds the bytes of a read.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum StatementResult<R> {
-    /// Rows in the caller's format.
-    Rows(QueryResult<R>),
+/// The result of an operation.
+pub enum Outcome {
+    /// A JSON array.
+    Rows(QueryResult<Output>),
     /// One JSON value: a document, `null`, or a query plan.
-    Value(QueryResult<R>),
+    Value(QueryResult<Output>),
     Count(QueryResult<u64>),
+    /// The first batch was delivered, and this cursor has the other rows.
+    Cursor(Option<i64>),
+    /// The result of a find-and-modify.
+    Modified(UpdateResult),
+    Bulk(BulkResult),
     Write(WriteSummary),
+}
+
+impl Outcome {
+    /// The error for an outcome that the caller's operation cannot have.
+    pub fn unexpected() -> Error {
+        Error::internal("an operation returned a result of the wrong kind")
+    }
+
+    /// The JSON of a read.
+    pub fn into_output(self) -> Result<QueryResult<Output>> {
+        match self {
+            Outcome::Rows(output) | Outcome::Value(output) => Ok(output),
+            _ => Err(Outcome::unexpected()),
+        }
+    }
+
+    pub fn into_count(self) -> Result<QueryResult<u64>> {
+        if let Outcome::Count(count) = self { Ok(count) } else { Err(Outcome::unexpected()) }
+    }
 }
 
 /// The effect of a statement that writes. `index` is the log index that it reflects.

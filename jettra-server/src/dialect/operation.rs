@@ -1,4 +1,6 @@
-//! What a command asks for, whatever language it was written in.
+//! The operations that every entry point parses its requests into.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -20,9 +22,9 @@ pub use crate::query::logical::IndexChoice;
 use crate::query::logical::{FindProjection, Output, Pipeline, Scan};
 use crate::state::Image;
 
-/// A command, checked as far as it can be without the documents. JSON in it is compact and checked.
+/// A query or a write, checked as far as it can be without the documents. JSON in it is compact and checked.
 #[derive(Debug, Clone)]
-pub enum Statement {
+pub enum Operation<'a> {
     /// Rows: SQL's `SELECT` and `FIND`.
     Select(Box<Select>),
     /// How those rows would be found.
@@ -53,7 +55,7 @@ pub enum Statement {
         documents: Vec<Vec<u8>>,
     },
     /// An insert, replace, update or delete whose result is a row for each affected document.
-    Returning(Box<Statement>, Returning),
+    Returning(Box<Operation<'a>>, Returning),
     /// Changes or deletes the first matching document, or all of them.
     Modify {
         collection: CollectionName,
@@ -69,9 +71,11 @@ pub enum Statement {
     /// Writes that are applied one after the other, each atomically.
     Bulk {
         collection: CollectionName,
-        operations: Vec<BulkOperation>,
+        operations: BulkOperations<'a>,
         /// Whether the first error ends the statement.
         is_ordered: bool,
+        /// Whether a write to more documents than fit into one command takes several instead of failing.
+        may_split: bool,
     },
     CreateIndex {
         collection: CollectionName,
@@ -94,7 +98,10 @@ pub enum Statement {
     },
 }
 
-impl Statement {
+/// An operation in SQL, JQL or mongosh text, which is parsed as a whole.
+pub type Statement = Operation<'static>;
+
+impl Operation<'_> {
     /// An update, or without a change a delete, that takes the documents in the order of their ids.
     pub(super) fn modify(
         collection: CollectionName,
@@ -104,29 +111,29 @@ impl Statement {
     ) -> Self {
         let sort = Sort::by_id(condition.filter.model());
         let modification = Box::new(Modification { condition, change, is_many, is_upsert: false, sort });
-        Statement::Modify { collection, modification }
+        Operation::Modify { collection, modification }
     }
 
     /// Whether it needs the right to write.
     pub fn writes(&self) -> bool {
         match self {
-            Statement::Select(_)
-            | Statement::Explain(_)
-            | Statement::Find(_)
-            | Statement::Count(_)
-            | Statement::Distinct { .. }
-            | Statement::ListIndexes { .. }
-            | Statement::Aggregate { .. } => false,
-            Statement::Insert { .. }
-            | Statement::Replace { .. }
-            | Statement::Returning(..)
-            | Statement::FindAndModify { .. }
-            | Statement::Bulk { .. }
-            | Statement::CreateIndexes { .. }
-            | Statement::Modify { .. }
-            | Statement::CreateIndex { .. }
-            | Statement::DropIndex { .. }
-            | Statement::DropCollection { .. } => true,
+            Operation::Select(_)
+            | Operation::Explain(_)
+            | Operation::Find(_)
+            | Operation::Count(_)
+            | Operation::Distinct { .. }
+            | Operation::ListIndexes { .. }
+            | Operation::Aggregate { .. } => false,
+            Operation::Insert { .. }
+            | Operation::Replace { .. }
+            | Operation::Returning(..)
+            | Operation::FindAndModify { .. }
+            | Operation::Bulk { .. }
+            | Operation::CreateIndexes { .. }
+            | Operation::Modify { .. }
+            | Operation::CreateIndex { .. }
+            | Operation::DropIndex { .. }
+            | Operation::DropCollection { .. } => true,
         }
     }
 }
@@ -152,6 +159,37 @@ pub struct Modification {
     pub is_upsert: bool,
     /// Decides which document is the first.
     pub sort: Sort,
+}
+
+/// The measures of a request that determine the cost of parsing it.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ParseCost {
+    pub bytes: usize,
+    pub patterns: usize,
+}
+
+/// The operations of a bulk write. Each is parsed in its turn, so only one filter is in memory at a time.
+#[derive(Clone)]
+pub struct BulkOperations<'a> {
+    /// One for each operation.
+    pub costs: Vec<ParseCost>,
+    /// Parses the operation at a position.
+    pub parse: Arc<dyn Fn(usize) -> Result<BulkOperation> + Send + Sync + 'a>,
+}
+
+impl From<Vec<BulkOperation>> for BulkOperations<'_> {
+    fn from(parsed: Vec<BulkOperation>) -> Self {
+        BulkOperations {
+            costs: vec![ParseCost::default(); parsed.len()],
+            parse: Arc::new(move |n| Ok(parsed[n].clone())),
+        }
+    }
+}
+
+impl std::fmt::Debug for BulkOperations<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} operations", self.costs.len())
+    }
 }
 
 /// One operation of a bulk write.

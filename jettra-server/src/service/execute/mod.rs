@@ -1,0 +1,31 @@
+//! Executes an [`Operation`], whichever entry point has parsed it.
+
+mod outcome;
+mod read;
+mod write;
+
+pub use self::outcome::{Outcome, WriteSummary};
+pub use self::read::Delivery;
+use super::context::Context;
+use super::shared::Service;
+use crate::dialect::Operation;
+use crate::document::{DatabaseName, ValueModel};
+use crate::error::Result;
+
+/// Executes an operation that was parsed in the value model of its database. A transaction must belong to this node.
+///
+/// # Errors
+/// Those of the operation.
+pub async fn execute(
+    service: &Service,
+    context: &Context,
+    database: (DatabaseName, ValueModel),
+    operation: Operation<'_>,
+    delivery: Delivery<'_>,
+) -> Result<Outcome> {
+    if operation.writes() {
+        Box::pin(write::execute(service, context, database, operation)).await
+    } else {
+        Box::pin(read::execute(service, context, database, operation, delivery)).await
+    }
+}

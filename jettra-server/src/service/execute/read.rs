@@ -1,0 +1,161 @@
+//! Operations that only read.
+
+use bytes::{Bytes, BytesMut};
+
+use super::outcome::Outcome;
+use crate::dialect::Operation;
+use crate::document::compose::ObjectWriter;
+use crate::document::json::push_string;
+use crate::document::{CollectionName, DatabaseName, Sort, ValueModel};
+use crate::error::{Error, Result};
+use crate::query::logical::{FindProjection, Input, Pipeline, Plan, Scan};
+use crate::query::source::Index;
+use crate::query::{Cursor, exec, with_joins};
+use crate::service::context::Context;
+use crate::service::cursors::{self, FirstBatch};
+use crate::service::query::rows::QueryResult;
+use crate::service::query::view::{self, BUFFERED_BYTES, Head, QueryError, Scope, View};
+use crate::service::shared::Service;
+use crate::service::stream::{Output, Sink};
+use crate::state::CLUSTERNODES;
+
+/// A page with a larger offset gets the time limit of a full scan.
+const LARGE_OFFSET: usize = 100_000;
+
+/// How the rows of a query reach the client.
+pub enum Delivery<'a> {
+    /// All in one response.
+    Whole,
+    /// A find also returns the token of its next page. `at` is the revision to read; the newest by default.
+    Page { at: Option<u64> },
+    /// A find or a pipeline returns a first batch and a cursor.
+    Cursor(FirstBatch<'a>),
+}
+
+/// Writes a result on a query thread.
+type Producer = Box<dyn FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send>;
+
+pub(super) async fn execute(
+    service: &Service,
+    context: &Context,
+    (db, model): (DatabaseName, ValueModel),
+    operation: Operation<'_>,
+    delivery: Delivery<'_>,
+) -> Result<Outcome> {
+    let collection = match &operation {
+        Operation::Find(find) => &*find.scan.collection,
+        Operation::Count(scan) => &scan.collection,
+        // Other operations may read any collection, and this is the only one with an overlay.
+        _ => CLUSTERNODES,
+    };
+    let mut scope = Scope::parsed_in(model, (db, CollectionName::parse(collection)?));
+    if let Delivery::Page { at } = delivery {
+        scope.at = at;
+        scope.is_full_scan =
+            matches!(&operation, Operation::Find(find) if find.scan.limit.is_none() || find.scan.offset > LARGE_OFFSET);
+    }
+    let (outcome, produce) = match (operation, delivery) {
+        (Operation::Count(scan), _) => {
+            return view::compute(service, context, scope, move |view, _| view.count(&scan)).await.map(Outcome::Count);
+        }
+        (operation, Delivery::Cursor(batch)) => {
+            return cursors::open(service, context, scope.namespace, plan(operation)?, batch).await.map(Outcome::Cursor);
+        }
+        (operation, delivery) => producer(operation, matches!(delivery, Delivery::Page { .. }))?,
+    };
+    view::stream(service, context, scope, produce).await.map(outcome)
+}
+
+/// The plan of an operation that does not depend on the data.
+fn plan(operation: Operation<'_>) -> Result<Plan> {
+    match operation {
+        Operation::Find(find) => Ok(Plan::find(find.scan, find.fields)),
+        Operation::Distinct { collection, path, filter } => {
+            Ok(Plan::distinct(Scan::new(collection.as_str(), filter), path))
+        }
+        Operation::Aggregate { collection, pipeline } => Ok(Plan::aggregate(collection.as_str(), pipeline)),
+        _ => Err(Error::internal("the operation has no plan")),
+    }
+}
+
+/// A producer, and the kind of its result.
+type Response = (fn(QueryResult<Output>) -> Outcome, Producer);
+
+fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
+    Ok(match operation {
+        Operation::Explain(select) => value(move |view| {
+            let (scan, joins) = select.explained(&view.executor)?;
+            with_joins(view.explain(&scan)?, &joins, &view.executor)
+        }),
+        Operation::Find(find) if find.is_explained => value(move |view| view.explain(&find.scan)),
+        Operation::Find(find) if find.is_one => value(move |view| {
+            exec::run(Plan::find(find.scan, find.fields), &view.executor)?
+                .next()
+                .unwrap_or(Ok(Bytes::from_static(b"null")))
+        }),
+        Operation::Find(find) if is_paged => {
+            (Outcome::Rows, Box::new(move |sink, view| write_page(sink, view, find.scan, find.fields)))
+        }
+        Operation::Select(select) => rows(move |view| select.plan(&view.executor)),
+        Operation::ListIndexes { collection } => rows(move |view| {
+            let source = view.database.source(collection.as_str());
+            let primary = Bytes::from_static(br#"{"name":"_id","key":{"_id":1}}"#);
+            let indexes = std::iter::once(primary).chain(source.indexes().iter().map(describe));
+            Ok(Plan { input: Input::Documents(indexes.collect()), pipeline: Pipeline::empty(source.model()) })
+        }),
+        operation => plan(operation).map(|plan| rows(|_| Ok(plan)))?,
+    })
+}
+
+fn rows(plan: impl FnOnce(&View) -> Result<Plan> + Send + 'static) -> Response {
+    (Outcome::Rows, Box::new(|sink, view| view.write_plan(sink, plan(view)?)))
+}
+
+fn value<T: AsRef<[u8]>>(json: impl FnOnce(&View) -> Result<T> + Send + 'static) -> Response {
+    (Outcome::Value, Box::new(|sink, view| Ok(sink.complete(view.head(), BytesMut::from(json(view)?.as_ref()))?)))
+}
+
+/// Writes one page. The token for the next page precedes the rows, so the page is first read to its end.
+fn write_page(sink: &mut Sink<Head>, view: &View, scan: Scan, fields: FindProjection) -> Result<(), QueryError> {
+    let Some(limit) = scan.limit else { return view.write_plan(sink, Plan::find(scan, fields)) };
+    // One document beyond the limit shows whether there is a next page.
+    let mut results = view.executor.scan(&Scan { limit: Some(limit.saturating_add(1)), ..scan.clone() })?.fuse();
+    let (mut buffered, mut bytes, mut last) = (Vec::new(), 0, None);
+    for found in results.by_ref().take(limit) {
+        let found = last.insert(found?);
+        bytes += found.body.len() + found.id.len();
+        if bytes <= BUFFERED_BYTES {
+            buffered.push(found.body.clone());
+        }
+    }
+    let next =
+        results.next().transpose()?.and(last).map(|last| Cursor::of(&last, &scan.sort).token(&scan.filter, &scan.sort));
+    drop(results);
+    // A page that did not fit into the buffer is read again.
+    let mut plan = Plan::find(scan, fields);
+    if bytes <= BUFFERED_BYTES {
+        plan.input = Input::Documents(buffered.into());
+    }
+    view.write_rows(sink, exec::run(plan, &view.executor)?, next)
+}
+
+/// An index as a row of `getIndexes()`, with the option names of `createIndex()`.
+fn describe(Index { definition, is_ready, .. }: &Index) -> Bytes {
+    let mut out = Vec::new();
+    let mut object = ObjectWriter::new(&mut out);
+    push_string(object.key("name"), &definition.name);
+    let flag = |is_set: bool| is_set.then(|| b"true".to_vec());
+    let members = [
+        ("key", Some(Sort::new(definition.keys.clone(), definition.model).to_json())),
+        ("unique", flag(definition.unique)),
+        ("sparse", flag(definition.sparse)),
+        ("partialFilterExpression", definition.filter.as_ref().map(|filter| filter.to_json())),
+        ("expireAfterSeconds", definition.expire_after.map(|seconds| seconds.to_string().into_bytes())),
+        ("ready", (!is_ready).then(|| b"false".to_vec())),
+    ];
+    for (name, json) in members {
+        json.into_iter().for_each(|json| object.key(name).extend(json));
+    }
+    object.end();
+    out.into()
+}

@@ -1,0 +1,98 @@
+//! Queries whose operands arrive as JSON text: they are relayed to the owner of their transaction, or parsed and executed.
+
+use super::context::{Context, Namespace};
+use super::execute::{Delivery, Outcome, execute};
+use super::parsing::ParseCost;
+use super::query::rows::{QueryResult, ReadPosition};
+use super::query::spec::{CountSpec, FindSpec, parse_filter};
+use super::shared::Service;
+use super::stream::Output;
+use super::{access, relay};
+use crate::dialect::{Find, Operation};
+use crate::document::{DatabaseName, ValueModel};
+use crate::error::Result;
+use crate::query::logical::{IndexChoice, Pipeline, Scan};
+
+/// Returns one page of the documents that match a query, or its plan and statistics if `is_explained`.
+pub async fn find(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    spec: FindSpec,
+    is_explained: bool,
+) -> Result<QueryResult<Output>> {
+    if let Some(owner) = relay::owner(service, context) {
+        let (db, col) = (db.to_string(), col.to_string());
+        let operation = if is_explained {
+            relay::Operation::Explain { db, col, spec }
+        } else {
+            relay::Operation::Find { db, col, spec }
+        };
+        return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
+    }
+    let (cost, at) = (spec.cost(), spec.at);
+    let parse = |model| {
+        let (scan, fields) = spec.parse(&col, model)?;
+        Ok(Operation::Find(Box::new(Find { scan, fields, is_one: false, is_explained })))
+    };
+    parse_and_execute(service, context, db, cost, parse, Delivery::Page { at }).await?.into_output()
+}
+
+/// Counts the documents that match a filter.
+pub async fn count(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    spec: CountSpec,
+) -> Result<QueryResult<u64>> {
+    if let Some(owner) = relay::owner(service, context) {
+        let operation = relay::Operation::Count { db: db.to_string(), col: col.to_string(), spec };
+        return owner.call(service, context, operation).await;
+    }
+    let CountSpec { filter, hint, at } = spec;
+    if filter.is_none() && hint.is_none() && at.is_none() && context.transaction.is_none() {
+        access::check_read(&context.principal, &db)?;
+        let position = Some(ReadPosition { index: service.wait_until_readable(context).await?, rev: None });
+        return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
+    }
+    let parse = |model| {
+        let scan = Scan::new(col.as_str(), parse_filter(filter.as_deref(), model)?);
+        Ok(Operation::Count(Scan { hint: hint.map(IndexChoice::Name), ..scan }))
+    };
+    parse_and_execute(service, context, db, ParseCost::of_json(&filter), parse, Delivery::Page { at })
+        .await?
+        .into_count()
+}
+
+/// Runs an aggregation pipeline, given as a JSON array, on a collection.
+pub async fn aggregate(
+    service: &Service,
+    context: &Context,
+    (db, collection): Namespace,
+    json: &[u8],
+) -> Result<QueryResult<Output>> {
+    // Invalid UTF-8 cannot be relayed, and fails when it is parsed.
+    if let Some(owner) = relay::owner(service, context)
+        && let Ok(pipeline) = String::from_utf8(json.to_vec())
+    {
+        let operation = relay::Operation::Aggregate { db: db.to_string(), col: collection.to_string(), pipeline };
+        return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
+    }
+    let parse = |model| Ok(Operation::Aggregate { collection, pipeline: Pipeline::parse(json, model)? });
+    parse_and_execute(service, context, db, ParseCost::of_json([json]), parse, Delivery::Whole).await?.into_output()
+}
+
+/// Parses an operation in the value model of its database, within the memory for parsed requests, and executes it.
+pub(super) async fn parse_and_execute(
+    service: &Service,
+    context: &Context,
+    db: DatabaseName,
+    cost: ParseCost,
+    parse: impl FnOnce(ValueModel) -> Result<Operation<'static>>,
+    delivery: Delivery<'_>,
+) -> Result<Outcome> {
+    let model = service.model(context, &db).await.unwrap_or_default();
+    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let operation = cost.run(|| parse(model))?;
+    execute(service, context, (db, model), operation, delivery).await
+}

@@ -1,0 +1,64 @@
+//! Executes a statement in SQL, JQL or mongosh syntax.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use super::context::Context;
+pub use super::execute::WriteSummary;
+use super::execute::{Delivery, Outcome};
+use super::parsing::ParseCost;
+use super::queries::parse_and_execute;
+use super::query::rows::{QueryResult, ReadPosition};
+use super::relay::{self, Operation};
+use super::shared::Service;
+use super::stream::Output;
+use crate::dialect;
+use crate::document::DatabaseName;
+use crate::error::Result;
+
+/// The result of a statement. `R` holds the bytes of a read.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StatementResult<R> {
+    /// A JSON array.
+    Rows(QueryResult<R>),
+    /// One JSON value: a document, `null`, or a query plan.
+    Value(QueryResult<R>),
+    Count(QueryResult<u64>),
+    Write(WriteSummary),
+}
+
+/// Parses `text`, binds `parameters` to its placeholders, and executes it on a database.
+pub async fn run(
+    service: &Service,
+    context: &Context,
+    db: DatabaseName,
+    text: String,
+    parameters: Vec<Box<RawValue>>,
+) -> Result<StatementResult<Output>> {
+    if let Some(owner) = relay::owner(service, context) {
+        let operation = Operation::Statement { db: db.to_string(), text, parameters };
+        return Ok(match owner.call::<StatementResult<Box<RawValue>>>(service, context, operation).await? {
+            StatementResult::Rows(rows) => StatementResult::Rows(rows.map(relay::output_of)),
+            StatementResult::Value(value) => StatementResult::Value(value.map(relay::output_of)),
+            StatementResult::Count(count) => StatementResult::Count(count),
+            StatementResult::Write(summary) => StatementResult::Write(summary),
+        });
+    }
+    let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
+    let parse = |model| dialect::parse(&text, &parameters, service.cluster.time_ms(), model);
+    Ok(match parse_and_execute(service, context, db, cost, parse, Delivery::Whole).await? {
+        Outcome::Rows(rows) => StatementResult::Rows(rows),
+        Outcome::Value(value) => StatementResult::Value(value),
+        Outcome::Count(count) => StatementResult::Count(count),
+        Outcome::Modified(result) => StatementResult::Value(QueryResult {
+            value: Output::Complete(result.document.unwrap_or(Bytes::from_static(b"null"))),
+            position: Some(ReadPosition { index: result.index, rev: None }),
+            next: None,
+        }),
+        Outcome::Bulk(result) => StatementResult::Write(WriteSummary::Bulk(result.into_summary()?)),
+        Outcome::Write(summary) => StatementResult::Write(summary),
+        Outcome::Cursor(_) => return Err(Outcome::unexpected()),
+    })
+}
