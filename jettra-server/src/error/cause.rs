@@ -30,6 +30,8 @@ pub enum Cause {
     MethodNotAllowed,
     /// Another node refused an RPC before starting it.
     PeerRefused,
+    /// A bulk write ended after some of its operations. The detail counts their effect.
+    PartlyApplied,
 }
 
 impl Cause {
@@ -45,6 +47,7 @@ impl Cause {
             Self::FeatureLevel => "featureLevel",
             Self::MethodNotAllowed => "allowed",
             Self::PeerRefused => "peer",
+            Self::PartlyApplied => "result",
         }
     }
 }

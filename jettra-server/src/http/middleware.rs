@@ -11,7 +11,7 @@ use tracing::Instrument as _;
 
 use crate::auth::{Basis, Origin, Principal, check_host, check_one_host, check_page, is_user_changed};
 use crate::cluster::Call;
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
 use crate::http::body;
 use crate::http::conn::info::ConnectionInfo;
@@ -141,7 +141,8 @@ async fn enter(
             }
         };
         let answer = match answered {
-            Err(e) if is_user_changed(&e) => {
+            // A partly applied request keeps its error, which reports how much was written.
+            Err(e) if is_user_changed(&e) && !e.has_cause(Cause::PartlyApplied) => {
                 let again =
                     Box::pin(self::principal(app, route.access, authorization.as_ref(), &origin, Basis::Cluster));
                 let limit = deadline.saturating_duration_since(Instant::now());

@@ -80,7 +80,7 @@ pub fn with_joins(mut report: Vec<u8>, joins: &[Join], executor: &Executor) -> R
 }
 
 fn stages(access: &Access, filter: &Filter, out: &mut Vec<u8>) {
-    let filter = if let Access::Index(access) = access { &access.rest } else { filter };
+    let filter = if let Access::Index(access) = access { &*access.rest } else { filter };
     if !filter.is_all() {
         out.extend_from_slice(b"{\"stage\":\"fetch\",\"filter\":");
         out.extend_from_slice(&filter.to_json());

@@ -13,7 +13,7 @@ use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, access, documents};
 use crate::dialect::{BulkOperation, BulkOperations, Modification};
 use crate::document::{Document, IdentifiedDocument, ValueModel};
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::state::{Action, Condition, KeyRejection, Write};
 
@@ -79,7 +79,7 @@ impl BulkSummary {
         }
         let mut body = error.into_body();
         body.error.message += &format!(" (documents written before this failure: {written})");
-        Error::from(body).with("result", self.to_json())
+        Error::from(body).because(Cause::PartlyApplied, self.to_json())
     }
 
     /// The result as mongosh prints it.
@@ -117,7 +117,7 @@ impl BulkResult {
         Err(Error::new(error.code(), message)
             .with_operation(*first)
             .with("errors", self.errors.iter().map(describe).collect::<Vec<_>>())
-            .with("result", self.summary.to_json()))
+            .because(Cause::PartlyApplied, self.summary.to_json()))
     }
 }
 
@@ -262,6 +262,12 @@ impl Bulk {
             };
             let context = step(service, context, (*first, batch.len()), *first == 0 && limit == limits::BULK_DOCUMENTS);
             match documents::write_batch(service, &context, batch.iter().map(write).collect()).await {
+                // A node with other limits split the first attempt differently, so the keys of later steps would differ too.
+                Ok(written) if written.results.len() != batch.len() => {
+                    return Err(Error::internal(
+                        "an earlier attempt of this request was applied in other steps: read the documents",
+                    ));
+                }
                 Ok(written) => {
                     result.summary.index = written.index;
                     result.summary.rev = written.results.first().map(|saved| saved.rev);

@@ -104,7 +104,7 @@ fn comparison(path: &Path, relation: Relation, constant: Value<'_>) -> FilterTes
     match (relation, typed.as_deref().map(|json| constant.model().value(json))) {
         (Relation::NotEqual, _) | (_, None) => here(compared(relation, constant)),
         // Strings sort before ObjectIds and dates.
-        (Relation::Equal, Some(typed)) => here(Condition::In(vec![Operand::new(constant), Operand::new(typed)])),
+        (Relation::Equal, Some(typed)) => here(Condition::In([Operand::new(constant), Operand::new(typed)].into())),
         (_, Some(typed)) => FilterTest::Any(vec![here(compared(relation, constant)), here(compared(relation, typed))]),
     }
 }

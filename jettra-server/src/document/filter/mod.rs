@@ -64,7 +64,7 @@ pub(crate) enum Condition {
     /// One equals it, as a whole or as an element of an array; null equals what is missing.
     Equal(Operand),
     /// One equals one of them; they are in order, and none is there twice.
-    In(Vec<Operand>),
+    In(std::sync::Arc<[Operand]>),
     /// One is of its type and compares so.
     Compare(Comparison, Operand),
     /// One satisfies a condition with date literals.

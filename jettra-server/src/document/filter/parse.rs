@@ -333,7 +333,7 @@ fn among(values: &[Value<'_>], at: &Place) -> Result<Condition> {
         }
     }
     if dated.is_empty() {
-        return Ok(Condition::In(sorted(plain)));
+        return Ok(Condition::In(sorted(plain).into()));
     }
     let written = values.iter().map(|value| Operand::new(*value)).collect();
     Ok(Condition::Date(DateCondition::In(DateOperands { written, plain: sorted(plain), dated: sorted(dated) })))
@@ -344,7 +344,7 @@ fn on_id(condition: Condition, at: &Place) -> Result<Condition> {
     let id = |operand: &Operand| Operand::new(at.model.value(&numeric_id::of(operand.value())));
     Ok(match condition {
         Condition::Equal(operand) => Condition::Equal(id(&operand)),
-        Condition::In(operands) => Condition::In(sorted(operands.iter().map(id).collect())),
+        Condition::In(operands) => Condition::In(sorted(operands.iter().map(id).collect()).into()),
         Condition::Compare(_, operand) if operand.kind() == Kind::Number => {
             return Err(at.error(numeric_id::range_message(operand.bytes())));
         }
@@ -433,7 +433,7 @@ fn all_of(Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
     let values = list(operand, here, "values")?;
     if values.is_empty() {
         // As in MongoDB, an empty list matches nothing.
-        return Ok(Condition::In(Vec::new()));
+        return Ok(Condition::In([].into()));
     }
     let one = |json| if is_pattern(json, here) { pattern(json, None, here) } else { equal(json, here) };
     values.into_iter().map(one).collect::<Result<_>>().map(Condition::All)

@@ -160,7 +160,10 @@ impl Schema {
             check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
         }
         if self.may_hide_cycle && work.has(feature::SIZE_LIMITS) {
-            return Err(work.steps.exhaust());
+            return Err(Error::too_large(
+                "the schema of this collection could take unlimited time: give it fewer references, or remove dependencies, \
+                 $dynamicRef and $recursiveRef",
+            ));
         }
         let per_value = self.tests.saturating_mul(TEST_STEPS).saturating_add(PARSE_STEPS);
         work.steps.charge(shape.values.saturating_mul(per_value).saturating_add(2 * document.len() as u64))?;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::context::{Executor, StartPlan};
-use super::row::{Row, Rows};
+use super::row::{self, Row, Rows};
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::error::Result;
 use crate::query::logical::{Facets, Input, Pipeline, Plan, placed};
@@ -35,7 +35,14 @@ pub(super) fn run(
     }
     object.end();
     compose::check_depth(&out).map_err(|error| placed(error, memory.consumer().name()))?;
-    Ok(Box::new(std::iter::once(Ok(Row::Document(out.into())))))
+    let mut result = Some(Row::Document(out.into()));
+    // The result stays reserved until the next operator has finished with it.
+    Ok(row::from_fn(move || {
+        if result.is_none() {
+            memory.clear();
+        }
+        Ok(result.take())
+    }))
 }
 
 /// Writes rows as a JSON array, for which it reserves memory.

@@ -25,7 +25,7 @@ struct Partial {
     /// The values of the keys, packed.
     values: Box<[u8]>,
     states: Box<[State]>,
-    /// The memory of the values that the states retain.
+    /// The memory of the values that the states retain, and that cannot be spilled.
     bytes: usize,
 }
 
@@ -104,7 +104,7 @@ pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) ->
         for (accumulator, state) in spec.accumulators.iter().zip(&mut group.states) {
             let (sort_key, value) = accumulator.input(row.columns())?;
             let bytes = accumulator.add(state, &sort_key, value.as_deref())?;
-            group.bytes += bytes;
+            group.bytes += if accumulator.is_distinct { 0 } else { bytes };
             reserve(bytes)?;
         }
         // A group that could not be completed after a spill fails with any amount of free memory.

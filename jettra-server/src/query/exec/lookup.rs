@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
 
 use super::context::{Executor, StartPlan};
 use super::facet::write_array;
@@ -66,7 +67,11 @@ impl Foreign {
         // A single search costs no more than building the table.
         self.searches += 1;
         if self.searches == 2 {
-            self.table = self.build_table(lookup)?;
+            self.table = match self.build_table(lookup) {
+                // Without a table, each search scans the collection.
+                Err(error) if error.code() == ErrorCode::StorageFull => None,
+                table => table?,
+            };
         }
         let variables: Vec<_> = values.iter().map(|(name, value)| (*name, value.as_deref())).collect();
         let input = Input::Scan(Scan::new(&operands.from, self.filter(lookup, local, &variables, &mut memory)?));
@@ -142,7 +147,7 @@ impl Foreign {
                 }
                 ids.push(Operand::new(model.value(&id)));
             }
-            Ok(Filter::new(Test::At(Path::parse("_id", model)?, Condition::In(sorted(ids))), model))
+            Ok(Filter::new(Test::At(Path::parse("_id", model)?, Condition::In(sorted(ids).into())), model))
         };
         match (&lookup.operands.on, &lookup.operands.equality) {
             (Some(on), _) => {

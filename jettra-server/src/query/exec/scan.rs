@@ -376,7 +376,7 @@ impl Run {
         ids.dedup();
         self.source.announce(ids.len().min(self.most));
         if let Access::Index(access) = access {
-            self.filter = Arc::new(access.rest.clone());
+            self.filter = access.rest.clone();
         }
         let source = Arc::clone(&self.source);
         let found = ids.into_iter().filter_map(move |id| {

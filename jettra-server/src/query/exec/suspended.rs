@@ -54,18 +54,19 @@ impl Resumable {
     ///
     /// # Errors
     /// As [`run`]; `busy` if not even a spilled cursor fits.
-    pub fn suspend(&mut self, buffered: &mut Vec<Bytes>) -> Result<()> {
+    pub fn suspend(&mut self, buffered: &mut Vec<Bytes>, has_priority: bool) -> Result<()> {
         if let Remaining::Running { rows, plan_bytes } = &mut self.remaining {
             let next = rows.peek().and_then(|row| row.as_ref().ok());
             let row_bytes: usize = buffered.iter().chain(next).map(Bytes::len).sum();
-            if self.budget.try_suspend(CURSOR_BYTES + *plan_bytes + row_bytes + self.budget.read_ahead_bytes()) {
+            let bytes = CURSOR_BYTES + *plan_bytes + row_bytes + self.budget.read_ahead_bytes();
+            if self.budget.try_suspend(bytes, has_priority) {
                 return Ok(());
             }
             let mut run = self.budget.reservation(Consumer::Named("the cursor")).spill()?;
             buffered.drain(..).map(Ok).chain(rows).try_for_each(|row| run.push(&[], &row?))?;
             self.remaining = Remaining::Spilled(run.finish()?.records(0, CURSOR_BYTES));
         }
-        if self.budget.try_suspend(CURSOR_BYTES + buffered.iter().map(Bytes::len).sum::<usize>()) {
+        if self.budget.try_suspend(CURSOR_BYTES + buffered.iter().map(Bytes::len).sum::<usize>(), has_priority) {
             return Ok(());
         }
         Err(Error::busy("open cursors use all of their memory: close some, or raise QueryMemoryBytes"))

@@ -25,7 +25,7 @@ impl Join {
     /// The filter that finds the candidates for one value.
     pub(in crate::query) fn probe(&self, value: Value<'_>) -> Filter {
         let condition = match numeric_id::number(value).filter(|_| self.is_value_id) {
-            Some(number) => Condition::In(vec![Operand::new(number), Operand::new(value)]),
+            Some(number) => Condition::In([Operand::new(number), Operand::new(value)].into()),
             None => Condition::Equal(Operand::new(value)),
         };
         Filter::new(Test::At(self.field.clone(), condition), value.model()).and(self.filter.clone())

@@ -107,7 +107,7 @@ impl LookupOperands {
 impl On {
     /// Matches the foreign documents for the values of [`On::local_values`].
     pub fn filter(&self, mut local: Vec<Operand>, model: ValueModel) -> Filter {
-        let condition = if local.len() == 1 { Condition::Equal(local.remove(0)) } else { Condition::In(local) };
+        let condition = if local.len() == 1 { Condition::Equal(local.remove(0)) } else { Condition::In(local.into()) };
         Filter::new(Test::At(self.foreign.clone(), condition), model)
     }
 

@@ -102,8 +102,8 @@ impl Budget {
     }
 
     /// Counts the query's memory and `extra` bytes as those of a cursor. Returns false if they do not fit.
-    pub fn try_suspend(&self, extra: usize) -> bool {
-        self.0.pool.try_suspend(&mut self.0.account.lock(), extra)
+    pub fn try_suspend(&self, extra: usize, has_priority: bool) -> bool {
+        self.0.pool.try_suspend(&mut self.0.account.lock(), extra, has_priority)
     }
 
     /// Counts one step of work, such as reading a document.
@@ -212,7 +212,8 @@ impl Reservation {
         }
         // With less than a minimum an operator would spill single rows, so it waits for that much.
         let limit = pool.max_required_bytes();
-        let is_minimal = self.bytes() + bytes <= limit / 64 && account.required + bytes <= limit / 4;
+        let minimum = if account.required <= limit / 4 { limit / 64 } else { limit / 512 };
+        let is_minimal = self.bytes() + bytes <= minimum && account.required + bytes <= limit;
         drop(account);
         if is_minimal { self.grow(bytes).map(|()| true) } else { Ok(false) }
     }

@@ -152,12 +152,14 @@ impl Pool {
         }
     }
 
-    /// Moves a query, with `extra` bytes, to the cursors' part. Large cursors must leave room for small ones.
-    pub(super) fn try_suspend(&self, account: &mut Account, extra: usize) -> bool {
+    /// Moves a query, with `extra` bytes, to the cursors' part. Large cursors must leave room for small ones and
+    /// for those with priority.
+    pub(super) fn try_suspend(&self, account: &mut Account, extra: usize, has_priority: bool) -> bool {
         let prepaid = account.required + account.optional;
         let bytes = prepaid + extra;
         let eighths = match bytes >> 10 {
             0..=16 => 8,
+            17..=2048 if has_priority => 8,
             17..=2048 => 6,
             _ => 4,
         };

@@ -88,9 +88,9 @@ fn a_suspended_query_holds_no_working_memory() {
     let pool = Pool::new(8 << 20, None);
     let mut memory = reservation(&pool);
     memory.grow(3 << 20).unwrap();
-    assert!(!memory.budget().try_suspend(0));
+    assert!(!memory.budget().try_suspend(0, false));
     memory.shrink(2 << 20);
-    assert!(memory.budget().try_suspend(5));
+    assert!(memory.budget().try_suspend(5, false));
     assert_eq!(pool.used_bytes(), (0, (1 << 20) + 5));
     drop(memory);
     assert_unused(&pool);

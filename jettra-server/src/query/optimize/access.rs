@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use super::bounds::{self, Bounds, Range};
 use crate::document::extended::id;
@@ -54,7 +55,7 @@ pub(in crate::query) struct IndexAccess {
     pub ranges: Vec<KeyRange>,
     pub order: Order,
     /// What of the filter is still to be looked at: all of it where a document may have several keys, or a key was cut.
-    pub rest: Filter,
+    pub rest: Arc<Filter>,
     /// For people: what is looked for at each path.
     pub bounds: Vec<(SortPart, Vec<Range>)>,
     /// How many paths have given values.
@@ -320,7 +321,7 @@ fn offer(
         index: index.clone(),
         ranges,
         order: sorts.unwrap_or(Order::Ascending),
-        rest,
+        rest: Arc::new(rest),
         bounds,
         equal,
         fixed: prefixes.first().cloned().unwrap_or_default(),

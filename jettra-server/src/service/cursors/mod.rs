@@ -50,6 +50,8 @@ struct BatchLimit {
     read_ahead_bytes: usize,
     /// Whether the remaining rows are discarded.
     is_last: bool,
+    /// Spilling such a cursor would add all of its rows to the read set, so it has priority for memory.
+    is_in_transaction: bool,
 }
 
 /// Runs a query and passes up to `size` rows to `sink`. Returns the cursor that has the others, unless `is_single_batch`.
@@ -80,7 +82,13 @@ pub(super) async fn open(
     }
     // The only batch may fill a whole reply.
     let bytes = if is_single_batch { 2 * service.config.max_body_bytes } else { BATCH_BYTES };
-    let limit = BatchLimit { rows: size, bytes, read_ahead_bytes: 0, is_last: is_single_batch };
+    let limit = BatchLimit {
+        rows: size,
+        bytes,
+        read_ahead_bytes: 0,
+        is_last: is_single_batch,
+        is_in_transaction: context.transaction.is_some(),
+    };
     let started = view::compute(service, context, Scope::parsed_in(model, namespace.clone()), move |view, executor| {
         Ok((read(Box::new(Resumable::start(plan, executor)?), limit)?, view.pin.clone()))
     });
@@ -156,7 +164,13 @@ impl Cursor {
         let Rest::Suspended(query) = std::mem::replace(&mut self.rest, Rest::Lost) else { return Ok(()) };
         // In a transaction, rows that the client may never ask for would widen the read set.
         let read_ahead_bytes = if self.transaction.is_some() || query.is_spilled() { 0 } else { READ_AHEAD_BYTES };
-        let limit = BatchLimit { rows: size - self.buffer.len(), bytes: BATCH_BYTES, read_ahead_bytes, is_last: false };
+        let limit = BatchLimit {
+            rows: size - self.buffer.len(),
+            bytes: BATCH_BYTES,
+            read_ahead_bytes,
+            is_last: false,
+            is_in_transaction: self.transaction.is_some(),
+        };
         let scope =
             Scope { resumed: Some((self.pin.clone(), query.budget().clone())), ..Scope::new(self.namespace.clone()) };
         let (rows, rest) = view::compute(service, context, scope, move |_, _| read(query, limit)).await?.value;
@@ -182,14 +196,15 @@ fn read(mut query: Box<Resumable>, limit: BatchLimit) -> Result<(VecDeque<Bytes>
     let (mut rows, mut ahead, mut bytes) = (VecDeque::new(), Vec::new(), 0);
     while (rows.len() < limit.rows && bytes < limit.bytes) || bytes < limit.read_ahead_bytes {
         let Some(row) = query.next().transpose()? else { break };
-        let is_in_batch = rows.len() < limit.rows && (rows.is_empty() || limit.is_last || row.len() < limit.bytes);
+        let is_in_batch = rows.len() < limit.rows
+            && (rows.is_empty() || limit.is_last || query.is_spilled() || row.len() < limit.bytes);
         bytes += row.len() + ROW_OVERHEAD;
         if is_in_batch { rows.push_back(row) } else { ahead.push(row) }
     }
     if limit.is_last || (ahead.is_empty() && !query.has_next()) {
         return Ok((rows, Rest::None));
     }
-    query.suspend(&mut ahead)?;
+    query.suspend(&mut ahead, limit.is_in_transaction)?;
     rows.extend(ahead);
     Ok((rows, Rest::Suspended(query)))
 }

@@ -59,7 +59,9 @@ pub(super) async fn execute(
             return view::compute(service, context, scope, move |view, _| view.count(&scan)).await.map(Outcome::Count);
         }
         (operation, Delivery::Cursor(batch)) => {
-            return cursors::open(service, context, scope.namespace, plan(operation)?, batch).await.map(Outcome::Cursor);
+            return cursors::open(service, context, scope.namespace, plan(operation)?, batch)
+                .await
+                .map(Outcome::Cursor);
         }
         (operation, delivery) => producer(operation, matches!(delivery, Delivery::Page { .. }))?,
     };

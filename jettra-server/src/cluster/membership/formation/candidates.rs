@@ -83,8 +83,8 @@ async fn run_round(survey: &Survey, rivals: &mut BTreeSet<String>) -> Verdict {
                     Phase::Candidate | Phase::Waiting => Verdict::Proceed,
                 }
             }
-            // A slow rival may be creating its cluster.
-            Err(PeerError::NoAnswer { .. }) if rivals.contains(url) => Verdict::Repeat,
+            // A rival that is slow or restarting may have created its cluster.
+            Err(PeerError::NoAnswer { .. } | PeerError::Unreachable { .. }) if rivals.contains(url) => Verdict::Repeat,
             Err(PeerError::NoAnswer { .. } | PeerError::Unreachable { .. }) => Verdict::Proceed,
             Err(_) if has_cluster(&survey.local, url).await => Verdict::Join,
             Err(_) => Verdict::Proceed,
