@@ -2,20 +2,22 @@
 //!
 //! Consecutive inserts share a command. If it fails, the documents before the offending one are sent again, and then that
 //! one alone, so the result is that of inserting them one by one.
+//!
+//! Consecutive updates and deletes of single documents share a log entry (`update_sequence`).
 
-use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::update_many;
+use super::update_sequence::{Progress, UpdateSequence};
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, access, documents};
-use crate::dialect::{BulkOperation, BulkOperations, Modification};
+use crate::dialect::{BulkOperation, BulkOperations};
 use crate::document::{Document, IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
-use crate::state::{Action, Condition, KeyRejection, Write};
+use crate::state::{Action, Condition, Write, is_operation_error};
 
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const BATCH_BYTES: usize = 2 << 20;
@@ -54,6 +56,22 @@ pub struct BulkSummary {
 pub struct BulkResult {
     pub summary: BulkSummary,
     pub errors: Vec<(usize, Error)>,
+}
+
+/// Consecutive operations that have not been proposed yet: either inserts, or updates and deletes.
+struct Pending {
+    inserts: Vec<(usize, IdentifiedDocument)>,
+    updates: UpdateSequence,
+    /// The position of each statement in `updates`, and whether it is a delete.
+    statements: Vec<(usize, bool)>,
+    /// Set if the next operation must run by itself: whether `apply` has declined it.
+    stalled: Option<bool>,
+}
+
+/// An operation that is ready to run.
+enum Parsed {
+    Insert(IdentifiedDocument),
+    Modify(Box<UpdateSpec>),
 }
 
 impl BulkSummary {
@@ -100,6 +118,15 @@ impl BulkSummary {
 }
 
 impl BulkResult {
+    /// Records the failure of operation `n`, or returns the error if it ends the request.
+    fn fail(&mut self, n: usize, error: Error) -> Result<()> {
+        if !is_operation_error(&error) {
+            return Err(error);
+        }
+        self.errors.push((n, error));
+        Ok(())
+    }
+
     /// The summary, if no operation failed.
     ///
     /// # Errors
@@ -121,15 +148,6 @@ impl BulkResult {
     }
 }
 
-/// Whether an error belongs to one operation and left nothing written. Any other error ends the whole request.
-fn is_operation_error(error: &Error) -> bool {
-    matches!(
-        error.code(),
-        ErrorCode::BadRequest | ErrorCode::Conflict | ErrorCode::TooLarge | ErrorCode::ValidationFailed
-    ) && KeyRejection::of(error).is_none()
-        && !ValueModel::is_mismatch(error)
-}
-
 /// Whether the command that failed may still have been applied, so that no exact count is known.
 fn is_in_doubt(error: &Error) -> bool {
     matches!(error.code(), ErrorCode::Timeout | ErrorCode::Internal)
@@ -144,7 +162,7 @@ impl Bulk {
     /// Applies the operations. One that could not be parsed fails in its turn.
     ///
     /// # Errors
-    /// `forbidden`, a [`KeyRejection`], or a failure of the cluster. The detail `result` counts the writes before it.
+    /// `forbidden`, a [`KeyRejection`](crate::state::KeyRejection), or a failure of the cluster. The detail `result` counts the writes before it.
     pub async fn run(
         &self,
         service: &Service,
@@ -171,12 +189,19 @@ impl Bulk {
         result: &mut BulkResult,
     ) -> Result<()> {
         let limit = service.document_limit(context, self.model)?;
-        let parse = |json: &Bytes| {
-            let document = Document::parse_unlimited(json, self.model)?.with_own_id(documents::fresh_id)?;
-            limit.check(&document.json, None).map(|()| document)
+        let parse = |n: usize| match operations.costs[n].run(|| (operations.parse)(n))? {
+            BulkOperation::Insert(json) => {
+                let document = Document::parse_unlimited(&json, self.model)?.with_own_id(documents::fresh_id)?;
+                limit.check(&document.json, None).map(|()| Parsed::Insert(document))
+            }
+            BulkOperation::Modify(modification) => {
+                Ok(Parsed::Modify(Box::new(UpdateSpec::new(self.model, *modification))))
+            }
         };
-        let mut pending = Vec::new();
-        for (n, cost) in operations.costs.into_iter().enumerate() {
+        let mut pending =
+            Pending { inserts: Vec::new(), updates: UpdateSequence::new(), statements: Vec::new(), stalled: None };
+        let mut n = 0;
+        while let Some(&cost) = operations.costs.get(n).filter(|_| !self.has_stopped(result)) {
             if n % YIELD_INTERVAL == YIELD_INTERVAL - 1 {
                 tokio::task::yield_now().await;
             }
@@ -184,58 +209,109 @@ impl Bulk {
                 true => None,
                 false => service.parse_budget.admit(cost, context.renewed(service).call.left()).await?,
             };
-            let operation = match cost.run(|| (operations.parse)(n)) {
-                Ok(BulkOperation::Insert(json)) => match parse(&json) {
-                    Ok(document) => {
-                        pending.push((n, document));
-                        continue;
-                    }
-                    Err(error) => Err(error),
-                },
-                Ok(BulkOperation::Modify(modification)) => Ok(*modification),
-                Err(error) => Err(error),
-            };
-            self.insert(service, context, &std::mem::take(&mut pending), result).await?;
-            if !self.has_stopped(result) {
-                let written = result.summary.written();
-                let done = async { self.modify(service, context, (n, operation?), &mut result.summary).await }.await;
-                match done {
-                    Err(error) if is_operation_error(&error) => result.errors.push((n, error)),
-                    // Drivers show counts only with a write error. With a key, a retry completes the operation instead.
-                    Err(error)
-                        if result.summary.written() > written && !is_in_doubt(&error) && context.key()?.is_none() =>
-                    {
-                        result.errors.push((n, error));
-                    }
-                    done => done?,
-                }
-            }
+            let is_last = n + 1 == operations.costs.len();
+            n = self.advance(service, context, (n, parse(n), is_last), &mut pending, result).await?;
+        }
+        self.insert(service, context, &pending.inserts, result).await
+    }
+
+    /// Runs operation `n` or adds it to `pending`. Returns the position at which to continue, which is an earlier one if
+    /// `apply` left some of the pending updates.
+    async fn advance(
+        &self,
+        service: &Service,
+        context: &Context,
+        (n, operation, is_last): (usize, Result<Parsed>, bool),
+        pending: &mut Pending,
+        result: &mut BulkResult,
+    ) -> Result<usize> {
+        if !matches!(operation, Ok(Parsed::Insert(_))) {
+            self.insert(service, context, &std::mem::take(&mut pending.inserts), result).await?;
             if self.has_stopped(result) {
-                break;
+                return Ok(n);
             }
         }
-        self.insert(service, context, &pending, result).await
+        let stalled = pending.stalled.take();
+        let is_alone = stalled.is_some() || (is_last && pending.updates.is_empty());
+        if let Ok(Parsed::Modify(spec)) = &operation
+            && !is_alone
+            && pending.updates.add(service, &step(service, context, (n, 1), n == 0), &self.namespace, spec)
+        {
+            pending.statements.push((n, spec.modification.change.is_none()));
+            return match is_last || pending.updates.is_full() {
+                true => Box::pin(self.flush_updates(service, context, pending, result)).await,
+                false => Ok(n + 1),
+            };
+        }
+        if !pending.updates.is_empty() {
+            let next = Box::pin(self.flush_updates(service, context, pending, result)).await?;
+            if next < n || self.has_stopped(result) {
+                return Ok(next);
+            }
+        }
+        match operation {
+            Ok(Parsed::Insert(document)) => pending.inserts.push((n, document)),
+            Ok(Parsed::Modify(spec)) => {
+                let spec = UpdateSpec { is_declined: stalled == Some(true), ..*spec };
+                self.modify(service, context, (n, spec), result).await?;
+            }
+            Err(error) => result.fail(n, error)?,
+        }
+        Ok(n + 1)
     }
 
     fn has_stopped(&self, result: &BulkResult) -> bool {
         self.is_ordered && !result.errors.is_empty()
     }
 
+    /// Proposes the pending updates, and returns the position of the first operation that has not run.
+    async fn flush_updates(
+        &self,
+        service: &Service,
+        context: &Context,
+        pending: &mut Pending,
+        result: &mut BulkResult,
+    ) -> Result<usize> {
+        let statements = std::mem::take(&mut pending.statements);
+        let mut next = statements.first().ok_or_else(|| Error::internal("no update is pending"))?.0;
+        match pending.updates.propose(service, context, self.is_ordered).await? {
+            Progress::Stalled { is_declined } => pending.stalled = Some(is_declined),
+            Progress::Applied(results) => {
+                for ((n, is_delete), done) in statements.into_iter().zip(results) {
+                    match done {
+                        Ok(done) => result.summary.add(n, is_delete, done),
+                        Err(error) => result.fail(n, error)?,
+                    }
+                    next = n + 1;
+                }
+            }
+        }
+        Ok(next)
+    }
+
+    /// Runs an update or a delete by itself.
     async fn modify(
         &self,
         service: &Service,
         context: &Context,
-        (n, modification): (usize, Modification),
-        summary: &mut BulkSummary,
+        (n, spec): (usize, UpdateSpec),
+        result: &mut BulkResult,
     ) -> Result<()> {
         let context = step(service, context, (n, 1), n == 0);
-        let (is_delete, may_split) = (modification.change.is_none(), self.may_split && modification.is_many);
-        let (namespace, spec) = (self.namespace.clone(), UpdateSpec::new(self.model, modification));
-        let count = |done| summary.add(n, is_delete, done);
-        match may_split {
+        let (is_delete, may_split) = (spec.modification.change.is_none(), self.may_split && spec.modification.is_many);
+        let (namespace, written) = (self.namespace.clone(), result.summary.written());
+        let count = |done| result.summary.add(n, is_delete, done);
+        let done = match may_split {
             true => Box::pin(update_many::run_in_parts(service, &context, namespace, spec, count)).await,
             false => update_many::run(service, &context, namespace, spec).await.map(count),
+        };
+        let Err(error) = done else { return Ok(()) };
+        // Drivers show counts only with a write error. With a key, a retry completes the operation instead.
+        if result.summary.written() > written && !is_in_doubt(&error) && context.key()?.is_none() {
+            result.errors.push((n, error));
+            return Ok(());
         }
+        result.fail(n, error)
     }
 
     async fn insert(

@@ -4,7 +4,7 @@
 //!
 //! - [`access`]: the roles that operations require; every operation checks them itself
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
-//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
+//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
@@ -48,6 +48,7 @@ pub mod transactions;
 mod ttl_report;
 pub mod update_many;
 mod update_one;
+mod update_sequence;
 pub mod update_spec;
 pub mod users;
 pub mod violations;

@@ -19,17 +19,27 @@ pub(super) async fn run(
     namespace: (&DatabaseName, &CollectionName),
     spec: &UpdateSpec,
 ) -> Result<Option<UpdateResult>> {
-    if context.transaction.is_some() {
-        return Ok(None);
-    }
-    let state = service.cluster.state()?;
-    let limit = service.document_limit(context, spec.model)?;
-    let Some(command) = command(&state, namespace, spec, &limit) else { return Ok(None) };
+    let Some(command) = prepare(service, context, namespace, spec)? else { return Ok(None) };
     let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
     match UpdateResult::of_outcome(committed.outcome, committed.index) {
         Err(error) if error.has_cause(Cause::Declined) => Ok(None),
         result => result.map(Some),
     }
+}
+
+/// The command for the update, if `apply` may be able to evaluate it.
+pub(super) fn prepare(
+    service: &Service,
+    context: &Context,
+    namespace: (&DatabaseName, &CollectionName),
+    spec: &UpdateSpec,
+) -> Result<Option<Modify>> {
+    if context.transaction.is_some() || spec.is_declined {
+        return Ok(None);
+    }
+    let state = service.cluster.state()?;
+    let limit = service.document_limit(context, spec.model)?;
+    Ok(command(&state, namespace, spec, &limit))
 }
 
 fn command(

@@ -80,6 +80,8 @@ pub struct UpdateSpec {
     pub(super) may_split: bool,
     /// The last document of the previous part.
     pub(super) after: Option<Cursor>,
+    /// Whether `apply` has already declined to evaluate it.
+    pub(super) is_declined: bool,
 }
 
 impl UpdateSpec {
@@ -94,6 +96,7 @@ impl UpdateSpec {
             fields: FindProjection::whole(model),
             may_split: false,
             after: None,
+            is_declined: false,
         }
     }
 

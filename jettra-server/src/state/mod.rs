@@ -57,7 +57,7 @@ mod tests;
 mod upkeep;
 mod view;
 
-pub use apply::{TOUCHED, UNMETERED_STEPS, upsert_conflict};
+pub use apply::{TOUCHED, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
     Access, Action, By, Command, Condition, Edit, Image, IndexBy, KeyRejection, Models, Modify, NewUser, NodeChange,
     Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,

@@ -6,6 +6,7 @@
 //! - `access`: each command without a login, with each role, and on another user's database
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
+//! - `bulk_writes`: statements that share log entries
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
 //! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
 
@@ -14,6 +15,7 @@ pub mod wire;
 
 mod access;
 mod arguments;
+mod bulk_writes;
 mod cursors;
 mod framing;
 mod late_copies;

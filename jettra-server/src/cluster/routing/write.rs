@@ -75,7 +75,7 @@ impl Writer {
             }
             _ => self.commit(call, command).await,
         };
-        if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.result.is_ok()) {
+        if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.has_success()) {
             call.models.make_final();
         }
         match done {
@@ -146,7 +146,7 @@ impl Writer {
         let own = call.principal == NODE_PRINCIPAL;
         let node = self.clone();
         // A command with a key is applied once, whatever happens to its answers: so it may be sent again.
-        let repeatable = command.request.is_some();
+        let repeatable = command.is_idempotent();
         let raw = unstamped.clone();
         let brings_in = command.op.brings_in();
         let here = move |consensus: Arc<Consensus>, limit| {

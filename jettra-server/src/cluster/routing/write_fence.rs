@@ -109,6 +109,7 @@ impl WriteFences {
             Op::Write(write) => std::slice::from_ref(write),
             Op::Batch(writes) => writes,
             Op::Modify(_) => &[],
+            Op::Sequence { commands, .. } => return commands.iter().any(|command| self.stops(&command.op)),
             _ => return false,
         };
         self.change(|held| {

@@ -18,6 +18,7 @@ pub(super) mod preflight;
 mod requests;
 mod rule_changes;
 mod rules;
+mod sequence;
 mod size_limits;
 mod users;
 
@@ -33,6 +34,7 @@ pub(super) use documents::version_of;
 pub(super) use membership::only_members;
 pub use modify::upsert_conflict;
 pub(super) use requests::outcome_of;
+pub use sequence::is_operation_error;
 pub(super) use users::{may, take_users};
 
 /// Steps to look up one key in the store.
@@ -59,15 +61,25 @@ pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) ->
 
 fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, Halt> {
     let refuse = |what: String| Halt::Command { index, what };
-    let (Command { request, op }, head) = Command::decode(bytes).map_err(|error| refuse(error.to_string()))?;
+    let (command, head) = Command::decode(bytes).map_err(|error| refuse(error.to_string()))?;
     let time_ms = head.time_ms.ok_or_else(|| refuse("it has no time".to_owned()))?;
-    if let Err(deferred) = stage.budget.charge(base_steps(&op)) {
+    if let Err(deferred) = stage.budget.charge(base_steps(&command.op)) {
         return Ok(Outcome::of(stage.rev, Err(deferred)));
     }
     stage.meta.time_ms = stage.meta.time_ms.max(time_ms);
-    match request {
-        Some(request) => requests::once(stage, &request, &head, &op),
-        None => run_for(stage, &head, &op).map(|(outcome, _)| outcome),
+    match &command {
+        Command { request: None, op: Op::Sequence { commands, is_ordered } } => {
+            sequence::sequence(stage, &head, commands, *is_ordered)
+        }
+        command => run_once(stage, &head, command),
+    }
+}
+
+/// Runs a command, unless its request key has an outcome already.
+fn run_once(stage: &mut Stage<'_>, head: &Head, command: &Command) -> Result<Outcome, Halt> {
+    match &command.request {
+        Some(request) => requests::once(stage, request, head, &command.op),
+        None => run_for(stage, head, &command.op).map(|(outcome, _)| outcome),
     }
 }
 
@@ -119,6 +131,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
             amend::amend(stage, *matched, writes, search.as_ref(), returned.as_ref())
         }
         Op::Modify(modify) => modify::modify(stage, modify),
+        Op::Sequence { .. } => Err(Error::internal("only the commands of a sequence can have request keys").into()),
         Op::Commit { since, reads, writes } => commit::commit(stage, *since, reads, writes),
         Op::Load { db, col, documents } => documents::load(stage, db, col, documents),
         Op::CreateDatabase { name, engine, model } => catalog::create_database(stage, name, engine.as_deref(), *model),

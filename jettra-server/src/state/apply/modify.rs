@@ -82,6 +82,14 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
 
 pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> {
     let (found, action) = evaluate(stage, command)?;
+    // The history keeps one version per revision, so a second change of a document needs the next entry.
+    if stage.has_earlier_commands()
+        && let Some(action) = &action
+        && let Some(collection) = stage.core.catalog.collection(command.db.as_str(), command.col.as_str())
+        && stage.envelope(collection, action.id().as_str())?.is_some_and(|newest| newest.rev == stage.rev)
+    {
+        return Err(declined());
+    }
     let old = found.as_ref().map(|(_, old)| old);
     let document = command.returns.and_then(|image| match (image, &action) {
         (Image::After, Some(action)) => action.document(),

@@ -46,10 +46,7 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
         other => return Err(CommandError(format!("unsupported command format {other}"))),
     }
     let time_ms = record.find("time").map(|_| record.number("time")).transpose()?;
-    let request = match record.find("request") {
-        Some(value) => Some(request_key(&Record::read(bytes, value)?)?),
-        None => None,
-    };
+    let request = optional_request_key(&record)?;
     let by = match record.find("by") {
         Some(value) => Some(by(&Record::read(bytes, value)?)?),
         None => None,
@@ -99,6 +96,12 @@ fn op(record: &Record<'_>) -> Result<Op> {
             returned: record.slice("returned").ok(),
         },
         "modify" => Op::Modify(Box::new(modify(record)?)),
+        "sequence" => Op::Sequence {
+            commands: record.array("commands", |record| {
+                Ok(Command { request: optional_request_key(record)?, op: Op::Modify(Box::new(modify(record)?)) })
+            })?,
+            is_ordered: record.value("ordered")?,
+        },
         "set_verifier" => Op::SetVerifier {
             name: record.text("name")?.into_owned(),
             password_hash: record.text("password_hash")?.into_owned(),
@@ -219,6 +222,10 @@ fn modify(record: &Record<'_>) -> Result<Modify> {
         returns: record.find("returns").map(|_| record.value("returns")).transpose()?,
         max_bson_bytes: record.find("max_bson_bytes").map(|_| record.value("max_bson_bytes")).transpose()?,
     })
+}
+
+fn optional_request_key(record: &Record<'_>) -> Result<Option<RequestKey>> {
+    record.find("request").map(|value| request_key(&Record::read(record.entry, value)?)).transpose()
 }
 
 fn request_key(record: &Record<'_>) -> Result<RequestKey> {

@@ -80,6 +80,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::Batch(_) => "batch",
         Op::Amend { .. } => "amend",
         Op::Modify(_) => "modify",
+        Op::Sequence { .. } => "sequence",
         Op::SetVerifier { .. } => "set_verifier",
         Op::Commit { .. } => "commit",
         Op::Load { .. } => "load",
@@ -149,6 +150,15 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
         Op::Write(write) => write_fields(write, object),
         Op::Batch(writes) => batch(writes, object),
         Op::Modify(modify) => modify_fields(modify, object),
+        Op::Sequence { commands, is_ordered } => {
+            object.value("ordered", is_ordered);
+            object.array("commands", commands, |command, object| {
+                if let Some(request) = &command.request {
+                    object.object("request", |object| request_key(request, object));
+                }
+                op_fields(&command.op, object);
+            });
+        }
         Op::SetVerifier { name, password_hash, verifier } => {
             object.text("name", name);
             object.text("password_hash", password_hash);

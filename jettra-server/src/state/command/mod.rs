@@ -140,6 +140,14 @@ impl Command {
         Command { request: None, op }
     }
 
+    /// Whether `apply` recognizes a second copy, so that the command may be sent again.
+    pub fn is_idempotent(&self) -> bool {
+        match &self.op {
+            Op::Sequence { commands, .. } => commands.iter().all(Command::is_idempotent),
+            _ => self.request.is_some(),
+        }
+    }
+
     /// Whether every node can read `encoded`, which is this command: what cannot be read in the log stops them all, at each start.
     ///
     /// # Errors

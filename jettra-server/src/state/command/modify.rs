@@ -30,6 +30,13 @@ pub struct Modify {
 }
 
 impl Modify {
+    /// The length of its filter, its change and its index ranges.
+    pub fn bytes(&self) -> usize {
+        let ranges = if let Access::Index { ranges, .. } = &self.access { &ranges[..] } else { &[] };
+        let ranges: usize = ranges.iter().map(|(from, to)| from.len() + to.as_ref().map_or(0, String::len)).sum();
+        self.filter.len() + self.update.as_ref().map_or(0, Edit::bytes) + ranges
+    }
+
     /// Whether it uses a form that only SQL statements need.
     pub(super) fn has_sql_form(&self) -> bool {
         matches!(self.update, Some(Edit::Computed(_))) || matches!(self.access, Access::EitherId(..))

@@ -2,9 +2,9 @@
 
 use jettra_client::wire::{Role, Status};
 
-use super::Modify;
 use super::reads::Reads;
 use super::write::Write;
+use super::{Command, Modify};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName, Filter, IdentifiedDocument, IndexDefinition, NodeName};
 use crate::state::model::ScramVerifier;
@@ -33,6 +33,13 @@ pub enum Op {
     },
     /// `modify`: finds one document and changes it.
     Modify(Box<Modify>),
+    /// `sequence`: commands that share an entry, but succeed, fail and are retried one by one.
+    Sequence {
+        /// `modify` commands, each with its own request key.
+        commands: Vec<Command>,
+        /// Whether the first failure ends the sequence.
+        is_ordered: bool,
+    },
     /// `commit`: a transaction, whose writes are carried out together where it would read now what it has read.
     Commit {
         /// The revision that it has read at.

@@ -18,6 +18,7 @@ impl Op {
         match self {
             Op::Write(write) => write.brings_in(),
             Op::Modify(modify) => modify.update.is_some(),
+            Op::Sequence { commands, .. } => commands.iter().any(|command| command.op.brings_in()),
             Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(Write::brings_in)
             }
@@ -61,6 +62,7 @@ impl Op {
                 | Op::Batch(_)
                 | Op::Amend { .. }
                 | Op::Modify(_)
+                | Op::Sequence { .. }
                 | Op::Commit { .. }
                 | Op::Load { .. }
                 | Op::CreateCollection { .. }
@@ -75,6 +77,7 @@ impl Op {
         match self {
             Op::Write(write) => inside(&write.db, &write.col),
             Op::Modify(modify) => inside(&modify.db, &modify.col),
+            Op::Sequence { commands, .. } => commands.iter().any(|command| command.op.modifies_staging()),
             Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(|write| inside(&write.db, &write.col))
             }
@@ -93,6 +96,7 @@ impl Op {
     pub fn feature_level(&self) -> u64 {
         let plain = |db: &DatabaseName, col: &CollectionName| db.is_plain() && col.is_plain();
         let is_plain = match self {
+            Op::Sequence { .. } => return feature::SEQUENCES,
             Op::Modify(modify) if modify.has_sql_form() => return feature::SQL_MODIFY,
             Op::Modify(modify) if modify.max_bson_bytes.is_some() => return feature::BSON_SIZES,
             Op::Modify(_) | Op::Amend { returned: Some(_), .. } => return feature::MODIFY,

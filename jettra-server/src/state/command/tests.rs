@@ -242,8 +242,21 @@ fn commands() -> Vec<Command> {
                 update: Some(Edit::Computed(r#"[["n",["ARITHMETIC",["+"],["field","n"],["value","1.50"]]]]"#.into())),
                 upsert_id: None,
                 returns: None,
-                ..modify
+                ..modify.clone()
             })),
+            Op::Sequence {
+                commands: vec![Command {
+                    request: Some(RequestKey::Key { principal: "ann".into(), key: "k".into(), hash: "h".into() }),
+                    op: Op::Modify(Box::new(Modify {
+                        access: Access::Id("u1".into()),
+                        update: None,
+                        upsert_id: None,
+                        returns: None,
+                        ..modify
+                    })),
+                }],
+                is_ordered: true,
+            },
         ]
         .map(Command::new),
     );

@@ -17,7 +17,7 @@ pub struct Outcome {
 }
 
 /// What a command answers when it is carried out.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
     /// The entry was no command.
@@ -34,6 +34,8 @@ pub enum Answer {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         document: Option<String>,
     },
+    /// The outcomes of the first commands of a `sequence`; the others did not run. Empty if the first was declined.
+    Sequence(Vec<Outcome>),
     /// A command on the catalog, users or settings; `changed` is false where everything was so already.
     Done {
         /// Whether anything was written.
@@ -70,6 +72,14 @@ impl Outcome {
         self.result
     }
 
+    /// Whether any command of the entry succeeded.
+    pub(crate) fn has_success(&self) -> bool {
+        match &self.result {
+            Ok(Answer::Sequence(outcomes)) => outcomes.iter().any(Outcome::has_success),
+            result => result.is_ok(),
+        }
+    }
+
     /// The approximate size of its variable parts.
     pub(in crate::state) fn memory_bytes(&self) -> usize {
         let of_writes =
@@ -79,6 +89,7 @@ impl Outcome {
             Ok(Answer::Amended { written, document, .. }) => {
                 of_writes(written) + document.as_ref().map_or(0, String::len)
             }
+            Ok(Answer::Sequence(outcomes)) => outcomes.iter().map(|one| size_of_val(one) + one.memory_bytes()).sum(),
             Ok(_) => 0,
             Err(error) => error.message().len(),
         }

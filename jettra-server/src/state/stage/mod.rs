@@ -62,7 +62,13 @@ pub struct Stage<'a> {
     pub budget: StepBudget,
     /// The oversized update descriptions of this entry.
     pub legacy_descriptions: LegacyDescriptions,
+    /// The bytes of the documents that this entry has saved, including discarded ones.
+    pub saved_bytes: usize,
+    /// The bytes of the change records of this entry's finished commands.
+    recorded_bytes: u64,
     numbers: Numbers,
+    /// `numbers` after the previous command of this entry, if there is one.
+    numbers_before: Option<Numbers>,
     /// The last changes of this entry, where they are saves: their record is not staged yet.
     saves: Option<Saves>,
     /// The digests that `digest_check`s of this run asked for.
@@ -96,7 +102,7 @@ pub struct LegacyDescriptions {
 }
 
 /// Numbers that make keys and ids of one entry unique.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone, Copy)]
 struct Numbers {
     change: u32,
     garbage: u32,
@@ -126,7 +132,10 @@ impl<'a> Stage<'a> {
             default_model: ValueModel::Json,
             budget: StepBudget::new(u64::MAX),
             legacy_descriptions: LegacyDescriptions::default(),
+            saved_bytes: 0,
+            recorded_bytes: 0,
             numbers: Numbers::default(),
+            numbers_before: None,
             saves: None,
             checks: Vec::new(),
             scrub: None,
@@ -154,12 +163,29 @@ impl<'a> Stage<'a> {
         let floor = (self.rev + 1).saturating_sub(self.core.settings.max_change_revisions);
         let by_bytes = self.meta.changes.floor(self.change_bytes());
         self.meta.changes_floor = self.meta.changes_floor.max(floor).max(by_bytes);
-        self.numbers = Numbers::default();
+        (self.numbers, self.numbers_before, self.saved_bytes) = (Numbers::default(), None, 0);
+        self.set_savepoint();
+        Ok(())
+    }
+
+    /// Starts a further command of the same entry. The writes so far can no longer be discarded.
+    pub fn next_command(&mut self) {
+        self.add_to_run();
+        self.numbers_before = Some(self.numbers);
+        self.set_savepoint();
+    }
+
+    /// Whether other commands of this entry came before the current one.
+    pub fn has_earlier_commands(&self) -> bool {
+        self.numbers_before.is_some()
+    }
+
+    /// Records the state to which [`Stage::discard`] returns.
+    fn set_savepoint(&mut self) {
         self.core_before = self.core.clone();
         self.scrub_before.clone_from(&self.scrub);
         self.fronts_before = None;
         self.begun.clear();
-        Ok(())
     }
 
     /// Bytes of changes that are kept: many small documents in one revision must not pass for one change.
@@ -167,7 +193,7 @@ impl<'a> Stage<'a> {
         self.core.settings.max_change_revisions.saturating_mul(CHANGE_BYTES)
     }
 
-    /// Forgets what the entry has staged so far.
+    /// Forgets what the current command has staged so far.
     pub fn discard(&mut self) {
         self.entry = Batch::default();
         self.saves = None;
@@ -175,7 +201,7 @@ impl<'a> Stage<'a> {
         self.entry_stats.clear();
         self.core = self.core_before.clone();
         self.scrub.clone_from(&self.scrub_before);
-        self.numbers = Numbers::default();
+        self.numbers = self.numbers_before.unwrap_or_default();
         for collection in self.begun.drain(..) {
             self.tops.remove(&collection);
         }
@@ -186,13 +212,18 @@ impl<'a> Stage<'a> {
 
     /// Adds what the entry has staged to the run.
     pub fn commit(&mut self) {
+        self.add_to_run();
+        let most = self.change_bytes();
+        self.meta.changes.add(self.rev, std::mem::take(&mut self.recorded_bytes), most);
+    }
+
+    fn add_to_run(&mut self) {
         self.end_saves();
         let changes = (Bound::Included(&[keys::CHANGES][..]), Bound::Excluded(&[keys::CHANGES + 1][..]));
         let bytes =
             self.entry.range(changes.0, changes.1).map(|(key, write)| key.len() + write.value().map_or(0, Bytes::len));
-        let bytes = bytes.sum::<usize>() as u64 + std::mem::take(&mut self.legacy_descriptions).omitted_bytes;
-        let most = self.change_bytes();
-        self.meta.changes.add(self.rev, bytes, most);
+        self.recorded_bytes +=
+            bytes.sum::<usize>() as u64 + std::mem::take(&mut self.legacy_descriptions).omitted_bytes;
         self.run.append(std::mem::take(&mut self.entry));
         for (collection, stats) in std::mem::take(&mut self.entry_stats) {
             self.stats.set(collection, stats);

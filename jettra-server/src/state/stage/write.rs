@@ -38,6 +38,7 @@ impl Stage<'_> {
             self.scrub_out(collection, id, old.rev, old_body);
         }
         stats.add(id, self.rev, &body);
+        self.saved_bytes += body.len();
         self.scrub_in(collection, id, &body);
         self.set_stats(collection, stats);
         let created = old.filter(|old| old.body().is_some()).map_or(self.rev, |old| old.created);

@@ -96,3 +96,53 @@ fn a_plan_for_an_index_that_has_changed_is_declined() {
     assert!(error.detail("declined").is_some(), "{error:?}");
     assert_eq!(replica.body("db", "c", "0").unwrap(), r#"{"_id":"0","p":1}"#);
 }
+
+/// An upsert by id under a request key.
+fn upsert(key: &str, id: &str, update: &'static str) -> Command {
+    let modify = Modify { upsert_id: Some(doc_id(id)), returns: None, ..modify("{}", Access::Id(id.into()), update) };
+    let request = RequestKey::Key { principal: "ann".into(), key: key.into(), hash: String::new() };
+    Command { request: Some(request), op: Op::Modify(Box::new(modify)) }
+}
+
+fn sequence(replica: &mut Replica, commands: &[Command]) -> Vec<Outcome> {
+    match replica.run(Op::Sequence { commands: commands.to_vec(), is_ordered: false }).unwrap() {
+        Answer::Sequence(outcomes) => outcomes,
+        other => panic!("unexpected answer {other:?}"),
+    }
+}
+
+const INCREMENT: &str = r#"{"$inc":{"n":1}}"#;
+
+#[test]
+fn a_retry_may_group_the_commands_of_a_sequence_differently() {
+    let mut replica = Replica::at_level(feature::SEQUENCES);
+    let commands = ["a", "b", "c", "d"].map(|id| upsert(id, id, INCREMENT));
+    sequence(&mut replica, &commands[1..3]);
+    assert!(replica.apply(&commands[2]).replayed);
+    let replayed: Vec<bool> = sequence(&mut replica, &commands).iter().map(|outcome| outcome.replayed).collect();
+    assert_eq!(replayed, [false, true, true, false]);
+    assert_eq!(replica.body("db", "c", "c").unwrap(), r#"{"_id":"c","n":1}"#);
+    replica.state.verify().unwrap();
+}
+
+#[test]
+fn a_sequence_ends_before_the_second_change_of_a_document() {
+    let mut replica = Replica::at_level(feature::SEQUENCES);
+    let commands = [("1", "a"), ("2", "b"), ("3", "a"), ("4", "c")].map(|(key, id)| upsert(key, id, INCREMENT));
+    assert_eq!(sequence(&mut replica, &commands).len(), 2);
+    assert_eq!(replica.body("db", "c", "c"), None);
+    assert_eq!(sequence(&mut replica, &commands[2..]).len(), 2);
+    assert_eq!(replica.versions("a"), [replica.index - 1]);
+    replica.state.verify().unwrap();
+}
+
+#[test]
+fn a_deferred_sequence_leaves_no_trace() {
+    let replica = Replica::at_level(feature::SEQUENCES);
+    let commands = vec![upsert("1", "a", INCREMENT), upsert("2", "b", INCREMENT)];
+    let bytes = Command::new(Op::Sequence { commands, is_ordered: true }).encode(replica.now_ms);
+    let entry = LogEntry { index: replica.index + 1, position: b"position", payload: Payload::Command(&bytes) };
+    let before = dump(replica.state.store());
+    assert_eq!(replica.state.apply_within(&[entry], 2 * UNMETERED_STEPS).unwrap(), []);
+    assert_eq!(dump(replica.state.store()), before);
+}

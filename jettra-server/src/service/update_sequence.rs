@@ -1,0 +1,98 @@
+//! Collects consecutive updates and deletes of a bulk write, and proposes them as one log entry.
+
+use jettra_client::wire::ErrorCode;
+
+use super::documents::unexpected_result;
+use super::update_spec::{UpdateResult, UpdateSpec};
+use super::{Context, Namespace, Service, update_one};
+use crate::error::Result;
+use crate::feature;
+use crate::state::{Answer, Command, Edit, Modify, Op, is_operation_error};
+
+/// The statements of one entry.
+const MAX_STATEMENTS: usize = 1_000;
+/// An entry takes no further statement once it has about this size.
+const MAX_BYTES: usize = 512 << 10;
+
+/// Statements that have not been proposed yet.
+pub(super) struct UpdateSequence {
+    commands: Vec<Command>,
+    bytes: usize,
+    /// The statements of the next entry. It shrinks when `apply` ends entries early, because their remainder is sent again.
+    limit: usize,
+}
+
+/// The result of proposing an [`UpdateSequence`].
+pub(super) enum Progress {
+    /// The results of the first statements, at least one. The others had no effect.
+    Applied(Vec<Result<UpdateResult>>),
+    /// Nothing was written, and the first statement must run by itself; see [`UpdateSpec::is_declined`].
+    Stalled { is_declined: bool },
+}
+
+impl UpdateSequence {
+    pub fn new() -> Self {
+        UpdateSequence { commands: Vec::new(), bytes: 0, limit: MAX_STATEMENTS }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.commands.is_empty()
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.commands.len() >= self.limit || self.bytes >= MAX_BYTES
+    }
+
+    /// Adds a statement under the key of `context`, or returns false if it needs an entry of its own.
+    pub fn add(&mut self, service: &Service, context: &Context, (db, col): &Namespace, spec: &UpdateSpec) -> bool {
+        if !service.cluster.state().is_ok_and(|state| state.feature_level() >= feature::SEQUENCES) {
+            return false;
+        }
+        // A statement that runs by itself reports these errors in its turn.
+        let (Ok(request), Ok(Some(modify))) = (context.key(), update_one::prepare(service, context, (db, col), spec))
+        else {
+            return false;
+        };
+        if may_set_timestamp(&modify) {
+            return false;
+        }
+        self.bytes += modify.bytes();
+        self.commands.push(Command { request, op: Op::Modify(Box::new(modify)) });
+        true
+    }
+
+    /// Proposes the statements, and leaves the sequence empty.
+    pub async fn propose(&mut self, service: &Service, context: &Context, is_ordered: bool) -> Result<Progress> {
+        let (commands, call) = (std::mem::take(&mut self.commands), context.renewed(service).call);
+        let count = commands.len();
+        let progress = match service.cluster.write(&call, &Command::new(Op::Sequence { commands, is_ordered })).await {
+            Ok(committed) => match committed.outcome.into_result()? {
+                Answer::Sequence(outcomes) if outcomes.is_empty() => Progress::Stalled { is_declined: true },
+                Answer::Sequence(outcomes) => Progress::Applied(
+                    outcomes.into_iter().map(|outcome| UpdateResult::of_outcome(outcome, committed.index)).collect(),
+                ),
+                _ => return Err(unexpected_result()),
+            },
+            // One statement may still be accepted: it is smaller, or a delete, or has the result of an earlier attempt.
+            Err(e) if is_operation_error(&e) || matches!(e.code(), ErrorCode::Busy | ErrorCode::StorageFull) => {
+                Progress::Stalled { is_declined: false }
+            }
+            Err(e) => return Err(e),
+        };
+        let applied = if let Progress::Applied(results) = &progress { results.len() } else { 0 };
+        let least = if applied == count { self.limit } else { count.div_ceil(2) };
+        (self.bytes, self.limit) = (0, least.max(2 * applied).min(MAX_STATEMENTS));
+        Ok(progress)
+    }
+}
+
+/// The BSON timestamps of `$currentDate` are distinct only if each has its own revision.
+fn may_set_timestamp(modify: &Modify) -> bool {
+    let Some(Edit::Update(update, _)) = modify.update.as_ref().filter(|_| !modify.model.is_json()) else {
+        return false;
+    };
+    modify.model.value(update).members().any(|(operator, fields)| {
+        operator == "$currentDate"
+            && fields.members().any(|(_, form)| form.member("$type").is_some_and(|name| name.text() == "timestamp"))
+    })
+}
