@@ -157,7 +157,8 @@ pub(crate) fn check(value: &[u8]) -> Result<()> {
 /// `bad_request`.
 pub(crate) fn check_depth(value: &[u8]) -> Result<()> {
     // Counting is much faster than looking where strings are, and mostly enough.
-    if value.len() <= 2 * MAX_DEPTH || value.iter().filter(|byte| matches!(byte, b'{' | b'[')).count() <= MAX_DEPTH {
+    let opened = |block: &[u8]| usize::from(block.iter().map(|byte| u8::from(matches!(byte, b'{' | b'['))).sum::<u8>());
+    if value.len() <= 2 * MAX_DEPTH || value.chunks(128).map(opened).sum::<usize>() <= MAX_DEPTH {
         return Ok(());
     }
     let (mut depth, mut is_text, mut bytes) = (0usize, false, value.iter());

@@ -11,6 +11,9 @@ pub(crate) const MINUTE: i64 = 60 * SECOND;
 pub(crate) const HOUR: i64 = 60 * MINUTE;
 pub(crate) const DAY: i64 = 24 * HOUR;
 
+/// The canonical form with zeros for its digits.
+const CANONICAL: [u8; 24] = *b"0000-00-00T00:00:00.000Z";
+
 /// A moment, in whole milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment {
@@ -46,6 +49,39 @@ impl Moment {
     /// Reads a `date-time` of RFC 3339, such as `2024-05-01T12:30:00.5+02:00`; what is finer than a millisecond is
     /// dropped.
     pub fn parse(text: &str) -> Option<Moment> {
+        text.as_bytes().try_into().ok().and_then(Moment::parse_canonical).or_else(|| Moment::parse_general(text))
+    }
+
+    /// Parses only the text that [`Moment::canonical`] returns.
+    pub fn parse_canonical(text: &[u8; 24]) -> Option<Moment> {
+        let fits = |byte: u8, pattern: u8| byte ^ pattern <= if pattern == b'0' { 9 } else { 0 };
+        if !text.iter().zip(CANONICAL).fold(true, |all, (byte, pattern)| all & fits(*byte, pattern)) {
+            return None;
+        }
+        let digit = |at: usize| i64::from(text[at] & 15);
+        let pair = |at| 10 * digit(at) + digit(at + 1);
+        let (year, month, day) = (100 * pair(0) + pair(2), pair(5), pair(8));
+        let (hour, minute, second, ms) = (pair(11), pair(14), pair(17), 10 * pair(20) + digit(22));
+        let is_day = (1..=12).contains(&month) && day > 0 && (day <= 28 || day <= days_in(year, month));
+        (is_day && hour < 24 && minute < 60 && second < 60).then(|| Moment {
+            ms: days_of(year, month, day) * DAY + hour * HOUR + minute * MINUTE + second * SECOND + ms,
+        })
+    }
+
+    /// RFC 3339 in UTC with three fraction digits, so that text order is chronological.
+    pub fn canonical(self) -> [u8; 24] {
+        let ((year, month, day), ms, mut text) = (self.date(), self.within(SECOND, 1), CANONICAL);
+        let (hour, minute, second) = (self.within(DAY, HOUR), self.within(HOUR, MINUTE), self.within(MINUTE, SECOND));
+        let pairs = [year / 100, year % 100, month, day, hour, minute, second, ms / 10];
+        for (at, pair) in [0, 2, 5, 8, 11, 14, 17, 20].into_iter().zip(pairs) {
+            text[at] += pair as u8 / 10;
+            text[at + 1] += pair as u8 % 10;
+        }
+        text[22] += (ms % 10) as u8;
+        text
+    }
+
+    fn parse_general(text: &str) -> Option<Moment> {
         let mut rest = text.as_bytes();
         let (year, month, day) = (digits(&mut rest, 4)?, after(&mut rest, b"-", 2)?, after(&mut rest, b"-", 2)?);
         let (hour, minute, second) =
@@ -143,11 +179,8 @@ impl Moment {
 }
 
 impl fmt::Display for Moment {
-    /// The canonical form: RFC 3339 in UTC with three fraction digits, so that text order is chronological.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (year, month, day) = self.date();
-        let (hour, minute, second) = (self.within(DAY, HOUR), self.within(HOUR, MINUTE), self.within(MINUTE, SECOND));
-        write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z", self.within(SECOND, 1))
+        f.write_str(std::str::from_utf8(&self.canonical()).map_err(|_| fmt::Error)?)
     }
 }
 
@@ -236,7 +269,23 @@ fn after(rest: &mut &[u8], separators: &[u8], count: usize) -> Option<i64> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #[test]
+        fn the_canonical_form_agrees_with_the_general_parser(ms in -62_167_219_200_000..253_402_300_800_000_i64) {
+            let moment = Moment { ms };
+            prop_assert_eq!(Moment::parse_general(&moment.to_string()), Some(moment));
+            for (at, byte) in (0..24).flat_map(|at| b"012369/:t".map(|byte| (at, byte))) {
+                let mut text = moment.canonical();
+                text[at] = byte;
+                let general = Moment::parse_general(std::str::from_utf8(&text).unwrap());
+                prop_assert_eq!(Moment::parse_canonical(&text), general.filter(|moment| moment.canonical() == text));
+            }
+        }
+    }
 
     #[test]
     fn moments_are_read_and_written_as_rfc_3339_says() {

@@ -9,7 +9,7 @@
 //! - `body`: a whole document on its way in; [`size`]: its limits as text and as BSON; [`zero_names`]: names that BSON lacks
 //! - [`value`], [`number`]: what stands in it, in its one total order; [`decimal`]: arithmetic; [`date`]: moments
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
-//! - [`path`]: where something stands in it
+//! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads; `tokens`: reading in one pass
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
@@ -30,6 +30,7 @@ pub mod difference;
 mod expiry;
 pub mod expression;
 pub mod extended;
+pub mod field_set;
 pub mod filter;
 pub mod index;
 mod index_cost;
@@ -55,6 +56,7 @@ pub mod sort;
 pub mod statistics;
 pub mod steps;
 pub mod table;
+pub(crate) mod tokens;
 pub mod update;
 pub mod value;
 mod work;

@@ -3,7 +3,7 @@
 use dec::{Context, Decimal128};
 
 use super::decimal::{Decimal, Rounding};
-use super::extended::Typed;
+use super::extended::{Digits, Typed};
 use super::model::ValueModel;
 use super::number::Number;
 use super::place::quoted;
@@ -43,7 +43,7 @@ impl Numeric {
             Some(Typed::Int(value)) => Ok(Numeric::Int(value)),
             Some(Typed::Long(value)) => Ok(Numeric::Long(value)),
             Some(Typed::Double(value)) => Ok(Numeric::Double(value)),
-            Some(Typed::Decimal(value)) => Ok(Numeric::Decimal(decimal(&value.to_string()))),
+            Some(Typed::Decimal(value)) => Ok(Numeric::Decimal(of_bson(value))),
             _ => Err(Error::bad_request(format!("{} is not a BSON number", quoted(json)))),
         }
     }
@@ -221,6 +221,16 @@ impl Numeric {
             }
         }
     }
+}
+
+/// The two libraries encode a decimal128 differently.
+fn of_bson(value: bson::Decimal128) -> Decimal128 {
+    // An integer has no negative zero.
+    let short = Digits::of_decimal(value).filter(|digits| digits.coefficient > 0 || !digits.is_negative);
+    let Some(Digits { is_negative, coefficient, places }) = short else { return decimal(&value.to_string()) };
+    let mut number = u32::try_from(coefficient).map_or_else(|_| coefficient.into(), Decimal128::from);
+    Context::<Decimal128>::default().set_exponent(&mut number, -(places as i32));
+    if is_negative { -number } else { number }
 }
 
 fn decimal(text: &str) -> Decimal128 {

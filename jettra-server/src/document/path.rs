@@ -72,11 +72,20 @@ impl Path {
         self.names.iter().map(|name| &*name.text)
     }
 
+    /// Follows the path as far as it leads through objects, so that several questions share that search.
+    pub(crate) fn enter<'a>(&self, document: Value<'a>) -> PathRest<'_, 'a> {
+        let mut rest = PathRest { names: &self.names, value: Some(document) };
+        while let ([name, names @ ..], Some(object)) = (rest.names, rest.value)
+            && object.is_object()
+        {
+            rest = PathRest { names, value: object.member(&name.text) };
+        }
+        rest
+    }
+
     /// Shows `visit` each value that it yields in `document`, until that returns true; returns whether it did.
     pub(crate) fn any<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>) -> bool) -> bool {
-        // Each such name may go two ways in an array, which meet again.
-        let places = self.names.iter().filter(|name| name.place.is_some()).count();
-        walk(&self.names, document, &mut (places > 1).then(HashSet::new), visit)
+        self.enter(document).any(visit)
     }
 
     /// The values that it yields in `document`; none where it is missing.
@@ -91,6 +100,60 @@ impl Path {
 
     /// Whether an object on its way, of an array each, has nothing there.
     pub(crate) fn is_missing_somewhere(&self, document: Value<'_>) -> bool {
+        self.enter(document).is_missing_somewhere()
+    }
+
+    /// Whether MongoDB's `{path: null}` matches because a field is missing. Only objects count among the elements of an array.
+    pub(crate) fn has_gap(&self, document: Value<'_>) -> bool {
+        self.enter(document).has_gap()
+    }
+
+    /// Visits the values by which a document is sorted and indexed: those at the path, with arrays element by element.
+    pub(crate) fn sort_values<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>)) {
+        let (is_bson, rest) = (document.model().is_bson(), self.enter(document));
+        rest.any(&mut |value| {
+            let mut elements = value.elements().peekable();
+            if elements.peek().is_none() {
+                visit(if is_bson && value == b"[]" { document.model().value(UNDEFINED) } else { value });
+            }
+            elements.for_each(&mut *visit);
+            false
+        });
+        if is_bson && self.names.len() > 1 && (rest.has_gap() || rest.is_missing_somewhere()) {
+            visit(document.model().value(b"null"));
+        }
+    }
+
+    /// The one value that it yields without a look into arrays, but for places that it names.
+    pub(crate) fn value<'a>(&self, document: Value<'a>) -> Option<Value<'a>> {
+        self.names.iter().try_fold(document, |value, name| match value.kind() {
+            Kind::Object => value.member(&name.text),
+            Kind::Array => value.elements().nth(name.place?),
+            _ => None,
+        })
+    }
+}
+
+/// The names that remain after [`Path::enter`]. The methods are those of [`Path`].
+#[derive(Clone, Copy)]
+pub(crate) struct PathRest<'p, 'a> {
+    names: &'p [Name],
+    /// `None` if a member is missing.
+    value: Option<Value<'a>>,
+}
+
+impl<'a> PathRest<'_, 'a> {
+    pub fn any(self, visit: &mut dyn FnMut(Value<'a>) -> bool) -> bool {
+        let Some(value) = self.value else { return false };
+        if self.names.is_empty() {
+            return visit(value);
+        }
+        // Each such name may go two ways in an array, which meet again.
+        let places = self.names.iter().filter(|name| name.place.is_some()).count();
+        walk(self.names, value, &mut (places > 1).then(HashSet::new), visit)
+    }
+
+    fn is_missing_somewhere(self) -> bool {
         fn lacks(names: &[Name], value: Value<'_>) -> bool {
             let Some((name, rest)) = names.split_first() else { return false };
             match (value.kind(), name.place) {
@@ -100,11 +163,10 @@ impl Path {
                 _ => true,
             }
         }
-        lacks(&self.names, document)
+        self.value.is_none_or(|value| lacks(self.names, value))
     }
 
-    /// Whether MongoDB's `{path: null}` matches because a field is missing. Only objects count among the elements of an array.
-    pub(crate) fn has_gap(&self, document: Value<'_>) -> bool {
+    pub fn has_gap(self) -> bool {
         fn lacks(names: &[Name], value: Value<'_>, seen: &mut HashSet<(*const u8, usize)>) -> bool {
             let Some((name, rest)) = names.split_first() else { return false };
             match value.kind() {
@@ -118,32 +180,7 @@ impl Path {
                 _ => true,
             }
         }
-        lacks(&self.names, document, &mut HashSet::new())
-    }
-
-    /// Visits the values by which a document is sorted and indexed: those at the path, with arrays element by element.
-    pub(crate) fn sort_values<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>)) {
-        let is_bson = document.model().is_bson();
-        self.any(document, &mut |value| {
-            let mut elements = value.elements().peekable();
-            if elements.peek().is_none() {
-                visit(if is_bson && value == b"[]" { document.model().value(UNDEFINED) } else { value });
-            }
-            elements.for_each(&mut *visit);
-            false
-        });
-        if is_bson && self.names.len() > 1 && (self.has_gap(document) || self.is_missing_somewhere(document)) {
-            visit(document.model().value(b"null"));
-        }
-    }
-
-    /// The one value that it yields without a look into arrays, but for places that it names.
-    pub(crate) fn value<'a>(&self, document: Value<'a>) -> Option<Value<'a>> {
-        self.names.iter().try_fold(document, |value, name| match value.kind() {
-            Kind::Object => value.member(&name.text),
-            Kind::Array => value.elements().nth(name.place?),
-            _ => None,
-        })
+        self.value.is_none_or(|value| lacks(self.names, value, &mut HashSet::new()))
     }
 }
 

@@ -117,8 +117,7 @@ impl Projection {
         let everything = Tree::default();
         let (are_shown, fields) =
             self.fields.as_ref().map_or((false, &everything), |choice| (choice.are_shown, &choice.fields));
-        let id = |name: &str| (name == "_id").then_some(!self.without_id);
-        fields.write_object(are_shown, self.model.value(document), out, &id);
+        fields.write_object(are_shown, self.model.value(document), out, Some(!self.without_id));
     }
 }
 
@@ -242,45 +241,39 @@ impl Tree {
         Ok(())
     }
 
-    /// `decided` says of members whether they are shown, whatever the tree says.
-    fn write_object(
-        &self,
-        are_shown: bool,
-        object: Value<'_>,
-        out: &mut BytesMut,
-        decided: &dyn Fn(&str) -> Option<bool>,
-    ) {
+    /// The entry of a name. A few names are compared faster than ordered.
+    fn get(&self, name: &[u8]) -> Option<&Option<Tree>> {
+        match self.0.len() {
+            0..=8 => self.0.iter().find(|(known, _)| known.as_bytes() == name).map(|(_, part)| part),
+            _ => self.0.get(std::str::from_utf8(name).ok()?),
+        }
+    }
+
+    /// `shows_id` overrides the tree for the member `_id`.
+    fn write_object(&self, are_shown: bool, object: Value<'_>, out: &mut BytesMut, shows_id: Option<bool>) {
         out.put_u8(b'{');
-        let mut comma = false;
-        let mut begin = |out: &mut BytesMut, raw_key: &str| {
-            if std::mem::replace(&mut comma, true) {
-                out.put_u8(b',');
-            }
-            out.put_u8(b'"');
-            out.put_slice(raw_key.as_bytes());
-            out.put_slice(b"\":");
-        };
-        // A stored document was checked before: a field that cannot be read does not exist.
-        for field in Fields::of_object(object.bytes()).into_iter().flatten().map_while(Result::ok) {
-            let key = field.key();
-            match (decided(&key), self.0.get(&*key)) {
-                (Some(false), _) => {}
-                (None, Some(Some(part))) => match object.model().value(field.value).kind() {
-                    Kind::Object | Kind::Array => {
-                        begin(out, field.raw_key());
-                        part.write(are_shown, object.model().value(field.value), out);
-                    }
-                    _ if are_shown => {}
-                    _ => {
-                        begin(out, field.raw_key());
-                        out.put_slice(field.value);
-                    }
-                },
-                (None, named) if named.is_some() != are_shown => {}
-                _ => {
-                    begin(out, field.raw_key());
-                    out.put_slice(field.value);
+        let (empty, mut fields) = (out.len(), Fields::of_object(object.bytes()).ok());
+        // Names are unique, so an inclusion ends with its last member.
+        let max_members = if are_shown { self.0.len() + usize::from(shows_id == Some(true)) } else { usize::MAX };
+        for _ in 0..max_members {
+            let mut part = None;
+            let is_wanted = |key: &[u8]| {
+                shows_id.filter(|_| key == b"_id").unwrap_or_else(|| {
+                    let named = self.get(key);
+                    part = named.and_then(Option::as_ref);
+                    part.is_some() || named.is_some() == are_shown
+                })
+            };
+            let Some((start, range)) = fields.as_mut().and_then(|fields| fields.find_by(is_wanted)) else { break };
+            // Each member but the first is copied with the comma before it.
+            let (start, value) = (start - usize::from(out.len() > empty), object.model().value(&object[range.clone()]));
+            match part {
+                Some(part) if matches!(value.kind(), Kind::Object | Kind::Array) => {
+                    out.put_slice(&object[start..range.start]);
+                    part.write(are_shown, value, out);
                 }
+                Some(_) if are_shown => {}
+                _ => out.put_slice(&object[start..range.end]),
             }
         }
         out.put_u8(b'}');
@@ -288,7 +281,7 @@ impl Tree {
 
     fn write(&self, are_shown: bool, value: Value<'_>, out: &mut BytesMut) {
         if value.kind() != Kind::Array {
-            return self.write_object(are_shown, value, out, &|_| None);
+            return self.write_object(are_shown, value, out, None);
         }
         out.put_u8(b'[');
         let mut comma = false;

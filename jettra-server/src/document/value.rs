@@ -9,7 +9,7 @@ use std::cmp::Ordering;
 use std::ops::Deref;
 
 use super::extended::{Typed, wrapper_kind};
-use super::json::{Fields, unquote};
+use super::json::{Fields, compare_plain, unquote};
 use super::model::ValueModel;
 use super::number;
 use super::order_key;
@@ -73,6 +73,7 @@ impl<'a> Value<'a> {
     }
 
     /// The type.
+    #[inline]
     pub(crate) fn kind(self) -> Kind {
         match self.bytes.first() {
             Some(b'"') => Kind::String,
@@ -107,7 +108,7 @@ impl<'a> Value<'a> {
         let (a, b, kinds) = (self.bytes, other.bytes, (self.kind(), other.kind()));
         match kinds {
             (Kind::Number, Kind::Number) => number::compare(a, b),
-            (Kind::String, Kind::String) => self.text().cmp(&other.text()),
+            (Kind::String, Kind::String) => compare_plain(a, b).unwrap_or_else(|| self.text().cmp(&other.text())),
             // Stored ObjectIds and dates of one length sort as their text does.
             (Kind::ObjectId, Kind::ObjectId) => a.cmp(b),
             (Kind::Date, Kind::Date) if a.ends_with(b"Z\"}") && b.ends_with(b"Z\"}") => a.cmp(b),
@@ -177,8 +178,8 @@ impl<'a> Value<'a> {
 
     /// The elements of an array; none for other values.
     pub fn elements(self) -> impl Iterator<Item = Value<'a>> {
-        let fields = Fields::of_array(self.bytes).into_iter().flatten().map_while(Result::ok);
-        fields.map(move |field| self.model.value(field.value))
+        let mut fields = if self.bytes.starts_with(b"[") { Fields::of_array(self.bytes).ok() } else { None };
+        std::iter::from_fn(move || Some(self.model.value(fields.as_mut()?.next_value()?)))
     }
 
     /// The member of an object with this key.
@@ -187,8 +188,9 @@ impl<'a> Value<'a> {
     }
 
     /// A wrapped value has no fields.
+    #[inline]
     fn fields(self) -> Option<Fields<'a>> {
-        Fields::of_object(self.bytes).ok().filter(|_| self.wrapped_kind().is_none())
+        if self.is_object() { Fields::of_object(self.bytes).ok() } else { None }
     }
 }
 

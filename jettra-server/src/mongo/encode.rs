@@ -1,12 +1,14 @@
 //! From JSON in either value model to BSON.
 
+use std::borrow::Cow;
 use std::io::Write;
 
 use bson::spec::ElementType;
 
-use crate::document::extended::Typed;
+use crate::document::extended::{Common, Typed};
 use crate::document::place::quoted;
-use crate::document::value::{Kind, Value};
+use crate::document::tokens::{Token, Tokens};
+use crate::document::value::Value;
 use crate::document::{ValueModel, zero_names};
 use crate::error::{Error, Result};
 
@@ -69,15 +71,16 @@ impl Writer {
         self.set_length();
     }
 
-    fn text(&mut self, text: &str) {
-        self.out.extend((text.len() as i32 + 1).to_le_bytes());
-        self.out.extend_from_slice(text.as_bytes());
+    #[inline]
+    fn text(&mut self, text: &[u8]) {
+        self.out.extend_from_slice(&(text.len() as i32 + 1).to_le_bytes());
+        self.out.extend_from_slice(text);
         self.out.push(0);
     }
 
     pub fn string(&mut self, name: impl std::fmt::Display, text: &str) {
         self.name(ElementType::String, name);
-        self.text(text);
+        self.text(text.as_bytes());
     }
 
     /// Writes a count, as an int32 if it fits.
@@ -87,7 +90,8 @@ impl Writer {
 
     /// Writes the fields of a JSON object into the open document.
     pub fn members(&mut self, object: &[u8], model: ValueModel) -> Result<()> {
-        self.fields(model.value(object))
+        let mut tokens = Tokens::of(model.value(object));
+        if matches!(tokens.value(), Token::Object) { self.fields(&mut tokens) } else { Ok(()) }
     }
 
     /// Writes a JSON value.
@@ -96,72 +100,127 @@ impl Writer {
     /// `bad_request` for a name or a number that BSON cannot represent. Nothing is written then.
     pub fn json(&mut self, name: impl std::fmt::Display, json: &[u8], model: ValueModel) -> Result<()> {
         let (bytes, depth) = (self.out.len(), self.open.len());
-        self.value(&name, model.value(json)).inspect_err(|_| {
+        self.name(ElementType::Null, name);
+        self.value(bytes, &mut Tokens::of(model.value(json))).inspect_err(|_| {
             self.out.truncate(bytes);
             self.open.truncate(depth);
         })
     }
 
-    fn fields(&mut self, object: Value<'_>) -> Result<()> {
-        object.members().try_for_each(|(name, json)| match name.contains('\0') {
-            true => Err(zero_names::error(&name)),
-            false => self.value(&name, json),
-        })
-    }
-
-    /// Recursion is limited by the depth of checked JSON.
-    fn value(&mut self, name: &dyn std::fmt::Display, json: Value<'_>) -> Result<()> {
-        match json.kind() {
-            Kind::String if json.starts_with(b"\"") => self.string(name, &json.text()),
-            Kind::Null => self.name(ElementType::Null, name),
-            Kind::False | Kind::True => {
-                self.name(ElementType::Boolean, name);
-                self.out.push((json == b"true").into());
-            }
-            Kind::Object => {
-                self.document(name);
-                self.fields(json)?;
-                self.end();
-            }
-            Kind::Array => {
-                self.array(name);
-                json.elements().enumerate().try_for_each(|(n, element)| self.value(&n, element))?;
-                self.end();
-            }
-            _ => match Typed::of_scalar(json.bytes(), json.model())
-                .ok_or_else(|| Error::bad_request(format!("BSON cannot represent {}", quoted(json))))?
-            {
-                Typed::Code { code, scope: Some(scope) } => {
-                    self.name(ElementType::JavaScriptCodeWithScope, name);
-                    self.begin();
-                    self.text(&code);
-                    self.begin();
-                    self.fields(json.model().value(&scope))?;
-                    self.end();
-                    self.set_length();
+    fn fields(&mut self, tokens: &mut Tokens<'_>) -> Result<()> {
+        while tokens.has_next() {
+            let start = self.out.len();
+            self.out.push(0);
+            match tokens.text() {
+                Cow::Owned(name) if name.contains(&0) => {
+                    return Err(zero_names::error(&String::from_utf8_lossy(&name)));
                 }
-                typed => self.scalar(name, typed),
-            },
+                name => self.out.extend_from_slice(&name),
+            }
+            self.out.push(0);
+            self.value(start, tokens)?;
         }
         Ok(())
+    }
+
+    fn elements(&mut self, tokens: &mut Tokens<'_>) -> Result<()> {
+        let mut index = 0_u32;
+        while tokens.has_next() {
+            // The type, up to ten digits and a zero byte.
+            let (start, digits, mut rest) = (self.out.len(), index.max(1).ilog10() as usize + 1, index);
+            self.out.extend_from_slice(&[0; 12]);
+            self.out.truncate(start + digits + 2);
+            for digit in self.out[start + 1..][..digits].iter_mut().rev() {
+                (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10);
+            }
+            self.value(start, tokens)?;
+            index += 1;
+        }
+        Ok(())
+    }
+
+    /// Completes the element that begins at `start`. Recursion is limited by the depth of checked JSON.
+    #[inline]
+    fn value(&mut self, start: usize, tokens: &mut Tokens<'_>) -> Result<()> {
+        let element_type = match tokens.value() {
+            Token::Null => ElementType::Null,
+            Token::Bool(value) => self.fixed(ElementType::Boolean, [value.into()]),
+            Token::String => {
+                self.text(&tokens.text());
+                ElementType::String
+            }
+            Token::Object => {
+                self.begin();
+                self.fields(tokens)?;
+                self.end();
+                ElementType::EmbeddedDocument
+            }
+            Token::Array => {
+                self.begin();
+                self.elements(tokens)?;
+                self.end();
+                ElementType::Array
+            }
+            Token::Common(value) => self.common(value),
+            Token::Other(json) => self.other(json)?,
+        };
+        self.out[start] = element_type as u8;
+        Ok(())
+    }
+
+    fn fixed<const N: usize>(&mut self, element_type: ElementType, bytes: [u8; N]) -> ElementType {
+        self.out.extend_from_slice(&bytes);
+        element_type
+    }
+
+    #[inline(always)]
+    fn common(&mut self, value: Common) -> ElementType {
+        match value {
+            Common::Int(value) => self.fixed(ElementType::Int32, value.to_le_bytes()),
+            Common::Long(value) => self.fixed(ElementType::Int64, value.to_le_bytes()),
+            Common::Double(value) => self.fixed(ElementType::Double, value.to_le_bytes()),
+            Common::Decimal(value) => self.fixed(ElementType::Decimal128, value.bytes()),
+            Common::ObjectId(id) => self.fixed(ElementType::ObjectId, id.bytes()),
+            Common::Date(ms) => self.fixed(ElementType::DateTime, ms.to_le_bytes()),
+        }
+    }
+
+    fn other(&mut self, json: Value<'_>) -> Result<ElementType> {
+        match Typed::of_scalar(json.bytes(), json.model()) {
+            Some(Typed::Code { code, scope: Some(scope) }) => {
+                self.begin();
+                self.text(code.as_bytes());
+                self.begin();
+                self.members(&scope, json.model())?;
+                self.end();
+                self.set_length();
+                Ok(ElementType::JavaScriptCodeWithScope)
+            }
+            Some(typed) => Ok(self.typed(typed)),
+            None => Err(Error::bad_request(format!("BSON cannot represent {}", quoted(json)))),
+        }
     }
 
     /// Writes a value that contains no document.
     pub fn scalar(&mut self, name: impl std::fmt::Display, value: Typed<'_>) {
         let at = self.out.len();
         self.name(ElementType::Null, name);
+        self.out[at] = self.typed(value) as u8;
+    }
+
+    fn typed(&mut self, value: Typed<'_>) -> ElementType {
         let mut put = |element_type, parts: &[&[u8]]| {
             parts.iter().for_each(|part| self.out.extend_from_slice(part));
             element_type
         };
         let length = |bytes: usize| (bytes as i32).to_le_bytes();
-        let element_type = match value {
-            Typed::Int(value) => put(ElementType::Int32, &[&value.to_le_bytes()]),
-            Typed::Long(value) => put(ElementType::Int64, &[&value.to_le_bytes()]),
-            Typed::Double(value) => put(ElementType::Double, &[&value.to_le_bytes()]),
-            Typed::Decimal(value) => put(ElementType::Decimal128, &[&value.bytes()]),
-            Typed::ObjectId(id) => put(ElementType::ObjectId, &[&id.bytes()]),
-            Typed::Date(ms) => put(ElementType::DateTime, &[&ms.to_le_bytes()]),
+        match value {
+            Typed::Int(value) => self.common(Common::Int(value)),
+            Typed::Long(value) => self.common(Common::Long(value)),
+            Typed::Double(value) => self.common(Common::Double(value)),
+            Typed::Decimal(value) => self.common(Common::Decimal(value)),
+            Typed::ObjectId(value) => self.common(Common::ObjectId(value)),
+            Typed::Date(value) => self.common(Common::Date(value)),
             Typed::Binary { subtype: Typed::OLD_BINARY, bytes } => put(
                 ElementType::Binary,
                 &[&length(bytes.len() + 4), &[Typed::OLD_BINARY], &length(bytes.len()), &bytes],
@@ -183,7 +242,6 @@ impl Writer {
             Typed::MinKey => ElementType::MinKey,
             Typed::MaxKey => ElementType::MaxKey,
             Typed::Undefined => ElementType::Undefined,
-        };
-        self.out[at] = element_type as u8;
+        }
     }
 }

@@ -73,7 +73,37 @@ fn reserved_names_and_deep_nesting_are_rejected() {
     }
 }
 
+fn value() -> impl Strategy<Value = Bson> {
+    let others: Vec<Bson> = bson::Document::try_from(every_type()).unwrap().values().cloned().collect();
+    let leaf = prop_oneof![
+        prop::sample::select(others),
+        any::<i32>().prop_map(Bson::from),
+        any::<f64>().prop_map(Bson::from),
+        (-1.0..1.0).prop_map(Bson::Double),
+        any::<i32>().prop_map(|cents| Bson::Double(f64::from(cents) / 100.0)),
+        any::<i32>().prop_map(|cents| Bson::Decimal128(format!("{cents}E-2").parse().unwrap())),
+        any::<String>().prop_map(Bson::from),
+        (0..120).prop_map(|length| (0..length).collect::<Bson>()),
+    ];
+    leaf.prop_recursive(3, 16, 4, |inner| {
+        prop_oneof![
+            prop::collection::vec(inner.clone(), 0..4).prop_map(Bson::Array),
+            prop::collection::vec(("[$aé:}\"\n]{0,10}", inner), 0..4)
+                .prop_map(|fields| Bson::Document(fields.into_iter().collect())),
+        ]
+    })
+}
+
 proptest! {
+    #[test]
+    fn stored_text_is_encoded_as_the_library_encodes_its_value(value in value()) {
+        let mut writer = Writer::new();
+        let document = raw(&doc! { "a": value });
+        let json = to_json(document.get("a").unwrap().unwrap(), Target::Bson).unwrap();
+        writer.json("a", &json, ValueModel::Bson).unwrap();
+        prop_assert_eq!(writer.finish(), document.as_bytes());
+    }
+
     #[test]
     fn a_damaged_message_is_rejected_or_survives_the_round_trip(edits in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4)) {
         let mut bytes = message(every_type().as_bytes());

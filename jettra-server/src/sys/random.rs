@@ -18,12 +18,8 @@ pub fn hex<const N: usize>() -> String {
 
 /// Bytes as hex.
 pub fn to_hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, b| {
-        // Writing to a String cannot fail.
-        write!(text, "{b:02x}").unwrap_or_default();
-        text
-    })
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
 }
 
 /// The bytes of hexadecimal text; `None` if it is not that.

@@ -4,7 +4,7 @@
 //! borrowed from the document where it stands there as it is. Numbers are exact decimals.
 //!
 //! - `parse`: from JSON to nodes
-//! - `path`: `"$a.b"`
+//! - `path`: `"$a.b"`; `field_set`: the fields that an expression reads
 //! - `arguments`: what an operator sees of its place, and how it answers
 //! - `sql`: the operators of SQL, which have no name in JSON
 //! - `operators`: the list of operator families. Each other module is one family, with its table
@@ -17,6 +17,7 @@ mod calendar;
 mod conditions;
 mod date_text;
 mod dates;
+mod field_set;
 mod objects;
 mod operators;
 mod parse;

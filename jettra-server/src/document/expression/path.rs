@@ -55,6 +55,10 @@ impl FieldPath {
         matches!((self.from, &*self.names), (Start::Document, [name]) if &*name.text == "_id")
     }
 
+    pub fn top_level_name(&self) -> Option<&str> {
+        self.names.first().map(|name| &*name.text)
+    }
+
     pub fn value<'a>(&self, scope: Scope<'a, '_>) -> Result<Evaluated<'a>> {
         let start = match self.from {
             Start::Document => scope.document,

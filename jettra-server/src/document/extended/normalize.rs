@@ -2,14 +2,12 @@
 
 use std::borrow::Cow;
 
+use super::common::Common;
 use super::typed::{Typed, dollar_key, kind_of_key};
 use crate::document::ValueModel;
 use crate::document::json::{JsonError, skip_string, skip_value, unquote};
 use crate::document::place::quoted;
 use crate::error::Error;
-
-/// Integers of up to this many characters are int32s or int64s as they are written.
-const SHORT_INTEGER: usize = 18;
 
 /// The stored form of checked, compact JSON.
 ///
@@ -29,6 +27,10 @@ pub(crate) fn normalize(json: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
                 at = end;
                 continue;
             }
+            b'{' if let Some((_, length)) = Common::of_wrapper(rest) => {
+                at += length;
+                continue;
+            }
             b'{' => dollar_key(rest).and_then(kind_of_key).is_some(),
             byte => matches!(byte, b'-' | b'0'..=b'9'),
         };
@@ -37,7 +39,7 @@ pub(crate) fn normalize(json: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
             continue;
         }
         let value = &json[at..skip_value(json, at).unwrap_or(json.len())];
-        if value.len() > SHORT_INTEGER || !value.iter().all(u8::is_ascii_digit) {
+        if Common::of_number(value).is_none() {
             stored.clear();
             write_stored(value, at, &mut stored)?;
             if stored != value {

@@ -1,6 +1,9 @@
-use super::{BsonType, id};
+use proptest::prelude::*;
+
+use super::{BsonType, Common, Typed, id};
 use crate::document::expression::Expression;
 use crate::document::json::compact;
+use crate::document::numeric::Numeric;
 use crate::document::place::Place;
 use crate::document::update::Update;
 use crate::document::{DocumentId, Filter, ValueModel, value};
@@ -181,5 +184,72 @@ fn expressions_give_mongodbs_values() {
         let parsed =
             Expression::parse(ValueModel::Bson.value(expression.as_bytes()), &Place::root(ValueModel::Bson)).unwrap();
         assert_eq!(String::from_utf8_lossy(&parsed.evaluate(b"{}").unwrap().unwrap()), expected, "{expression}");
+    }
+}
+
+fn general_text(value: &Typed<'_>) -> String {
+    let mut out = Vec::new();
+    value.write_general(&mut out).unwrap();
+    String::from_utf8(out).unwrap()
+}
+
+fn common_value() -> impl Strategy<Value = Typed<'static>> {
+    let integer = || (any::<i64>(), 0..64).prop_map(|(bits, shift)| bits >> shift);
+    let decimal = |bits: u128| Typed::Decimal(bson::Decimal128::from_bytes(bits.to_le_bytes()));
+    prop_oneof![
+        integer().prop_map(|value| Typed::Int(value as i32)),
+        integer().prop_map(Typed::Long),
+        integer().prop_map(Typed::Date),
+        (integer(), 0..20).prop_map(|(value, places)| Typed::Double(format!("{value}e-{places}").parse().unwrap())),
+        any::<[u8; 12]>().prop_map(|bytes| Typed::ObjectId(bytes.into())),
+        any::<u128>().prop_map(decimal),
+        (0..2_u128, 6_167..6_179_u128, any::<u128>(), 60..128)
+            .prop_map(move |(sign, exponent, bits, shift)| decimal(sign << 127 | exponent << 113 | bits >> shift)),
+    ]
+}
+
+/// A shortcut may accept only the stored form, and must return the general parser's value.
+fn check_shortcut(json: &[u8]) {
+    if let Some(value) = Common::of(json).map(Typed::from) {
+        assert_eq!(general_text(&value), String::from_utf8_lossy(json));
+        assert_eq!(Some(value), Typed::parse_general(json));
+    }
+}
+
+#[test]
+fn frequent_values_take_the_shortcut() {
+    let wrapped = [
+        r#"{"$oid":"0123456789abcdef01234567"}"#,
+        r#"{"$date":"2024-02-29T23:59:59.999Z"}"#,
+        r#"{"$numberDecimal":"-0.50"}"#,
+        r#"{"$numberLong":"7"}"#,
+    ];
+    for json in ["0", "-7", "1714557600123", "-0.0", "0.0001", "19.99"].into_iter().chain(wrapped) {
+        assert!(Common::of(json.as_bytes()).is_some(), "{json}");
+        check_shortcut(json.as_bytes());
+    }
+}
+
+proptest! {
+    #[test]
+    fn shortcuts_agree_with_the_libraries(value in common_value()) {
+        let json = value.to_json();
+        prop_assert_eq!(String::from_utf8_lossy(&json), general_text(&value));
+        check_shortcut(&json);
+        for (at, byte) in (0..json.len()).flat_map(|at| b"069.-eA\"".map(|byte| (at, byte))) {
+            check_shortcut(&[&json[..at], &[byte], &json[at + 1..]].concat());
+        }
+        if let Typed::Decimal(value) = value {
+            let expected = Numeric::Decimal(value.to_string().parse().unwrap());
+            prop_assert_eq!(Numeric::of(ValueModel::Bson.value(&json)).unwrap().to_json(), expected.to_json());
+        }
+    }
+
+    #[test]
+    fn shortcuts_accept_only_stored_numbers(text in "-?0?[0-9]{0,12}(\\.0{0,6}[0-9]{0,10})?") {
+        check_shortcut(text.as_bytes());
+        for key in ["$numberLong", "$numberDecimal"] {
+            check_shortcut(format!(r#"{{"{key}":"{text}"}}"#).as_bytes());
+        }
     }
 }

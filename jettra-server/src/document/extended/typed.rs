@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bson::Decimal128;
 use bson::oid::ObjectId;
 
+use super::common::Common;
 use crate::document::date::Moment;
 use crate::document::json::{Fields, push_string, unquote};
 use crate::document::model::ValueModel;
@@ -58,6 +59,20 @@ pub(crate) enum Typed<'a> {
     Undefined,
 }
 
+impl From<Common> for Typed<'_> {
+    #[inline(always)]
+    fn from(value: Common) -> Self {
+        match value {
+            Common::Int(value) => Typed::Int(value),
+            Common::Long(value) => Typed::Long(value),
+            Common::Double(value) => Typed::Double(value),
+            Common::Decimal(value) => Typed::Decimal(value),
+            Common::ObjectId(value) => Typed::ObjectId(value),
+            Common::Date(value) => Typed::Date(value),
+        }
+    }
+}
+
 /// The type that a reserved key stands for.
 pub(super) fn kind_of_key(key: &[u8]) -> Option<Kind> {
     Some(match key {
@@ -86,12 +101,18 @@ pub(super) fn dollar_key(object: &[u8]) -> Option<&[u8]> {
 /// The BSON type that an Extended JSON object stands for.
 #[inline]
 pub(in crate::document) fn wrapper_kind(value: &[u8]) -> Option<Kind> {
-    dollar_key(value).and_then(kind_of_key)
+    match value.get(2)? {
+        b'$' if value.starts_with(br#"{"$oid""#) => Some(Kind::ObjectId),
+        b'$' if value.starts_with(br#"{"$date""#) => Some(Kind::Date),
+        b'$' if value.starts_with(br#"{"$numberDecimal""#) => Some(Kind::Number),
+        b'$' => dollar_key(value).and_then(kind_of_key),
+        _ => None,
+    }
 }
 
 /// Whether Extended JSON begins with a wrapped value.
 pub(crate) fn is_wrapped(json: &[u8]) -> bool {
-    dollar_key(json).and_then(kind_of_key).is_some()
+    wrapper_kind(json).is_some()
 }
 
 /// Whether a name is that of a field of a DBRef, which is data although it begins with `$`.
@@ -144,7 +165,10 @@ impl<'a> Typed<'a> {
     /// The BSON form of a number or a wrapped value. A number of a `json` database that an int64 or a double would change
     /// becomes a decimal128.
     pub fn of_scalar(json: &'a [u8], model: ValueModel) -> Option<Typed<'a>> {
-        let typed = Typed::parse(json);
+        if let Some(common) = Common::of(json) {
+            return Some(common.into());
+        }
+        let typed = Typed::parse_general(json);
         let is_exact =
             |typed: &Typed<'_>| !matches!(typed, Typed::Double(_)) || Number::of(&typed.to_json()) == Number::of(json);
         if !model.is_json() || !matches!(json.first(), Some(b'-' | b'0'..=b'9')) || typed.as_ref().is_some_and(is_exact)
@@ -156,6 +180,10 @@ impl<'a> Typed<'a> {
 
     /// Parses a number or a wrapped value, in canonical or relaxed Extended JSON. `None` if it is neither, or malformed.
     pub fn parse(value: &'a [u8]) -> Option<Typed<'a>> {
+        Common::of(value).map(Typed::from).or_else(|| Typed::parse_general(value))
+    }
+
+    pub(super) fn parse_general(value: &'a [u8]) -> Option<Typed<'a>> {
         let Some(key) = dollar_key(value) else { return Typed::of_bare_number(value) };
         if key == b"$code"
             && let Some([code, scope]) = exactly(value, ["$code", "$scope"])
@@ -221,11 +249,21 @@ impl<'a> Typed<'a> {
 
     /// Appends the stored form.
     pub fn write(&self, out: &mut Vec<u8>) {
-        // Writing to a vector cannot fail.
-        self.try_write(out).ok();
+        let written = match *self {
+            Typed::Int(value) => Common::Int(value).write(out),
+            Typed::Long(value) => Common::Long(value).write(out),
+            Typed::Decimal(value) => Common::Decimal(value).write(out),
+            Typed::ObjectId(value) => Common::ObjectId(value).write(out),
+            Typed::Date(value) => Common::Date(value).write(out),
+            _ => None,
+        };
+        if written.is_none() {
+            // Writing to a vector cannot fail.
+            self.write_general(out).ok();
+        }
     }
 
-    fn try_write(&self, out: &mut Vec<u8>) -> std::io::Result<()> {
+    pub(super) fn write_general(&self, out: &mut Vec<u8>) -> std::io::Result<()> {
         let string = |out: &mut Vec<u8>, before: &str, text: &str| {
             out.write_all(before.as_bytes()).map(|()| push_string(out, text))
         };

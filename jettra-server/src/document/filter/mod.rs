@@ -28,6 +28,7 @@ use super::compose::ObjectWriter;
 use super::decimal::Rounding;
 use super::expression::Expression;
 use super::extended::BsonType;
+use super::field_set::FieldSet;
 use super::names::DocumentId;
 use super::number::Number;
 use super::numeric::Numeric;
@@ -250,6 +251,16 @@ impl Test {
         }
     }
 
+    /// Adds the top-level fields that it reads.
+    pub fn add_inputs(&self, fields: &mut FieldSet) {
+        match self {
+            Test::All(tests) | Test::Any(tests) => tests.iter().for_each(|test| test.add_inputs(fields)),
+            Test::Not(test) => test.add_inputs(fields),
+            Test::At(path, _) => fields.add_path(path),
+            Test::Expression(expression) => expression.add_inputs(fields),
+        }
+    }
+
     /// Whether `wanted` accepts a condition at any depth.
     fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
         match self {
@@ -302,14 +313,15 @@ impl Condition {
 
     /// Whether the values at `path` are so.
     fn holds_at<'a>(&self, path: &Path, document: Value<'a>) -> Result<bool> {
-        let is_missing = |has_no_value| if document.model().is_bson() { path.has_gap(document) } else { has_no_value };
+        let rest = path.enter(document);
+        let is_missing = |has_no_value| if document.model().is_bson() { rest.has_gap() } else { has_no_value };
         let elements = Cell::new(true);
         if document.model().is_json() || !path.ends_in_position() {
-            return self.holds(&mut |visit| path.any(document, visit), &elements, &is_missing);
+            return self.holds(&mut |visit| rest.any(visit), &elements, &is_missing);
         }
         // MongoDB does not look into an array that the path names by its position in another array.
         let mut any = |visit: &mut dyn FnMut(Value<'a>) -> bool| {
-            path.any(document, &mut |value| {
+            rest.any(&mut |value| {
                 elements.set(value::is_member(&document, &value));
                 visit(value)
             })

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use super::JsonError;
+use super::skip::{skip_string, skip_value, string_end};
 use super::text::{unescape, unquote};
 
 /// The fields of an object or the elements of an array, in order, as they are written.
@@ -20,6 +21,7 @@ pub(crate) struct Fields<'a> {
 pub(crate) struct Field<'a> {
     /// What stands between the key's quotes.
     raw_key: &'a str,
+    has_escape: bool,
     /// The value as written.
     pub value: &'a [u8],
     /// Where the value starts.
@@ -28,13 +30,14 @@ pub(crate) struct Field<'a> {
 
 impl<'a> Field<'a> {
     /// What the key reads as.
+    #[inline]
     pub fn key(&self) -> Cow<'a, str> {
-        unescape(self.raw_key)
+        if self.has_escape { unescape(self.raw_key) } else { Cow::Borrowed(self.raw_key) }
     }
 
     /// Whether the key reads as `name`.
     pub fn is_called(&self, name: &str) -> bool {
-        self.raw_key == name || (self.raw_key.contains('\\') && self.key() == name)
+        self.raw_key == name || (self.has_escape && self.key() == name)
     }
 
     /// The key as it is written, without quotes.
@@ -45,15 +48,18 @@ impl<'a> Field<'a> {
 
 impl<'a> Fields<'a> {
     /// The fields of `json`; an error where it is no object.
+    #[inline]
     pub fn of_object(json: &'a [u8]) -> Result<Self, JsonError> {
         Self::of(json, b'{', b'}', "expected an object")
     }
 
     /// The elements of `json`; an error where it is no array.
+    #[inline]
     pub fn of_array(json: &'a [u8]) -> Result<Self, JsonError> {
         Self::of(json, b'[', b']', "expected an array")
     }
 
+    #[inline]
     fn of(json: &'a [u8], start: u8, end: u8, wanted: &str) -> Result<Self, JsonError> {
         if json.first() == Some(&start) && json.last() == Some(&end) {
             Ok(Fields { json, at: 1, end })
@@ -65,16 +71,33 @@ impl<'a> Fields<'a> {
     /// The value of the field that is called `name`; the walk goes on behind it.
     pub fn find(&mut self, name: &str) -> Option<&'a [u8]> {
         while self.at + 1 < self.json.len() {
-            let (raw_key, value) = self.raw_field().ok()?;
-            // What has escapes is longer than what it reads as.
-            let may_read_so = || raw_key.len() > name.len() && raw_key.contains(&b'\\');
-            if raw_key == name.as_bytes()
-                || (may_read_so() && std::str::from_utf8(raw_key).is_ok_and(|key| unescape(key) == name))
-            {
+            let (raw_key, has_escape, value) = self.raw_field().ok()?;
+            if is_same(raw_key, name.as_bytes()) || (has_escape && unescaped(raw_key) == name) {
                 return self.json.get(value);
             }
         }
         None
+    }
+
+    /// The start of the next field whose unescaped key is wanted, and the position of its value.
+    #[inline]
+    pub fn find_by(&mut self, mut is_wanted: impl FnMut(&[u8]) -> bool) -> Option<(usize, Range<usize>)> {
+        while self.at + 1 < self.json.len() {
+            let start = self.at;
+            let (raw_key, has_escape, value) = self.raw_field().ok()?;
+            if if has_escape { is_wanted(unescaped(raw_key).as_bytes()) } else { is_wanted(raw_key) } {
+                return Some((start, value));
+            }
+        }
+        None
+    }
+
+    /// The next value, without its key.
+    pub fn next_value(&mut self) -> Option<&'a [u8]> {
+        if self.at + 1 >= self.json.len() {
+            return None;
+        }
+        self.json.get(self.raw_field().ok()?.2)
     }
 
     /// The value of the next field, without a walk through it, where that is written as `name`: the caller knows that it stands last.
@@ -85,34 +108,45 @@ impl<'a> Fields<'a> {
         Some(value)
     }
 
-    fn field(&mut self) -> Result<Field<'a>, JsonError> {
+    #[inline]
+    fn field(&mut self) -> Result<Field<'a>, usize> {
         let start = self.at;
-        let (raw_key, value) = self.raw_field()?;
-        let raw_key = std::str::from_utf8(raw_key).map_err(|_| JsonError::new("broken JSON", start))?;
-        Ok(Field { raw_key, offset: value.start, value: &self.json[value] })
+        let (raw_key, has_escape, value) = self.raw_field()?;
+        let raw_key = std::str::from_utf8(raw_key).map_err(|_| start)?;
+        Ok(Field { raw_key, has_escape, offset: value.start, value: &self.json[value] })
     }
 
-    /// The bytes of the key, and where the value stands.
-    fn raw_field(&mut self) -> Result<(&'a [u8], Range<usize>), JsonError> {
-        let broken = |at| JsonError::new("broken JSON", at);
-        let mut raw_key: &[u8] = b"";
+    /// The bytes of the key, whether it has an escape, and the position of the value. An error is an offset.
+    #[inline(always)]
+    fn raw_field(&mut self) -> Result<(&'a [u8], bool, Range<usize>), usize> {
+        let (mut raw_key, mut has_escape, mut offset): (&[u8], _, _) = (b"", false, self.at);
         if self.end == b'}' {
-            let end = skip_string(self.json, self.at).ok_or_else(|| broken(self.at))?;
-            raw_key = &self.json[self.at + 1..end - 1];
-            if self.json.get(end) != Some(&b':') {
-                return Err(broken(end));
+            (offset, has_escape) = string_end(self.json, self.at).ok_or(self.at)?;
+            raw_key = &self.json[self.at + 1..offset - 1];
+            if self.json.get(offset) != Some(&b':') {
+                return Err(offset);
             }
-            self.at = end + 1;
+            offset += 1;
         }
-        let offset = self.at;
-        let end = skip_value(self.json, offset).ok_or_else(|| broken(offset))?;
+        let end = skip_value(self.json, offset).ok_or(offset)?;
         self.at = match self.json.get(end) {
             Some(b',') => end + 1,
             Some(last) if *last == self.end && end + 1 == self.json.len() => end,
-            _ => return Err(broken(end)),
+            _ => return Err(end),
         };
-        Ok((raw_key, offset..end))
+        Ok((raw_key, has_escape, offset..end))
     }
+}
+
+/// Most keys differ in their first byte, which saves a call of `memcmp`.
+#[inline(always)]
+fn is_same(key: &[u8], name: &[u8]) -> bool {
+    key.len() == name.len() && key.first() == name.first() && key == name
+}
+
+#[cold]
+fn unescaped(raw_key: &[u8]) -> String {
+    unescape(&String::from_utf8_lossy(raw_key)).into_owned()
 }
 
 impl<'a> Iterator for Fields<'a> {
@@ -126,7 +160,7 @@ impl<'a> Iterator for Fields<'a> {
         if field.is_err() {
             self.at = self.json.len();
         }
-        Some(field)
+        Some(field.map_err(|at| JsonError::new("broken JSON", at)))
     }
 }
 
@@ -154,30 +188,6 @@ pub(crate) fn parse_u64(value: &[u8]) -> Option<u64> {
     std::str::from_utf8(value).ok()?.parse().ok()
 }
 
-/// Where the string that starts at `at` ends.
-pub(crate) fn skip_string(json: &[u8], at: usize) -> Option<usize> {
-    if json.get(at) != Some(&b'"') {
-        return None;
-    }
-    let mut at = at + 1;
-    loop {
-        if let Some(eight) = json.get(at..).and_then(|rest| rest.first_chunk()) {
-            match first_of(*eight, b'"', b'\\') {
-                None => {
-                    at += 8;
-                    continue;
-                }
-                Some(place) => at += place,
-            }
-        }
-        match json.get(at)? {
-            b'"' => return Some(at + 1),
-            b'\\' => at += 2,
-            _ => at += 1,
-        }
-    }
-}
-
 /// The field names of checked, compact JSON, at any depth.
 pub(crate) fn names(json: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     let mut at = 0;
@@ -190,44 +200,4 @@ pub(crate) fn names(json: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
             }
         }
     })
-}
-
-/// Where the first of eight bytes is that equals `a` or `b`, without a look at each (Mycroft's test for a zero byte).
-fn first_of(eight: [u8; 8], a: u8, b: u8) -> Option<usize> {
-    const ONES: u64 = u64::from_le_bytes([1; 8]);
-    const HIGHS: u64 = ONES << 7;
-    let zeros = |word: u64| word.wrapping_sub(ONES) & !word & HIGHS;
-    let word = u64::from_le_bytes(eight);
-    let found = zeros(word ^ (ONES * u64::from(a))) | zeros(word ^ (ONES * u64::from(b)));
-    (found != 0).then(|| (found.trailing_zeros() / 8) as usize)
-}
-
-/// Where the value that starts at `at` ends.
-pub(crate) fn skip_value(json: &[u8], mut at: usize) -> Option<usize> {
-    match json.get(at)? {
-        b'"' => return skip_string(json, at),
-        b'{' | b'[' => {}
-        _ => {
-            let rest = json.get(at..)?;
-            let is_inside = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.');
-            let length = rest.iter().position(|byte| !is_inside(byte)).unwrap_or(rest.len());
-            return (length > 0).then_some(at + length);
-        }
-    }
-    let mut depth = 0usize;
-    loop {
-        match json.get(at)? {
-            b'"' => {
-                at = skip_string(json, at)?;
-                continue;
-            }
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            _ => {}
-        }
-        at += 1;
-        if depth == 0 {
-            return Some(at);
-        }
-    }
 }

@@ -2,15 +2,18 @@
 //!
 //! - `scan`: checks a document and removes the white space around its tokens
 //! - `fields`: walks over the fields of an object that was checked before
+//! - `skip`: finds the end of a value
 //! - `text`: escapes and unescapes strings
 
 mod fields;
 mod scan;
+mod skip;
 mod text;
 
-pub(crate) use fields::{Fields, check_for_tree, names, parse_u64, skip_string, skip_value};
+pub(crate) use fields::{Fields, check_for_tree, names, parse_u64};
 pub(crate) use scan::{MAX_DEPTH, compact, compact_plain};
-pub(crate) use text::{push_string, unquote};
+pub(crate) use skip::{skip_string, skip_value, string_end};
+pub(crate) use text::{compare_plain, push_string, unquote};
 
 /// Why bytes are not JSON that is taken, and where.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use super::JsonError;
+use super::skip::plain_text_end;
 use super::text::unescape;
 use crate::document::ValueModel;
 use crate::document::extended::normalize;
@@ -223,14 +224,14 @@ impl<'a> Scanner<'a> {
         self.at = start;
         let mut escaped = false;
         loop {
+            self.at = plain_text_end(self.bytes, self.at);
             match self.peek() {
                 Some(b'"') => break,
                 Some(b'\\') => {
                     escaped = true;
                     self.escape()?;
                 }
-                Some(0..0x20) => return Err(JsonError::new("a control character in a string", self.at)),
-                Some(_) => self.at += 1,
+                Some(_) => return Err(JsonError::new("a control character in a string", self.at)),
                 None => return Err(JsonError::new("an unterminated string", start - 1)),
             }
         }

@@ -87,6 +87,7 @@ fn json() -> impl Strategy<Value = serde_json::Value> {
         any::<i64>().prop_map(Into::into),
         any::<f64>().prop_map(Into::into),
         any::<String>().prop_map(Into::into),
+        r#"([\[\]{}",\\]|[aÛݢ]{0,20}){0,6}"#.prop_map(Into::into),
     ];
     leaf.prop_recursive(6, 64, 8, |inner| {
         prop_oneof![
@@ -98,6 +99,18 @@ fn json() -> impl Strategy<Value = serde_json::Value> {
 }
 
 proptest! {
+    #[test]
+    fn skipping_ends_with_the_value(value in json(), before in r#"["\[]{0,9}"#, after in r#"([,\]}]["\]}a]{0,40})?"#) {
+        let text = format!("{before}{value}{after}");
+        prop_assert_eq!(skip_value(text.as_bytes(), before.len()), Some(text.len() - after.len()));
+    }
+
+    #[test]
+    fn strings_compare_as_their_text(a in "[ aé\n\"\\\\]{0,3}", b in "[ aé\n\"\\\\]{0,3}") {
+        let [x, y] = [&a, &b].map(|text| serde_json::to_vec(text).unwrap());
+        prop_assert_eq!(ValueModel::Json.value(&x).compare(ValueModel::Json.value(&y)), a.cmp(&b));
+    }
+
     #[test]
     fn every_value_is_taken_and_made_compact(value in json()) {
         let small = serde_json::to_string(&value).unwrap();

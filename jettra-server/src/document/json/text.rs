@@ -1,6 +1,7 @@
 //! Strings: from what stands between the quotes to what it reads as, and back.
 
 use std::borrow::Cow;
+use std::cmp::Ordering;
 
 /// What the inside of a checked JSON string reads as.
 pub(crate) fn unescape(raw: &str) -> Cow<'_, str> {
@@ -48,6 +49,21 @@ fn hex4(chars: &mut std::str::Chars<'_>) -> u32 {
 pub(crate) fn unquote(value: &[u8]) -> Option<Cow<'_, str>> {
     let inside = value.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
     Some(unescape(std::str::from_utf8(inside).ok()?))
+}
+
+/// Compares two JSON strings, unless one has an escape up to their first difference.
+#[inline]
+pub(crate) fn compare_plain(a: &[u8], b: &[u8]) -> Option<Ordering> {
+    let ([b'"', a @ .., b'"'], [b'"', b @ .., b'"']) = (a, b) else { return None };
+    // `memcmp` is faster for a long common prefix.
+    if a.len().min(b.len()) > 64 {
+        return None;
+    }
+    match a.iter().zip(b).find(|(a, b)| a != b || **a == b'\\') {
+        Some((b'\\', _) | (_, b'\\')) => None,
+        Some((a, b)) => Some(a.cmp(b)),
+        None => Some(a.len().cmp(&b.len())),
+    }
 }
 
 /// Appends `text` as a JSON string, with quotes.

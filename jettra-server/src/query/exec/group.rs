@@ -20,6 +20,9 @@ use crate::query::memory::{Record, Reservation, Sorter, pack, unpack};
 /// The memory of a group in the table, beyond its key and its states.
 const GROUP_BYTES: usize = 128;
 
+/// From this many fields on, extracting them in one pass costs less than searching for each.
+const MIN_EXTRACTED_FIELDS: usize = 3;
+
 /// A group that is being computed.
 struct Partial {
     /// The values of the keys, packed.
@@ -83,6 +86,10 @@ impl Key {
 }
 
 pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) -> Result<Rows> {
+    let fields = spec.inputs();
+    if fields.count().is_some_and(|count| count >= MIN_EXTRACTED_FIELDS) {
+        input = Box::new(input.map(move |row| Ok(row?.narrowed(&fields))));
+    }
     let (mut positions, mut groups, mut key) = (HashMap::<Box<[u8]>, usize>::new(), Vec::new(), Key::default());
     while let Some(row) = input.next().transpose()? {
         key.evaluate(&spec, &row)?;

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use crate::document::field_set::FieldSet;
 use crate::error::Result;
 use crate::query::memory::{pack, unpack};
 use crate::query::source::Items;
@@ -31,6 +32,14 @@ impl Row {
         match self {
             Row::Document(document) => document,
             Row::Columns(columns) => columns.into_iter().next().unwrap_or_default(),
+        }
+    }
+
+    /// Reduces a document to these fields.
+    pub fn narrowed(self, fields: &FieldSet) -> Row {
+        match &self {
+            Row::Document(document) => fields.extract(document).map_or(self, |part| Row::Document(part.into())),
+            Row::Columns(_) => self,
         }
     }
 

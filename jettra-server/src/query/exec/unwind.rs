@@ -17,7 +17,9 @@ use crate::query::memory::Reservation;
 /// `$unwind`.
 pub(super) fn run(unwind: Arc<Unwind>, input: Rows, memory: Reservation) -> Rows {
     Box::new(input.flat_map(move |row| {
-        row::or_error(row.and_then(|row| unwound(unwind.clone(), row.into_document(), memory.sibling())))
+        row::or_error(
+            row.and_then(|row| unwound(unwind.clone(), row.narrowed(&unwind.needed).into_document(), memory.sibling())),
+        )
     }))
 }
 
@@ -73,6 +75,16 @@ fn ranges<'a>(
     parts: impl Iterator<Item = Value<'a>>,
     memory: &mut Reservation,
 ) -> Result<Vec<Range<usize>>> {
-    memory.grow(document.len().min(memory.budget().max_required_bytes() / 8))?;
-    parts.map(|part| memory.grow(size_of::<Range<usize>>()).map(|()| range(document, part))).collect()
+    /// Positions are reserved this many at a time.
+    const BATCH: usize = 16;
+    let batch_bytes = BATCH * size_of::<Range<usize>>();
+    memory.grow(document.len().min(memory.budget().max_required_bytes() / 8) + batch_bytes)?;
+    let mut ranges = Vec::with_capacity(BATCH);
+    for part in parts {
+        ranges.push(range(document, part));
+        if ranges.len().is_multiple_of(BATCH) {
+            memory.grow(batch_bytes)?;
+        }
+    }
+    Ok(ranges)
 }

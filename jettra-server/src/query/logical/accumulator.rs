@@ -9,6 +9,7 @@ use super::shape::placed;
 use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, MergedObject};
 use crate::document::expression::{Evaluated, Expression};
+use crate::document::field_set::FieldSet;
 use crate::document::numeric::Numeric;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::sort::Sort;
@@ -234,6 +235,12 @@ impl Accumulator {
     pub fn start(&self) -> State {
         let state = (self.start)(self.expression.model());
         if self.is_distinct { State::Distinct(BTreeMap::new(), Box::new(state)) } else { state }
+    }
+
+    /// Adds the top-level fields that it reads.
+    pub(super) fn add_inputs(&self, fields: &mut FieldSet) {
+        self.expression.add_inputs(fields);
+        self.sort.parts.iter().for_each(|part| fields.add_path(&part.path));
     }
 
     /// The sort key and the value that a row contributes.

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::accumulator::Accumulator;
 use crate::document::date_literal;
 use crate::document::expression::{Evaluated, Expression};
+use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
 use crate::document::value::{Kind, Value};
@@ -100,6 +101,14 @@ impl Group {
             Some(buckets),
             fields(json.member("output").unwrap_or(at.model.value(COUNT)), &at.below("output"))?,
         ))
+    }
+
+    /// The top-level fields that it reads.
+    pub fn inputs(&self) -> FieldSet {
+        let mut fields = FieldSet::EMPTY;
+        self.keys.iter().for_each(|key| key.add_inputs(&mut fields));
+        self.accumulators.iter().for_each(|accumulator| accumulator.add_inputs(&mut fields));
+        fields
     }
 
     /// The value of one of the keys for a row.

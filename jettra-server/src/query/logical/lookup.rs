@@ -27,7 +27,7 @@ pub struct LookupOperands {
 /// `localField` and `foreignField`.
 #[derive(Debug, Clone)]
 pub struct On {
-    local: Path,
+    pub local: Path,
     pub foreign: Path,
     /// Whether `local` is the `_id` of a stored document.
     is_local_id: bool,

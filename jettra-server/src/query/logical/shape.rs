@@ -10,6 +10,7 @@ use bytes::Bytes;
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::expression::{Evaluated, Expression};
+use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::json::Fields;
 use crate::document::number::Number;
@@ -226,6 +227,25 @@ impl Shape {
         }
         writer.end();
         Ok(())
+    }
+
+    /// The top-level fields that it needs in its input, given those that are needed in its output.
+    pub fn inputs(&self, outputs: FieldSet) -> FieldSet {
+        let mut fields = if self.others_stay { outputs } else { FieldSet::EMPTY };
+        // Even a field that is replaced determines the position of its new value.
+        self.parts.iter().filter(|(_, part)| !matches!(part, Part::Goes)).for_each(|(name, _)| fields.add(name));
+        self.add_expression_inputs(&mut fields);
+        fields
+    }
+
+    fn add_expression_inputs(&self, fields: &mut FieldSet) {
+        for (_, part) in &self.parts {
+            match part {
+                Part::Gets(expression) => expression.add_inputs(fields),
+                Part::Inside(shape) => shape.add_expression_inputs(fields),
+                Part::Stays | Part::Goes | Part::GetsGiven => {}
+            }
+        }
     }
 
     /// Whether anything is left of a value.

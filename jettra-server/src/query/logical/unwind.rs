@@ -2,6 +2,7 @@
 
 use super::shape::Shape;
 use crate::document::ValueModel;
+use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
@@ -17,6 +18,8 @@ pub struct Unwind {
     pub place: Option<Shape>,
     /// Whether a document without elements stays.
     pub keeps_empty: bool,
+    /// The fields that this stage and the later ones read.
+    pub needed: FieldSet,
     pub model: ValueModel,
 }
 
@@ -33,6 +36,7 @@ impl Unwind {
                 path,
                 place: None,
                 keeps_empty: false,
+                needed: FieldSet::ALL,
                 model: at.model,
             });
         }
@@ -58,6 +62,13 @@ impl Unwind {
             }
         }
         let path = path.ok_or_else(|| at.error("$unwind needs a path"))?;
-        Ok(Unwind { without: Shape::without(path.clone(), at.model), path, place, keeps_empty, model: at.model })
+        Ok(Unwind {
+            without: Shape::without(path.clone(), at.model),
+            path,
+            place,
+            keeps_empty,
+            needed: FieldSet::ALL,
+            model: at.model,
+        })
     }
 }

@@ -1,12 +1,13 @@
 //! Chooses how a plan runs. No choice changes a result or its order.
 //!
-//! - `top_k`, `push_down`: rewrite rules
+//! - `top_k`, `push_down`, `prune`: rewrite rules
 //! - `access`: the index that serves a scan; `bounds`: the key ranges of a condition
 //! - `locate`: the access path of an update that `apply` evaluates
 
 pub(super) mod access;
 pub(super) mod bounds;
 mod locate;
+mod prune;
 mod push_down;
 mod top_k;
 
@@ -15,7 +16,7 @@ pub use locate::locate;
 use super::logical::Plan;
 
 /// The rewrite rules, in the order in which they run.
-const RULES: [fn(&mut Plan); 2] = [top_k::rewrite, push_down::rewrite];
+const RULES: [fn(&mut Plan); 3] = [top_k::rewrite, push_down::rewrite, prune::rewrite];
 
 /// Rewrites a plan. The plans inside it are rewritten when they start.
 pub(super) fn optimize(plan: &mut Plan) {

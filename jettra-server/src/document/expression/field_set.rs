@@ -1,0 +1,34 @@
+//! The top-level fields on which an expression depends.
+
+use super::path::Start;
+use super::{Expression, Node};
+use crate::document::field_set::FieldSet;
+
+impl Expression {
+    /// Adds the fields that it reads from the document, which is column 0 of a row.
+    pub fn add_inputs(&self, fields: &mut FieldSet) {
+        self.node.add_inputs(fields);
+    }
+}
+
+impl Node {
+    fn add_inputs(&self, fields: &mut FieldSet) {
+        match self {
+            Node::Path(path) => match (path.from, path.top_level_name()) {
+                (Start::Document, Some(name)) => fields.add(name),
+                (Start::Document, None) => *fields = FieldSet::ALL,
+                (Start::Variable(_), _) => {}
+            },
+            Node::Field(0, path) => fields.add_path(path),
+            Node::Column(0) => *fields = FieldSet::ALL,
+            // Its input is the document by default.
+            Node::Call(call) if call.operator.name == "$getField" => *fields = FieldSet::ALL,
+            Node::Call(call) | Node::Sql(call) => {
+                call.arguments.iter().flatten().for_each(|node| node.add_inputs(fields))
+            }
+            Node::Object(members) => members.iter().for_each(|(_, node)| node.add_inputs(fields)),
+            Node::Array(nodes) => nodes.iter().for_each(|node| node.add_inputs(fields)),
+            Node::Literal(_) | Node::Date(_) | Node::Missing | Node::Column(_) | Node::Field(..) => {}
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Finds the end of a value in checked, compact JSON, eight bytes at a time.
+//!
+//! For other text the result is `None` or some position inside the text. The word operations are those of Warren,
+//! "Hacker's Delight", section 6-1.
+
+const ONES: u64 = u64::from_le_bytes([1; 8]);
+const HIGH_BITS: u64 = ONES << 7;
+/// Arrays are first passed in blocks of this size, which the compiler turns into vector instructions.
+const BLOCK_BYTES: usize = 32;
+
+/// The eight bytes from `at` on, padded with zeros. `None` at the end of the text.
+#[inline(always)]
+fn word_at(json: &[u8], at: usize) -> Option<u64> {
+    let rest = json.get(at..)?;
+    match (rest.first_chunk(), json.last_chunk()) {
+        (Some(word), _) => Some(u64::from_le_bytes(*word)),
+        _ if rest.is_empty() => None,
+        (_, Some(last)) => Some(u64::from_le_bytes(*last) >> (64 - 8 * rest.len())),
+        _ => Some(short_word(rest)),
+    }
+}
+
+#[cold]
+fn short_word(bytes: &[u8]) -> u64 {
+    bytes.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte))
+}
+
+/// The high bit of each byte that is less than `limit`, which is at most 128.
+#[inline(always)]
+fn below(word: u64, limit: u8) -> u64 {
+    !(((word & !HIGH_BITS) + ONES * u64::from(128 - limit)) | word) & HIGH_BITS
+}
+
+/// The high bit of each byte that equals the ASCII character `byte`.
+#[inline(always)]
+fn equal(word: u64, byte: u8) -> u64 {
+    !((((word & !HIGH_BITS) ^ (ONES * u64::from(byte))) + !HIGH_BITS) | word) & HIGH_BITS
+}
+
+/// The position of the first byte from `at` on whose high bit `marks` sets.
+#[inline(always)]
+fn find(json: &[u8], mut at: usize, marks: impl Fn(u64) -> u64) -> Option<usize> {
+    loop {
+        match marks(word_at(json, at)?) {
+            0 => at += 8,
+            marked => return Some(at + marked.trailing_zeros() as usize / 8),
+        }
+    }
+}
+
+/// The position of the first quote, backslash or control character from `at` on, or the end of the text.
+#[inline]
+pub(super) fn plain_text_end(text: &[u8], at: usize) -> usize {
+    find(text, at, |word| equal(word, b'"') | equal(word, b'\\') | below(word, b' ')).unwrap_or(text.len())
+}
+
+/// The end of the string that starts at `at`, and whether it has an escape.
+#[inline(always)]
+pub(crate) fn string_end(json: &[u8], at: usize) -> Option<(usize, bool)> {
+    if json.get(at) != Some(&b'"') {
+        return None;
+    }
+    let (mut at, mut has_escape) = (at + 1, false);
+    loop {
+        at = find(json, at, |word| equal(word, b'"') | equal(word, b'\\'))?;
+        if *json.get(at)? == b'"' {
+            return Some((at + 1, has_escape));
+        }
+        (at, has_escape) = (at + 2, true);
+    }
+}
+
+/// The end of the string that starts at `at`.
+#[inline(always)]
+pub(crate) fn skip_string(json: &[u8], at: usize) -> Option<usize> {
+    string_end(json, at).map(|(end, _)| end)
+}
+
+/// The end of the value that starts at `at`.
+#[inline(always)]
+pub(crate) fn skip_value(json: &[u8], at: usize) -> Option<usize> {
+    match json.get(at)? {
+        b'"' => skip_string(json, at),
+        b'{' => skip_container::<b'{', b'}'>(json, at),
+        b'[' => skip_container::<b'[', b']'>(json, at),
+        _ => {
+            // `]` and `}` differ in one bit. White space and quotes precede `+`.
+            let ends = |word| equal(word, b',') | equal(word | (ONES * 0x20), b'}') | below(word, b'+');
+            Some(find(json, at, ends).unwrap_or(json.len())).filter(|end| *end > at)
+        }
+    }
+}
+
+/// Only brackets of the container's own type need counting. One is inside a string after an odd number of quotes.
+fn skip_container<const OPEN: u8, const CLOSE: u8>(json: &[u8], start: usize) -> Option<usize> {
+    // `quotes` has a bit for each quote so far, except for pairs that have canceled out.
+    let (mut at, mut depth, mut quotes) = (start + 1, 1_usize, 0_u64);
+    loop {
+        while OPEN == b'['
+            && let Some(block) = json.get(at..)?.first_chunk::<BLOCK_BYTES>()
+            && !block.iter().fold(false, |found, byte| found | matches!(byte, b'['..=b']'))
+        {
+            quotes ^= u64::from(block.iter().fold(false, |is_odd, byte| is_odd ^ (*byte == b'"'))) << 7;
+            at += BLOCK_BYTES;
+        }
+        loop {
+            let word = word_at(json, at)?;
+            let marked = equal(word, OPEN) | equal(word, CLOSE) | equal(word, b'\\');
+            if marked != 0 {
+                quotes ^= equal(word, b'"') & (marked ^ (marked - 1));
+                at += marked.trailing_zeros() as usize / 8;
+                break;
+            }
+            quotes ^= equal(word, b'"');
+            at += 8;
+        }
+        match *json.get(at)? {
+            b'\\' => at += 1,
+            _ if quotes.count_ones() % 2 == 1 => {}
+            byte if byte == OPEN => depth += 1,
+            _ if depth == 1 => return Some(at + 1),
+            _ => depth -= 1,
+        }
+        at += 1;
+    }
+}
