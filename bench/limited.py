@@ -107,8 +107,4 @@ def standalone(program: str, folder: Path, settings: dict[str, Any], limit: Limi
         if process.poll() is not None:
             raise Failed(f"the node exited with {process.returncode}: {log.read_text()[-600:]}")
     finally:
-        process.terminate()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            process.wait(30)
-        process.kill()
-        process.wait()
+        processes.stop(process)

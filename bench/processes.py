@@ -1,8 +1,10 @@
 """What the kernel tells of processes in /proc, and how they are held and let go."""
 import collections
+import contextlib
 import os
 import re
 import signal
+import subprocess
 import threading
 import time
 
@@ -47,6 +49,12 @@ def processor_seconds(pids):
             user, system = stat.rpartition(")")[2].split()[11:13]
             ticks += int(user) + int(system)
     return ticks / TICKS_A_SECOND
+
+
+def precise_seconds(pid):
+    """The CPU time of a process with nanosecond resolution, including threads that have exited."""
+    # The clock id that clock_getcpuclockid(3) returns on Linux; Python does not expose that function.
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def switches(pids):
@@ -115,6 +123,15 @@ def wait_until_idle(pids, limit=30):
         time.sleep(0.5)
         if processor_seconds(pids) - before < 0.05:
             return
+
+
+def stop(process):
+    """Terminates a child process, and kills it after 30 seconds."""
+    process.terminate()
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        process.wait(30)
+    process.kill()
+    process.wait()
 
 
 def send(pids, number):

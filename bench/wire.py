@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 import struct
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, BinaryIO
 
 OP_MSG = 2013
 INT32 = struct.Struct("<i")
@@ -53,9 +53,19 @@ def integer(value: bytes) -> int:
     return int.from_bytes(value, "little", signed=True)
 
 
-def message(db: str, command: dict[str, Any]) -> bytes:
-    body = encode({**command, "$db": db})
+def frame(body: bytes) -> bytes:
     return struct.pack("<5iB", 21 + len(body), 1, 0, OP_MSG, 0, 0) + body
+
+
+def message(db: str, command: dict[str, Any]) -> bytes:
+    return frame(encode({**command, "$db": db}))
+
+
+def receive(replies: BinaryIO) -> bytes:
+    size = integer(replies.read(21)[:4]) - 21
+    if size <= 0 or len(body := replies.read(size)) < size:
+        raise Failed("the node closed the connection")
+    return body
 
 
 def rows(port: int, db: str, command: dict[str, Any]) -> Iterator[dict[bytes, bytes]]:
@@ -64,10 +74,7 @@ def rows(port: int, db: str, command: dict[str, Any]) -> Iterator[dict[bytes, by
 
         def exchange(request: bytes) -> dict[bytes, bytes]:
             connection.sendall(request)
-            size = integer(replies.read(21)[:4]) - 21
-            if size <= 0 or len(body := replies.read(size)) < size:
-                raise Failed("the node closed the connection")
-            reply = fields(body)
+            reply = fields(receive(replies))
             if b"errmsg" in reply:
                 raise Failed(reply[b"errmsg"][4:-1].decode())
             return fields(reply[b"cursor"])

@@ -1,0 +1,1 @@
+"""The workload of `bench/application`: the database of an online shop."""

@@ -1,0 +1,85 @@
+"""The results, as a Markdown table and as JSON."""
+
+from __future__ import annotations
+
+import statistics
+from dataclasses import asdict, dataclass, field
+
+from .data import Document
+
+TARGET_RATIO = 3
+HEADER = """CPU time per call. Keys and documents examined are JettraDB's / MongoDB's.
+
+| shape | JettraDB, ms | MongoDB, ms | ratio | keys | documents | result |
+|---|--:|--:|--:|--:|--:|---|"""
+
+
+@dataclass
+class Cost:
+    cpu_ms: float | None = None
+    calls: int = 0
+    samples_ms: list[float] = field(default_factory=list)
+    keys: int | None = None
+    documents: int | None = None
+
+
+@dataclass
+class Result:
+    name: str
+    jettra: Cost
+    mongodb: Cost
+    # The size of the largest answer that was compared.
+    rows: int = 0
+    failure: str = ""
+    note: str = "same"
+
+    @property
+    def ratio(self) -> float | None:
+        ours, theirs = self.jettra.cpu_ms or 0, self.mongodb.cpu_ms or 0
+        return ours / theirs if min(ours, theirs) > 0 else None
+
+
+def figure(value: float | None, decimals: int = 0) -> str:
+    return "–" if value is None else f"{value:,.{decimals if value < 100 else 0}f}"
+
+
+def row(result: Result) -> str:
+    ours, theirs = result.jettra, result.mongodb
+    cells = [
+        f"{result.name:28}",
+        f"{figure(ours.cpu_ms, 3):>7}",
+        f"{figure(theirs.cpu_ms, 3):>7}",
+        f"{figure(result.ratio, 2):>6}",
+        f"{figure(ours.keys)} / {figure(theirs.keys)}".rjust(17),
+        f"{figure(ours.documents)} / {figure(theirs.documents)}".rjust(17),
+        f"failed: {result.failure}" if result.failure else result.note,
+    ]
+    return f"| {' | '.join(cells)} |"
+
+
+def ratios(results: list[Result]) -> list[tuple[float, str]]:
+    """The worst is first."""
+    return sorted(((result.ratio, result.name) for result in results if result.ratio), reverse=True)
+
+
+def summary(results: list[Result]) -> str:
+    failed = [result.name for result in results if result.failure]
+    lines = [f"- Failed: {', '.join(failed) or 'none'}."]
+    if ranked := ratios(results):
+        values = [ratio for ratio, _ in ranked]
+        above = [f"{name} ({ratio:.1f})" for ratio, name in ranked if ratio > TARGET_RATIO]
+        lines += [
+            f"- Geometric mean of {len(ranked)} of {len(results)} shapes: {statistics.geometric_mean(values):.2f}.",
+            f"- Median: {statistics.median(values):.2f}. Worst: {values[0]:.2f}, {ranked[0][1]}.",
+            f"- Above {TARGET_RATIO}: {', '.join(above) or 'none'}.",
+        ]
+    return "\n".join(lines)
+
+
+def as_json(results: list[Result]) -> Document:
+    values = [ratio for ratio, _ in ratios(results)]
+    return {
+        "geometric_mean": statistics.geometric_mean(values) if values else None,
+        "worst_ratio": max(values, default=None),
+        "shapes": [asdict(result) | {"ratio": result.ratio} for result in results],
+    }

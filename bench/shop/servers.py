@@ -1,0 +1,89 @@
+"""Starts JettraDB and MongoDB, and reads their CPU time."""
+
+from __future__ import annotations
+
+import contextlib
+import subprocess
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import clusters
+import processes
+from limited import standalone
+from peers import MongoDB
+from wire import Failed
+
+from .client import Client
+from .data import Document
+
+# By default, a debug build of MongoDB spills even a small `$group` to disk, at over ten times the cost.
+FORCED_SPILLING = "internalQuerySlotBasedExecutionHashAggIncreasedSpilling"
+
+
+@dataclass
+class Server:
+    name: str
+    pid: int
+    client: Client
+    # CPU seconds per second without requests.
+    idle_rate: float = 0
+
+    def cpu_seconds(self) -> float:
+        """A clock that advances with the server's CPU time beyond its idle use."""
+        # The kernel accounts for a running thread only at a tick or when the thread blocks.
+        time.sleep(0.002)
+        return processes.precise_seconds(self.pid) - self.idle_rate * time.monotonic()
+
+    def measure_idle_rate(self) -> None:
+        """Takes the quieter of two whole seconds, because most periodic tasks run once per second."""
+        rates = []
+        for _ in range(2):
+            cpu, began = processes.precise_seconds(self.pid), time.monotonic()
+            time.sleep(1)
+            rates.append((processes.precise_seconds(self.pid) - cpu) / (time.monotonic() - began))
+        self.idle_rate = min(rates)
+
+    def settle(self) -> None:
+        """Waits for deferred work. JettraDB starts its last compactions after two quiet seconds."""
+        if self.name == MongoDB.name:
+            self.client.command({"fsync": 1, "$db": "admin"})
+        else:
+            time.sleep(2.5)
+        processes.wait_until_idle([self.pid], limit=600)
+
+
+@contextlib.contextmanager
+def jettra(program: str, folder: Path, settings: Document) -> Iterator[Server]:
+    with standalone(program, folder, settings) as node, contextlib.closing(Client(node.mongo_port)) as client:
+        yield Server("JettraDB", node.pid, client)
+
+
+@contextlib.contextmanager
+def mongodb(program: str, folder: Path) -> Iterator[Server]:
+    """A replica set of one member. Its stored configuration contains the port, so a directory keeps its port."""
+    port_file, log = folder / "port", folder / "server.log"
+    if is_new := not port_file.exists():
+        (folder / "data").mkdir(parents=True)
+        port_file.write_text(str(clusters.free_ports(1)))
+    port = port_file.read_text()
+    command = [program, "--replSet", "bench", "--bind_ip", "127.0.0.1", "--port", port, "--oplogSize", "990"]
+    with log.open("wb") as output:
+        process = subprocess.Popen([*command, "--dbpath", folder / "data", *MongoDB.OPTIONS], stdout=output)
+    try:
+        ready = b"Waiting for connections"
+        clusters.wait_for("mongod", lambda: process.poll() is not None or ready in log.read_bytes())
+        if process.poll() is not None:
+            raise Failed(f"mongod on port {port} exited with {process.returncode}: {log.read_text()[-600:]}")
+        with contextlib.closing(Client(int(port))) as client:
+            if is_new:
+                config = {"_id": "bench", "members": [{"_id": 0, "host": f"127.0.0.1:{port}"}]}
+                client.command({"replSetInitiate": config, "$db": "admin"})
+            clusters.wait_for("the primary of MongoDB", lambda: client.command({"hello": 1})["isWritablePrimary"])
+            client.command({"setParameter": 1, "shutdownTimeoutMillisForSignaledShutdown": 0, "$db": "admin"})
+            if client.command({"getParameter": "*", "$db": "admin"}).get(FORCED_SPILLING) == "inDebug":
+                client.command({"setParameter": 1, FORCED_SPILLING: "never", "$db": "admin"})
+            yield Server(MongoDB.name, process.pid, client)
+    finally:
+        processes.stop(process)
