@@ -4,8 +4,9 @@
 //! for each distinct element of an array. A longer key than 1 023 bytes is cut: its first 1 008 bytes and a hash of all of
 //! it, 1 024 bytes together. So equal keys stay equal, and only keys with the same long beginning are out of order.
 
+use super::model::ValueModel;
 use super::order_key;
-use super::path::Path;
+use super::path::{Path, PathRest};
 use super::sort::SortPart;
 use super::value::Value;
 
@@ -39,7 +40,16 @@ pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing) -> R
     let mut keys = vec![Vec::with_capacity(32)];
     let mut over: Option<&Path> = None;
     for part in parts {
-        let values = values(part, document, missing);
+        let rest = part.path.enter(document);
+        if let ([key], Some(value)) = (&mut keys[..], rest.scalar()) {
+            let length = key.len();
+            order_key::push(key, Some(&value), part.is_descending, document.model());
+            if key.len() <= SMALL {
+                continue;
+            }
+            key.truncate(length);
+        }
+        let values = values(part, rest, missing, document.model());
         let longest = keys.iter().map(Vec::len).sum::<usize>() * values.len()
             + values.iter().map(Vec::len).sum::<usize>() * keys.len();
         if longest > SMALL.max(TIMES * document.len()) {
@@ -70,7 +80,8 @@ pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing) -> R
             )));
         }
         let before = keys.pop().unwrap_or_default();
-        keys = values.iter().map(|value| [&before[..], value].concat()).collect();
+        keys =
+            if before.is_empty() { values } else { values.iter().map(|value| [&before[..], value].concat()).collect() };
     }
     keys.iter_mut().for_each(cut);
     keys.sort_unstable();
@@ -88,15 +99,15 @@ pub(crate) fn cut(key: &mut Vec<u8>) {
 }
 
 /// What stands at a path, elements of arrays one by one, in order, each once.
-fn values(part: &SortPart, document: Value<'_>, missing: Missing) -> Vec<Vec<u8>> {
+fn values(part: &SortPart, rest: PathRest<'_, '_>, missing: Missing, model: ValueModel) -> Vec<Vec<u8>> {
     let mut values = Vec::new();
     let mut push = |value: Option<&[u8]>| {
         let mut bytes = Vec::new();
-        order_key::push(&mut bytes, value, part.is_descending, document.model());
+        order_key::push(&mut bytes, value, part.is_descending, model);
         values.push(bytes);
     };
     let mut is_missing = true;
-    part.path.sort_values(document, &mut |value| {
+    rest.sort_values(model, &mut |value| {
         is_missing = false;
         push(Some(&value));
     });
@@ -115,7 +126,6 @@ fn values(part: &SortPart, document: Value<'_>, missing: Missing) -> Vec<Vec<u8>
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use crate::document::ValueModel;
     use crate::document::sort::Sort;
 
     fn keys(paths: &str, document: &str) -> Result<Vec<Vec<u8>>> {

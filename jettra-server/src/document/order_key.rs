@@ -22,6 +22,7 @@
 //! Numbers and strings continue as above; `push_wrapped` defines the other types.
 
 use super::extended::Typed;
+use super::json::is_plain;
 use super::model::ValueModel;
 use super::number::Number;
 use super::value::{Kind, Value};
@@ -78,6 +79,13 @@ pub(super) fn push_value(out: &mut Vec<u8>, value: Value<'_>) {
     out.push(first_byte(kind, value.model()));
     match kind {
         Kind::Number => push_number(out, Number::of(&value)),
+        Kind::String
+            if let [b'"', text @ .., b'"'] = value.bytes()
+                && is_plain(text) =>
+        {
+            out.extend_from_slice(text);
+            out.push(END);
+        }
         Kind::String => push_text(out, &value.text()),
         Kind::Object => {
             for (key, value) in value.members() {

@@ -74,11 +74,11 @@ impl Path {
 
     /// Follows the path as far as it leads through objects, so that several questions share that search.
     pub(crate) fn enter<'a>(&self, document: Value<'a>) -> PathRest<'_, 'a> {
-        let mut rest = PathRest { names: &self.names, value: Some(document) };
+        let mut rest = PathRest { names: &self.names, value: Some(document), is_nested: self.names.len() > 1 };
         while let ([name, names @ ..], Some(object)) = (rest.names, rest.value)
             && object.is_object()
         {
-            rest = PathRest { names, value: object.member(&name.text) };
+            rest = PathRest { names, value: object.member(&name.text), ..rest };
         }
         rest
     }
@@ -110,18 +110,7 @@ impl Path {
 
     /// Visits the values by which a document is sorted and indexed: those at the path, with arrays element by element.
     pub(crate) fn sort_values<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>)) {
-        let (is_bson, rest) = (document.model().is_bson(), self.enter(document));
-        rest.any(&mut |value| {
-            let mut elements = value.elements().peekable();
-            if elements.peek().is_none() {
-                visit(if is_bson && value == b"[]" { document.model().value(UNDEFINED) } else { value });
-            }
-            elements.for_each(&mut *visit);
-            false
-        });
-        if is_bson && self.names.len() > 1 && (rest.has_gap() || rest.is_missing_somewhere()) {
-            visit(document.model().value(b"null"));
-        }
+        self.enter(document).sort_values(document.model(), visit);
     }
 
     /// The one value that it yields without a look into arrays, but for places that it names.
@@ -140,6 +129,8 @@ pub(crate) struct PathRest<'p, 'a> {
     names: &'p [Name],
     /// `None` if a member is missing.
     value: Option<Value<'a>>,
+    /// Whether the whole path has several names.
+    is_nested: bool,
 }
 
 impl<'a> PathRest<'_, 'a> {
@@ -151,6 +142,41 @@ impl<'a> PathRest<'_, 'a> {
         // Each such name may go two ways in an array, which meet again.
         let places = self.names.iter().filter(|name| name.place.is_some()).count();
         walk(self.names, value, &mut (places > 1).then(HashSet::new), visit)
+    }
+
+    /// The only value at the path, if no array is involved.
+    pub fn scalar(self) -> Option<Value<'a>> {
+        self.value.filter(|value| self.names.is_empty() && value.kind() != Kind::Array)
+    }
+
+    pub fn sort_values(self, model: ValueModel, visit: &mut dyn FnMut(Value<'a>)) {
+        let mut visit_elements = |value: Value<'a>| {
+            match value.bytes() {
+                b"[]" => visit(if model.is_bson() { model.value(UNDEFINED) } else { value }),
+                [b'[', ..] => value.elements().for_each(&mut *visit),
+                _ => visit(value),
+            }
+            false
+        };
+        let adds_null = model.is_bson() && self.is_nested;
+        let mut has_null = false;
+        match (self.names, self.value) {
+            // A path such as `items.sku` needs only one pass over the array.
+            ([Name { text, place: None }], Some(array)) if array.kind() == Kind::Array => {
+                for element in array.elements() {
+                    if element.member(text).map(&mut visit_elements).is_none() {
+                        has_null |= adds_null && PathRest { value: Some(element), ..self }.is_missing_somewhere();
+                    }
+                }
+            }
+            _ => {
+                self.any(&mut visit_elements);
+                has_null = adds_null && (self.has_gap() || self.is_missing_somewhere());
+            }
+        }
+        if has_null {
+            visit(model.value(b"null"));
+        }
     }
 
     fn is_missing_somewhere(self) -> bool {
@@ -222,7 +248,43 @@ fn walk<'a>(
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    fn nested() -> impl Strategy<Value = String> {
+        prop::sample::select(&["1", "2", "null", "{}", r#"{"$minKey":1}"#][..]).prop_map(String::from).prop_recursive(
+            4,
+            64,
+            3,
+            |inner| {
+                prop_oneof![
+                    prop::collection::vec(inner.clone(), 0..4).prop_map(|all| format!("[{}]", all.join(","))),
+                    (inner.clone(), inner).prop_map(|(a, b)| format!(r#"{{"0":{a},"a":{b}}}"#)),
+                ]
+            },
+        )
+    }
+
+    proptest! {
+        #[test]
+        fn shortcuts_agree_with_a_walk_from_the_top(json in nested()) {
+            let json = format!(r#"{{"a":{json}}}"#);
+            for model in [ValueModel::Json, ValueModel::Bson] {
+                for text in ["a", "b", "a.a", "a.b", "a.0", "a.a.a", "a.0.a", "a.0.0"] {
+                    let (path, document) = (Path::parse(text, model).unwrap(), model.value(json.as_bytes()));
+                    let whole = PathRest { names: &path.names, value: Some(document), is_nested: text.len() > 1 };
+                    let [entered, expected] = [path.enter(document), whole].map(|rest| {
+                        let mut values = Vec::new();
+                        rest.sort_values(model, &mut |value| values.push(value.bytes()));
+                        assert!(rest.scalar().is_none_or(|value| values == [value.bytes()]));
+                        (values, rest.has_gap(), rest.is_missing_somewhere())
+                    });
+                    prop_assert_eq!(entered, expected, "{}", text);
+                }
+            }
+        }
+    }
 
     fn yields(path: &str, document: &str) -> Vec<String> {
         let path = Path::parse(path, ValueModel::Json).unwrap();

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::extended::{Common, is_wrapped};
+use super::extended::{Common, is_wrapped, read_double};
 use super::json::{skip_value, string_end, unquote};
 use super::model::ValueModel;
 use super::value::Value;
@@ -46,6 +46,12 @@ impl<'a> Tokens<'a> {
             Some(b'{') if self.model.is_json() => (Token::Object, 1),
             Some(b'{') if let Some((value, length)) = Common::of_wrapper(rest) => (Token::Common(value), length),
             Some(b'{') if !is_wrapped(rest) => (Token::Object, 1),
+            Some(_)
+                if self.model.is_bson()
+                    && let Some((value, length)) = read_double(rest) =>
+            {
+                (Token::Common(Common::Double(value)), length)
+            }
             Some(_) => {
                 let json = &rest[..skip_value(rest, 0).unwrap_or(rest.len())];
                 (Common::of_number(json).map_or(Token::Other(self.model.value(json)), Token::Common), json.len())

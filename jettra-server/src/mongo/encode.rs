@@ -140,7 +140,7 @@ impl Writer {
     }
 
     /// Completes the element that begins at `start`. Recursion is limited by the depth of checked JSON.
-    #[inline]
+    #[inline(always)]
     fn value(&mut self, start: usize, tokens: &mut Tokens<'_>) -> Result<()> {
         let element_type = match tokens.value() {
             Token::Null => ElementType::Null,

@@ -3,12 +3,13 @@
 //! A bare integer is an int32, or an int64 if it does not fit. A number with a point or an exponent is a double. Every
 //! other type that JSON lacks is an object with a reserved key, such as `{"$oid":"…"}`. Each value has one stored form.
 //!
-//! - `typed`: the wrapped values, parsed and written; `common`: shortcuts for the frequent ones
+//! - `typed`: the wrapped values, parsed and written; `common`, `double`: shortcuts for the frequent ones
 //! - `normalize`: from any Extended JSON to the stored form
 //! - `types`: the names and numbers of the BSON types
 //! - [`id`]: the storage key of an `_id`
 
 mod common;
+mod double;
 pub mod id;
 mod normalize;
 #[cfg(test)]
@@ -18,6 +19,7 @@ mod typed;
 mod types;
 
 pub(crate) use common::{Common, Digits};
+pub(crate) use double::read_double;
 pub(crate) use normalize::{check_name, normalize};
 pub(super) use typed::wrapper_kind;
 pub(crate) use typed::{Typed, UNDEFINED, is_dbref_field, is_wrapped, number_text};

@@ -122,7 +122,8 @@ pub(crate) fn is_dbref_field(name: &str) -> bool {
 
 /// The digits of a wrapped number, or `NaN`, `Infinity` or `-Infinity`.
 pub(crate) fn number_text(value: &[u8]) -> &[u8] {
-    value.split(|byte| *byte == b'"').nth(3).unwrap_or_default()
+    let decimal = value.strip_prefix(br#"{"$numberDecimal":""#);
+    decimal.unwrap_or(value).split(|byte| *byte == b'"').nth(if decimal.is_some() { 0 } else { 3 }).unwrap_or_default()
 }
 
 /// The values of an object that has exactly these members, in any order.

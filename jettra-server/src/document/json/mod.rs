@@ -13,7 +13,7 @@ mod text;
 pub(crate) use fields::{Fields, check_for_tree, names, parse_u64};
 pub(crate) use scan::{MAX_DEPTH, compact, compact_plain};
 pub(crate) use skip::{skip_string, skip_value, string_end};
-pub(crate) use text::{compare_plain, push_string, unquote};
+pub(crate) use text::{compare_plain, is_plain, push_string, unquote};
 
 /// Why bytes are not JSON that is taken, and where.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -42,7 +42,8 @@ pub(crate) fn compact_plain(input: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
 fn scan(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
     let text =
         std::str::from_utf8(input).map_err(|error| JsonError::new("the text is not UTF-8", error.valid_up_to()))?;
-    Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys: Vec::new(), open: Vec::new(), model }.run()
+    let (keys, open) = (Vec::with_capacity((input.len() / 8).min(2 * HASHED_FROM)), Vec::new());
+    Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys, open, model }.run()
 }
 
 struct Scanner<'a> {
@@ -149,7 +150,14 @@ impl<'a> Scanner<'a> {
         JsonError::new(found, self.at)
     }
 
+    #[inline(always)]
     fn skip_white_space(&mut self) {
+        if self.peek().is_some_and(|byte| byte <= b' ') {
+            self.remove_white_space();
+        }
+    }
+
+    fn remove_white_space(&mut self) {
         let start = self.at;
         while let Some(b' ' | b'\t' | b'\n' | b'\r') = self.peek() {
             self.at += 1;
@@ -219,6 +227,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// A string; returns what it reads as.
+    #[inline(always)]
     fn string(&mut self) -> Result<Cow<'a, str>, JsonError> {
         let start = self.at + 1;
         self.at = start;

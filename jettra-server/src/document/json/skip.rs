@@ -1,22 +1,24 @@
-//! Finds the end of a value in checked, compact JSON, eight bytes at a time.
+//! Finds the end of a value in checked, compact JSON, several bytes at a time.
 //!
 //! For other text the result is `None` or some position inside the text. The word operations are those of Warren,
 //! "Hacker's Delight", section 6-1.
 
 const ONES: u64 = u64::from_le_bytes([1; 8]);
 const HIGH_BITS: u64 = ONES << 7;
-/// Arrays are first passed in blocks of this size, which the compiler turns into vector instructions.
-const BLOCK_BYTES: usize = 32;
+/// Containers are passed in blocks, for which the compiler uses vector instructions. Words are faster for short tokens.
+const BLOCK_BYTES: usize = 16;
+const LOW_BITS: u128 = u128::from_le_bytes([1; BLOCK_BYTES]);
 
 /// The eight bytes from `at` on, padded with zeros. `None` at the end of the text.
 #[inline(always)]
 fn word_at(json: &[u8], at: usize) -> Option<u64> {
-    let rest = json.get(at..)?;
-    match (rest.first_chunk(), json.last_chunk()) {
-        (Some(word), _) => Some(u64::from_le_bytes(*word)),
-        _ if rest.is_empty() => None,
-        (_, Some(last)) => Some(u64::from_le_bytes(*last) >> (64 - 8 * rest.len())),
-        _ => Some(short_word(rest)),
+    if let Some(word) = json.get(at..at + 8).and_then(<[u8]>::first_chunk) {
+        return Some(u64::from_le_bytes(*word));
+    }
+    let rest = json.get(at..).filter(|rest| !rest.is_empty())?;
+    match json.last_chunk() {
+        Some(last) => Some(u64::from_le_bytes(*last) >> (64 - 8 * rest.len())),
+        None => Some(short_word(rest)),
     }
 }
 
@@ -25,16 +27,16 @@ fn short_word(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte))
 }
 
-/// The high bit of each byte that is less than `limit`, which is at most 128.
+/// The high bit of the first byte that is less than `limit`, which is at most 128. Later high bits are arbitrary.
 #[inline(always)]
 fn below(word: u64, limit: u8) -> u64 {
-    !(((word & !HIGH_BITS) + ONES * u64::from(128 - limit)) | word) & HIGH_BITS
+    word.wrapping_sub(ONES * u64::from(limit)) & !word & HIGH_BITS
 }
 
-/// The high bit of each byte that equals the ASCII character `byte`.
+/// Like [`below`], for the first byte that equals the ASCII character `byte`.
 #[inline(always)]
 fn equal(word: u64, byte: u8) -> u64 {
-    !((((word & !HIGH_BITS) ^ (ONES * u64::from(byte))) + !HIGH_BITS) | word) & HIGH_BITS
+    (word ^ (ONES * u64::from(byte))).wrapping_sub(ONES) & !word & HIGH_BITS
 }
 
 /// The position of the first byte from `at` on whose high bit `marks` sets.
@@ -94,26 +96,18 @@ pub(crate) fn skip_value(json: &[u8], at: usize) -> Option<usize> {
 /// Only brackets of the container's own type need counting. One is inside a string after an odd number of quotes.
 fn skip_container<const OPEN: u8, const CLOSE: u8>(json: &[u8], start: usize) -> Option<usize> {
     // `quotes` has a bit for each quote so far, except for pairs that have canceled out.
-    let (mut at, mut depth, mut quotes) = (start + 1, 1_usize, 0_u64);
+    let (mut at, mut depth, mut quotes) = (start + 1, 1_usize, 0_u128);
+    let class = |byte| u8::from(byte == b'"') | u8::from((byte == OPEN) | (byte == CLOSE) | (byte == b'\\')) << 1;
     loop {
-        while OPEN == b'['
-            && let Some(block) = json.get(at..)?.first_chunk::<BLOCK_BYTES>()
-            && !block.iter().fold(false, |found, byte| found | matches!(byte, b'['..=b']'))
-        {
-            quotes ^= u64::from(block.iter().fold(false, |is_odd, byte| is_odd ^ (*byte == b'"'))) << 7;
+        let classes = classify(json, at, class)?;
+        let stops = classes & !LOW_BITS;
+        if stops == 0 {
+            quotes ^= classes;
             at += BLOCK_BYTES;
+            continue;
         }
-        loop {
-            let word = word_at(json, at)?;
-            let marked = equal(word, OPEN) | equal(word, CLOSE) | equal(word, b'\\');
-            if marked != 0 {
-                quotes ^= equal(word, b'"') & (marked ^ (marked - 1));
-                at += marked.trailing_zeros() as usize / 8;
-                break;
-            }
-            quotes ^= equal(word, b'"');
-            at += 8;
-        }
+        quotes ^= classes & LOW_BITS & (stops ^ (stops - 1));
+        at += stops.trailing_zeros() as usize / 8;
         match *json.get(at)? {
             b'\\' => at += 1,
             _ if quotes.count_ones() % 2 == 1 => {}
@@ -123,4 +117,23 @@ fn skip_container<const OPEN: u8, const CLOSE: u8>(json: &[u8], start: usize) ->
         }
         at += 1;
     }
+}
+
+/// The classes of the bytes from `at` on, with zeros after the end of the text. `None` if no byte is left.
+#[inline(always)]
+fn classify(json: &[u8], at: usize, class: impl Fn(u8) -> u8) -> Option<u128> {
+    let rest = json.get(at..)?;
+    match rest.first_chunk() {
+        Some(block) => Some(u128::from_le_bytes(block.map(class))),
+        None if rest.is_empty() => None,
+        None => Some(match json.last_chunk() {
+            Some(block) => u128::from_le_bytes(block.map(class)) >> (8 * (BLOCK_BYTES - rest.len())),
+            None => classify_short(rest, class),
+        }),
+    }
+}
+
+#[inline(never)]
+fn classify_short(bytes: &[u8], class: impl Fn(u8) -> u8) -> u128 {
+    bytes.iter().rev().fold(0, |classes, byte| classes << 8 | u128::from(class(*byte)))
 }

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
+use super::skip::plain_text_end;
+
 /// What the inside of a checked JSON string reads as.
 pub(crate) fn unescape(raw: &str) -> Cow<'_, str> {
     // Most are a few bytes: setting a search up would take longer.
@@ -51,6 +53,12 @@ pub(crate) fn unquote(value: &[u8]) -> Option<Cow<'_, str>> {
     Some(unescape(std::str::from_utf8(inside).ok()?))
 }
 
+/// Whether text is the same with and without JSON's escaping.
+#[inline]
+pub(crate) fn is_plain(text: &[u8]) -> bool {
+    plain_text_end(text, 0) == text.len()
+}
+
 /// Compares two JSON strings, unless one has an escape up to their first difference.
 #[inline]
 pub(crate) fn compare_plain(a: &[u8], b: &[u8]) -> Option<Ordering> {
@@ -70,7 +78,8 @@ pub(crate) fn compare_plain(a: &[u8], b: &[u8]) -> Option<Ordering> {
 pub(crate) fn push_string(out: &mut Vec<u8>, text: &str) {
     out.push(b'"');
     let mut copied = 0;
-    for (at, byte) in text.bytes().enumerate() {
+    for (at, byte) in text.bytes().enumerate().skip(if text.len() < 8 { 0 } else { plain_text_end(text.as_bytes(), 0) })
+    {
         let escape: &[u8] = match byte {
             b'"' => b"\\\"",
             b'\\' => b"\\\\",
