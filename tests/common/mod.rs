@@ -16,6 +16,7 @@
 // Each test file uses a part of this.
 #![allow(dead_code, unused_imports, clippy::unwrap_used, clippy::expect_used)]
 
+pub mod activity;
 mod cluster;
 mod host;
 mod http;

@@ -1,5 +1,6 @@
 //! The calls, one file per area. Each builds a request, makes it, and reads the answer.
 
+mod activity;
 mod aggregate;
 mod auth;
 mod batch;

@@ -17,6 +17,7 @@ pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
     }
     match call.method.as_str() {
         _ if call.path == "/api/index" => queries::index(store, call),
+        "DELETE" if call.path == "/api/operations" => Reply::json(&json!({"status": "not_running"})),
         "GET" => read(store, place, call),
         "POST" if call.path == "/api/query" => queries::query(store, call).unwrap_or_else(|error| error),
         "POST" if call.path == "/api/aggregate" => queries::aggregate(store, call).unwrap_or_else(|error| error),
@@ -78,6 +79,9 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
             };
             Reply::json(&store.tokens.iter().map(login).collect())
         }
+        "/api/operations" => Reply::json(&json!({"operations": [], "missingNodes": []})),
+        "/api/slow-queries" => Reply::json(&json!({"queries": [], "thresholdMs": 100, "missingNodes": []})),
+        "/api/index/usage" => Reply::json(&json!({"indexes": [], "missingNodes": []})),
         "/api/cluster" => cluster(store, place),
         "/api/cluster/settings" => Reply::json(&json!({"maxVersions": 100})),
         "/api/cluster/doctor" => doctor(store),

@@ -3,6 +3,7 @@
 //! The server and the client share these types. With the feature `schemars` they implement `JsonSchema`, and their doc
 //! comments become the descriptions in the OpenAPI document. Documents have no type here: they stay raw JSON.
 
+mod activity;
 mod backup;
 mod cluster;
 mod database;
@@ -17,6 +18,9 @@ mod transaction;
 mod user;
 mod watch;
 
+pub use activity::{
+    IndexUsage, IndexUsageList, OperationList, QueryShape, RunningOperation, SlowQuery, SlowQueryList, SuggestedIndex,
+};
 pub use backup::{BackupFile, BackupMade, BackupSchedule, BackupVerified, LastBackup, Restored};
 pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,

@@ -102,6 +102,8 @@ keys! {
         "Timeout in milliseconds for requests that do not specify one [default: 10000]";
     SEND_TIMEOUT_MS = "SendTimeoutMs", "JETTRA_SEND_TIMEOUT_MS", Some("send-timeout-ms"), Kind::Number(100..=MS_MAX),
         "Close a connection if the client reads no response data for this many milliseconds [default: 30000]";
+    SLOW_QUERY_MS = "SlowQueryMs", "JETTRA_SLOW_QUERY_MS", Some("slow-query-ms"), Kind::Number(0..=MS_MAX),
+        "Record queries that take at least this many milliseconds in the slow-query log; 0 records all [default: 100]";
     DRAIN_MS = "DrainMs", "JETTRA_DRAIN_MS", Some("drain-ms"), Kind::Number(0..=MS_MAX),
         "Before a graceful stop, fail /readyz but keep serving for this many milliseconds [default: 2000 if distributed, else 0]";
     MAX_BODY_BYTES = "MaxBodyBytes", "JETTRA_MAX_BODY_BYTES", Some("max-body-bytes"), Kind::Number(1_024..=1 << 30),

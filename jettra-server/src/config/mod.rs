@@ -106,6 +106,9 @@ pub struct Config {
     /// How long a client may take nothing of its answer before it is cut off.
     #[serde(rename = "SendTimeoutMs", serialize_with = "milliseconds")]
     pub send_timeout: Duration,
+    /// The duration from which a query is recorded in the slow-query log.
+    #[serde(rename = "SlowQueryMs", serialize_with = "milliseconds")]
+    pub slow_query: Duration,
     /// How long the node keeps serving after it was asked to stop, while it sends clients to other nodes.
     #[serde(rename = "DrainMs", serialize_with = "milliseconds")]
     pub drain: Duration,

@@ -30,6 +30,7 @@ pub use change::{Change, Editor};
 pub use operation::{
     BulkOperation, BulkOperations, Find, Index, IndexChoice, Modification, Operation, ParseCost, Returning, Statement,
 };
+pub use select::Select;
 
 use crate::document::ValueModel;
 use crate::document::json;

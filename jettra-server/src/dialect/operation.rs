@@ -250,6 +250,11 @@ impl Condition {
         &self.filter
     }
 
+    /// The `WHERE` clause with `?` in place of each value, if the condition is SQL.
+    pub fn redacted_sql(&self) -> Option<String> {
+        self.exact.as_ref().map(|exact| format!("WHERE {}", exact.redacted(&[])))
+    }
+
     /// Whether the filter alone decides which documents are meant.
     pub fn is_plain(&self) -> bool {
         self.exact.is_none() && self.ambiguities.is_empty()

@@ -32,6 +32,8 @@ pub enum Cause {
     PeerRefused,
     /// A bulk write ended after some of its operations. The detail counts their effect.
     PartlyApplied,
+    /// A user killed the operation.
+    Killed,
 }
 
 impl Cause {
@@ -48,6 +50,7 @@ impl Cause {
             Self::MethodNotAllowed => "allowed",
             Self::PeerRefused => "peer",
             Self::PartlyApplied => "result",
+            Self::Killed => "killed",
         }
     }
 }

@@ -9,7 +9,7 @@ use super::cluster_time::{index_of, timestamp};
 use super::commands::{self, Command, Kind};
 use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, recast, unsupported};
-use super::fields::Fields;
+use super::fields::{Fields, GENERIC};
 use super::frame::Message;
 use super::request::{Reply, Request};
 use super::server::Server;
@@ -22,24 +22,6 @@ use crate::document::place::cut;
 use crate::error::Result;
 use crate::limits;
 use crate::service::{Context, ReadLevel, ReadOptions, transactions};
-
-/// The arguments that every command accepts. Every write is on a majority's disks, whatever its `writeConcern`.
-const GENERIC: [&str; 14] = [
-    "$db",
-    "lsid",
-    "txnNumber",
-    "$clusterTime",
-    "$readPreference",
-    "autocommit",
-    "startTransaction",
-    "readConcern",
-    "writeConcern",
-    "maxTimeMS",
-    "comment",
-    "apiVersion",
-    "apiStrict",
-    "apiDeprecationErrors",
-];
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
 fn write_times(out: &mut Writer, operation_index: u64, latest_index: u64) {
@@ -137,7 +119,8 @@ async fn run(
     // Covers `hello` and the buffered rows of a cursor, which need no state.
     service.cluster.check_not_fenced()?;
     let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
-    if command.kind != Kind::Public {
+    // The other fields of `currentOp` are a filter.
+    if command.kind != Kind::Public && command.name != "currentOp" {
         fields.check_known(command.name, |field| {
             field == name || GENERIC.contains(&field) || command.options.contains(&field)
         })?;

@@ -77,6 +77,7 @@ causes! {
     BUSY = "busy", 365, "TemporarilyUnavailable";
     TOO_LARGE = "too_large", 10334, "BSONObjectTooLarge";
     DUPLICATE_KEY = "duplicate_key", 11000, "DuplicateKey";
+    INTERRUPTED = "interrupted", 11601, "Interrupted";
     OUT_OF_DISK = "out_of_disk", 14031, "OutOfDiskSpace";
     NO_RECOVERY_TOKEN = "no_recovery_token", 50940, "Location50940";
 }
@@ -110,6 +111,7 @@ impl Cause {
         };
         named.copied().or_else(located).unwrap_or(match error.code() {
             _ if KeyRejection::of(error) == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
+            _ if error.has_cause(error::Cause::Killed) => Cause::INTERRUPTED,
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,

@@ -10,6 +10,24 @@ use crate::error::{Error, Result};
 
 const MAX_FIELDS: usize = 64;
 
+/// The arguments that every command accepts. Every write is on a majority's disks, whatever its `writeConcern`.
+pub const GENERIC: [&str; 14] = [
+    "$db",
+    "lsid",
+    "txnNumber",
+    "$clusterTime",
+    "$readPreference",
+    "autocommit",
+    "startTransaction",
+    "readConcern",
+    "writeConcern",
+    "maxTimeMS",
+    "comment",
+    "apiVersion",
+    "apiStrict",
+    "apiDeprecationErrors",
+];
+
 /// The fields of a document, by name. A field that is null counts as absent.
 pub struct Fields<'a>(Vec<(&'a str, RawBsonRef<'a>)>);
 
@@ -32,6 +50,10 @@ impl<'a> Fields<'a> {
     /// The first field, which names a command.
     pub fn first(&self) -> Option<(&'a str, RawBsonRef<'a>)> {
         self.0.first().copied()
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &'a str> {
+        self.0.iter().map(|(name, _)| *name)
     }
 
     /// Rejects every field that `is_known` does not accept, so that none is ignored.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::advice::{AdvisedKeys, is_wasteful};
 use super::exec::scan::{Find, Results};
 use super::exec::{Executor, is_indexed};
 use super::logical::Join;
@@ -11,9 +12,6 @@ use crate::document::filter::Filter;
 use crate::document::json::push_string;
 use crate::error::Result;
 use crate::storage::Order;
-
-/// From so many documents on that were looked at for each one found, an index is advised.
-const WASTE: u64 = 8;
 
 /// Runs a query to its end and tells, as a JSON object, how it was done.
 ///
@@ -48,7 +46,7 @@ pub fn explain(
         "],\"keysExamined\":{keys},\"documentsExamined\":{documents},\"returned\":{returned},\"sortInMemory\":{sorts},\"ms\":{ms},\"revision\":{revision}"
     );
     out.extend_from_slice(figures.as_bytes());
-    if documents > WASTE * returned.max(1)
+    if is_wasteful(documents, returned)
         && let Some(paths) = advised(find)
     {
         out.extend_from_slice(b",\"advice\":");
@@ -169,15 +167,6 @@ fn direction(order: Order) -> &'static str {
 
 /// The paths of an index that would serve a query: those with given values, then the order, then ranges.
 fn advised(find: &Find<'_>) -> Option<String> {
-    let mut paths = find.filter.useful_paths();
-    for part in &find.sort.parts {
-        if !paths.iter().any(|(path, _)| *path == part.path.text()) {
-            paths.push((part.path.text(), 1));
-        }
-    }
-    paths.sort_by_key(|(_, rank)| *rank);
-    paths.dedup_by_key(|(path, _)| *path);
-    let name = |path: &str| if path.contains('.') { format!("{path:?}") } else { path.to_owned() };
-    let names: Vec<String> = paths.into_iter().take(4).map(|(path, _)| name(path)).collect();
-    (!names.is_empty()).then(|| names.join(", "))
+    let name = |(path, _): (String, i8)| if path.contains('.') { format!("{path:?}") } else { path };
+    Some(AdvisedKeys::of(find.filter, find.sort)?.keys.into_iter().map(name).collect::<Vec<_>>().join(", "))
 }

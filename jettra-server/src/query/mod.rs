@@ -6,10 +6,12 @@
 //! - `cursor`: the token with which HTTP requests the next page
 //! - [`logical`]: the plan that a find, a pipeline or a `SELECT` becomes
 //! - `optimize`: rewrite rules, and the choice of an index
+//! - [`advice`]: the indexes that would serve a query
 //! - [`exec`]: resumable operators
 //! - `explain`: a report on a scan
 //! - `view`: the replicated state as a source
 
+pub mod advice;
 mod cursor;
 pub mod exec;
 mod explain;

@@ -70,6 +70,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Duration of any query", time(limits::SCAN)),
         ("Memory of a query for data that cannot be spilled, such as one group; at most half of `QueryMemoryBytes`", Bytes(Reported("queryMemoryBytes"))),
         ("Size of a pipeline with the values of `let` in place of its variables", Bytes(Private("query/logical/bind.rs", "MAX_BOUND_BYTES"))),
+        ("Running operations that are listed for each node, oldest first", Count(size(crate::limits::LISTED_OPERATIONS))),
+        ("Query shapes in the slow-query log of each node", Count(size(crate::limits::SLOW_QUERY_SHAPES))),
         ("Size of a filter", Bytes(size(ParseLimits::QUERY.filter_bytes))),
         ("Conditions in a filter", Count(size(ParseLimits::QUERY.conditions))),
         ("Values of `$in` and other lists", Count(size(ParseLimits::QUERY.list_values))),

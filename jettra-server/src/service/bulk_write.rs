@@ -261,7 +261,7 @@ impl Bulk {
     }
 
     fn has_stopped(&self, result: &BulkResult) -> bool {
-        self.is_ordered && !result.errors.is_empty()
+        result.errors.last().is_some_and(|(_, error)| self.is_ordered || error.has_cause(Cause::Killed))
     }
 
     /// Proposes the pending updates, and returns the position of the first operation that has not run.

@@ -1,5 +1,6 @@
 //! Exports a collection as a JSON, NDJSON or CSV file.
 
+use super::activity::subject::Subject;
 use super::context::{Context, Namespace};
 use super::query::rows::QueryResult;
 use super::query::spec::FindSpec;
@@ -47,10 +48,11 @@ pub async fn export(
     if table.as_ref().is_some_and(TableWriter::has_given_columns) {
         projection = FindProjection::whole(model);
     }
+    let subject = Subject::Scan("export", scan.clone());
     let plan = Plan::find(scan, projection);
     let (send_warning, warning) = std::sync::mpsc::channel();
     let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, col)) };
-    let file = view::stream(service, context, scope, move |sink, view| {
+    let file = view::stream(service, context, scope, subject, move |sink, view| {
         let mut text = Vec::new();
         if let Some(table) = &mut table {
             // The header needs a first pass over the documents.
@@ -83,6 +85,7 @@ impl FileWriter {
         let mut is_first = true;
         for document in first.into_iter().map(Ok).chain(documents) {
             let document = document?;
+            view.operation.add_returned(1);
             if let Some(table) = &mut table {
                 table.write_row(&document, &mut text)?;
             } else if format == Format::Json {

@@ -43,6 +43,8 @@ pub const METRICS: &[Metric] = &[
         help: "Running queries and downloads on this node." },
     Metric { name: "jettra_cursors", kind: Kind::Gauge,
         help: "Open cursors on this node." },
+    Metric { name: "jettra_slow_queries_total", kind: Kind::Counter,
+        help: "Operations that reached SlowQueryMs, timed out or were killed, by outcome." },
     Metric { name: "jettra_query_memory_bytes", kind: Kind::Gauge,
         help: "The part of QueryMemoryBytes in use, by holder: running queries or cursors." },
     Metric { name: "jettra_query_spill_bytes", kind: Kind::Gauge,

@@ -10,10 +10,12 @@
 //! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`health`]: administration
+//! - [`activity`]: running operations, slow queries and index usage
 //! - [`relay`]: operations of a transaction that another node owns
 //! - [`stream`], [`parsing`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
 
 pub mod access;
+pub mod activity;
 pub mod admin;
 pub mod backups;
 mod bulk_load;

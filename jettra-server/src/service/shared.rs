@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::activity::tracker::Tracker;
 use super::context::Context;
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
@@ -44,6 +45,7 @@ pub struct Service {
     pub quotas: Quotas,
     /// The memory budget of responses that are collected for another node.
     pub(super) relay_budget: ResponseBudget,
+    pub(super) activity: Arc<Tracker>,
     pub(super) snapshots: Snapshots,
     pub(super) transactions: Transactions,
     pub(super) cursors: Registry<Cursor>,
@@ -80,6 +82,7 @@ impl Service {
         let spill = SpillFile::new(config.data_dir.clone(), cluster.disk_reserve());
         let query_memory = Pool::new(config.query_memory_bytes, Some(spill));
         Arc::new(Service {
+            activity: Tracker::new(cluster.clone(), config.slow_query),
             cluster,
             auth,
             request_budget: Arc::new(Semaphore::new((config.max_in_flight_bytes / 1024).min(Semaphore::MAX_PERMITS))),

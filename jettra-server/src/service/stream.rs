@@ -165,6 +165,10 @@ impl<Head> Sink<Head> {
         self.head.is_none()
     }
 
+    pub fn is_disconnected(&self) -> bool {
+        self.writer.is_lost()
+    }
+
     /// Tells a long step, whenever it asks, whether anybody still waits for the answer, and whether it is late by `until`.
     pub fn cancellation_check(&self, until: Instant) -> impl Fn() -> Result<()> + use<Head> {
         let chunks = self.writer.chunks.downgrade();

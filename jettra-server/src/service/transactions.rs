@@ -42,7 +42,7 @@ impl CommitResult {
     }
 }
 
-/// Aborts expired transactions and closes idle cursors until the node stops.
+/// Aborts expired transactions, closes idle cursors and prunes query statistics until the node stops.
 pub async fn expire_periodically(service: Arc<Service>) {
     let mut tick = tokio::time::interval(EXPIRY_INTERVAL);
     loop {
@@ -50,6 +50,7 @@ pub async fn expire_periodically(service: Arc<Service>) {
         let cluster = &service.cluster;
         service.transactions.tidy(cluster.is_disk_full(), |by| cluster.check_permission(Some(by)).is_ok());
         super::cursors::expiry::expire(&service);
+        service.activity.maintain();
         metrics::gauge!("jettra_transactions").set(service.transactions.count() as f64);
     }
 }

@@ -5,12 +5,15 @@
 //! Most updates of a single document need none of this, because `apply` evaluates them (`update_one`).
 
 use std::collections::HashSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
 
+use super::activity::subject::Subject;
+use super::activity::tracker::Tracked;
 use super::context::{Context, Namespace};
 use super::documents::fresh_id;
 use super::shared::{Service, blocking};
@@ -92,9 +95,9 @@ pub(super) async fn run_in_parts(
     mut applied: impl FnMut(UpdateResult),
 ) -> Result<()> {
     let mut spec = UpdateSpec { may_split: context.transaction.is_none(), ..spec };
-    let (mut step, mut parts) = (context.clone(), 0_u64);
+    let (mut step, mut parts, mut operation) = (context.clone(), 0_u64, None);
     loop {
-        let mut part = run(service, &step, namespace.clone(), spec.clone()).await?;
+        let mut part = run_part(service, &step, namespace.clone(), spec.clone(), &mut operation).await?;
         let continuation = part.document.take();
         applied(part);
         let Some(token) = continuation else { return Ok(()) };
@@ -109,40 +112,63 @@ pub(super) async fn run_in_parts(
 pub(super) async fn run(
     service: &Service,
     context: &Context,
+    namespace: Namespace,
+    spec: UpdateSpec,
+) -> Result<UpdateResult> {
+    run_part(service, context, namespace, spec, &mut None).await
+}
+
+/// The first part that needs a search registers `operation`, so that one kill stops all later parts.
+async fn run_part(
+    service: &Service,
+    context: &Context,
     (db, col): Namespace,
     spec: UpdateSpec,
+    operation: &mut Option<Arc<Tracked>>,
 ) -> Result<UpdateResult> {
     access::check_write(&context.principal, &db, &col)?;
     if let Some(result) = update_one::run(service, context, (&db, &col), &spec).await? {
         return Ok(result);
     }
-    Box::pin(read_and_propose(service, context, (db, col), spec)).await
+    let spec = Arc::new(spec);
+    let operation = operation
+        .get_or_insert_with(|| service.activity.register(context, &db, Subject::Modify(col.clone(), spec.clone())));
+    let result = Box::pin(read_and_propose(service, context, (db, col), spec, operation)).await;
+    operation.end(result.as_ref().err());
+    result.inspect(|result| operation.add_returned(result.matched))
 }
 
 async fn read_and_propose(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
-    spec: UpdateSpec,
+    spec: Arc<UpdateSpec>,
+    operation: &Arc<Tracked>,
 ) -> Result<UpdateResult> {
-    let (spec, mut attempts) = (Arc::new(spec), 0);
-    if let Some(entered) = transactions::enter(service, context).await? {
-        let (now_ms, budget, limit) =
-            (service.cluster.time_ms(), search_budget(service, context), service.document_limit(context, spec.model)?);
+    let mut attempts = 0;
+    if let Some(entered) = operation.switch.unless_killed(pin!(transactions::enter(service, context))).await? {
+        let tracked = operation.clone();
+        let (now_ms, budget, limit) = (
+            service.cluster.time_ms(),
+            search_budget(service, context, operation),
+            service.document_limit(context, spec.model)?,
+        );
         let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
         let done = blocking(move || {
             let (session, place) = (entered.session(), (db, col));
             let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
             let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
-                let gathered = task.gather(
-                    session.database(place.0.clone(), task.model),
-                    &rev_of,
-                    &place,
-                    session.update_time(now_ms),
-                    budget,
-                    limit,
-                )?;
+                let gathered = tracked.run(&budget, || {
+                    task.gather(
+                        session.database(place.0.clone(), task.model),
+                        &rev_of,
+                        &place,
+                        session.update_time(now_ms),
+                        budget.clone(),
+                        limit,
+                    )
+                })?;
                 (rows, document) = (Some(gathered.rows), gathered.document);
                 Ok((gathered.matched, session.write(&gathered.writes)?))
             })?;
@@ -163,7 +189,7 @@ async fn read_and_propose(
             )));
         }
         attempts += 1;
-        match attempt(service, context, (&db, &col), &spec).await {
+        match attempt(service, context, (&db, &col), &spec, operation).await {
             // Somebody has written some of them since they were read. From the second time on others wait for a moment.
             Err(e) if e.has_cause(Cause::RevisionMismatch) => {
                 let held = attempts > 1 && service.cluster.hold(&context.call, &db, &col).await.is_ok();
@@ -182,11 +208,16 @@ async fn attempt(
     context: &Context,
     (db, col): (&DatabaseName, &CollectionName),
     spec: &Arc<UpdateSpec>,
+    operation: &Arc<Tracked>,
 ) -> Result<UpdateResult> {
-    service.wait_until_readable(context).await?;
-    let turn = service.scan_permit(context.call.left()).await?;
+    operation.set_queued();
+    let admission = pin!(async {
+        service.wait_until_readable(context).await?;
+        service.scan_permit(context.call.left()).await
+    });
+    let (turn, tracked) = (operation.switch.unless_killed(admission).await?, operation.clone());
     let (state, now_ms, budget) =
-        (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context));
+        (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context, operation));
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.document_limit(context, spec.model)?);
     let gathered = blocking(move || {
         let _turn = turn;
@@ -199,18 +230,21 @@ async fn attempt(
             let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
             Ok(found.map_or(0, |(rev, _)| rev))
         };
-        let mut gathered = task.gather(
-            Database::at(state.clone(), place.0.clone(), pin.clone(), task.model),
-            &rev_of,
-            &place,
-            UpdateTime::at(now_ms, pin.rev(), state.feature_level()),
-            budget,
-            limit,
-        )?;
+        let mut gathered = tracked.run(&budget, || {
+            task.gather(
+                Database::at(state.clone(), place.0.clone(), pin.clone(), task.model),
+                &rev_of,
+                &place,
+                UpdateTime::at(now_ms, pin.rev(), state.feature_level()),
+                budget.clone(),
+                limit,
+            )
+        })?;
         if state.feature_level() >= feature::TRANSACTIONS {
             gathered.add_checks();
         }
         let search = task.search(&state, &place, &gathered, pin.rev())?;
+        tracked.switch.check()?;
         Ok((gathered, search))
     });
     let key = context.key()?;
@@ -224,6 +258,7 @@ async fn attempt(
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
         return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });
     }
+    operation.set_committing();
     rules::prepare_new(service, &context.call, &writes).await?;
     let is_stored = key.is_some() && service.cluster.state()?.feature_level() >= feature::MODIFY;
     let op = Op::Amend { matched, writes, search, returned: document.clone().filter(|_| is_stored) };
@@ -233,13 +268,13 @@ async fn attempt(
     Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, ..result } })
 }
 
-fn search_budget(service: &Service, context: &Context) -> Budget {
-    let deadline = context.call.deadline;
+fn search_budget(service: &Service, context: &Context, operation: &Tracked) -> Budget {
+    let (deadline, switch) = (context.call.deadline, operation.switch.clone());
     Budget::new(&service.query_memory, move || match Instant::now() > deadline {
         true => Err(Error::timeout(
             "the search for matching documents timed out; nothing was written: create an index for the condition, or allow more time with timeout=",
         )),
-        false => Ok(()),
+        false => switch.check(),
     })
 }
 

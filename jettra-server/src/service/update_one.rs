@@ -20,6 +20,9 @@ pub(super) async fn run(
     spec: &UpdateSpec,
 ) -> Result<Option<UpdateResult>> {
     let Some(command) = prepare(service, context, namespace, spec)? else { return Ok(None) };
+    if let Access::Index { index, .. } = command.access {
+        service.activity.indexes.count(index);
+    }
     let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
     match UpdateResult::of_outcome(committed.outcome, committed.index) {
         Err(error) if error.has_cause(Cause::Declined) => Ok(None),

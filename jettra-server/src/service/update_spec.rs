@@ -105,3 +105,9 @@ impl UpdateSpec {
         self.editor.clone().transpose()
     }
 }
+
+impl AsRef<Modification> for UpdateSpec {
+    fn as_ref(&self) -> &Modification {
+        &self.modification
+    }
+}

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::activity::subject::Subject;
 use super::context::Context;
 use super::query::rows::QueryResult;
 use super::query::view::{self, Scope, View};
@@ -44,7 +45,7 @@ pub async fn check(
 ) -> Result<QueryResult<Violations>> {
     let given = rules.map(parse).transpose()?;
     let scope = Scope { is_full_scan: true, ..Scope::new((db, CollectionName::parse(RULES)?)) };
-    view::compute(service, context, scope, move |view, executor| {
+    view::compute(service, context, scope, Subject::Other("checkRules"), move |view, executor| {
         let budget = &executor.budget;
         let mut found = Vec::new();
         let rules = match given {

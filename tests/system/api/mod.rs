@@ -1,5 +1,6 @@
 //! The HTTP API on healthy nodes.
 
+mod activity;
 mod body_fields;
 mod bson;
 mod budget;

@@ -241,7 +241,7 @@ async fn queries(api: &mut Api, node: &Node) {
         "filter": {"city": "Paris"}, "expireAfterSeconds": 60,
     });
     api.call(node, "createIndex", body(ttl)).await;
-    api.examples(node, "listIndexes").await;
+    api.examples(node, "listIndexes listIndexUsage listSlowQueries listOperations killOperation").await;
     api.call(node, "dropIndex", with("name", "city")).await;
     for command in [
         "db.users.findOne({_id: 'ada'})",

@@ -19,6 +19,7 @@ fn commands(db: &str, col: &str) -> Vec<(usize, Document)> {
     vec![
         (READER, doc! { "find": col }),
         (READER, doc! { "aggregate": col, "pipeline": [], "cursor": {} }),
+        (READER, doc! { "aggregate": col, "pipeline": [{ "$indexStats": {} }], "cursor": {} }),
         (READER, doc! { "count": col }),
         (READER, doc! { "distinct": col, "key": "n" }),
         (READER, doc! { "explain": { "find": col } }),

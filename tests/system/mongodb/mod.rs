@@ -4,6 +4,7 @@
 //! - `login`: SCRAM, throttling and password changes
 //! - `user_changes`: running requests of a user who is changed or deleted
 //! - `access`: each command without a login, with each role, and on another user's database
+//! - `activity`: listing and killing operations; index usage
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `bulk_writes`: statements that share log entries
@@ -14,6 +15,7 @@
 pub mod wire;
 
 mod access;
+mod activity;
 mod arguments;
 mod bulk_writes;
 mod cursors;

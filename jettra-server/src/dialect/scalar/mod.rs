@@ -1,9 +1,11 @@
 //! The syntax tree of SQL expressions, after names are resolved.
 //!
 //! - `lower`: the translation to the shared expressions, which evaluate it
+//! - `redact`: an expression without its values
 //! - `superset`: the filter that every document passes for which an expression is true, for the sake of indexes
 
 mod lower;
+mod redact;
 mod superset;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

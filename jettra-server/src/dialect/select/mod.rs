@@ -2,8 +2,10 @@
 //!
 //! - `subquery`: replaces subqueries by their results
 //! - `lower`: turns the statement into a plan of the query engine
+//! - `redact`: the statement without its values
 
 mod lower;
+mod redact;
 mod subquery;
 
 use std::borrow::Cow;
@@ -15,6 +17,7 @@ use super::scalar::{Scalar, Test, superset};
 use crate::document::path::Path;
 use crate::document::{CollectionName, Filter, ValueModel};
 use crate::error::Result;
+use crate::query::advice::Advice;
 use crate::query::exec::Executor;
 use crate::query::logical;
 pub(super) use crate::query::logical::Summary;
@@ -86,6 +89,17 @@ pub(super) struct Order {
 }
 
 impl Select {
+    /// The collection after `FROM`; empty without one.
+    pub fn collection(&self) -> &str {
+        self.sources.first().map_or("", |source| source.collection.as_str())
+    }
+
+    /// The indexes that would serve the scan and the joins.
+    pub fn advice(&self) -> Vec<Advice> {
+        let for_join = |source: &Source| Advice::for_join(source.collection.as_str(), &source.join.as_ref()?.field);
+        self.scan().iter().filter_map(Advice::for_scan).chain(self.sources.iter().filter_map(for_join)).collect()
+    }
+
     /// The statement with the results of its subqueries in their place.
     fn resolved(&self, executor: &Executor) -> Result<Cow<'_, Select>> {
         if self.subqueries.is_empty() {

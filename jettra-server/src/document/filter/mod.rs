@@ -9,6 +9,7 @@ mod implies;
 mod memory;
 mod parse;
 mod position;
+mod redact;
 mod show;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -133,7 +133,7 @@ fn alternatives(condition: &Condition) -> Vec<Vec<u8>> {
     }
 }
 
-fn comparison_name(comparison: Comparison) -> &'static str {
+pub(super) fn comparison_name(comparison: Comparison) -> &'static str {
     match comparison {
         Comparison::Less => "$lt",
         Comparison::LessOrEqual => "$lte",

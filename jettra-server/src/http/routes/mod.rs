@@ -1,5 +1,6 @@
 //! The routes, one file per area. A handler parses the request, calls the service, and renders the result.
 
+mod activity;
 mod backups;
 mod batch;
 mod cluster;
@@ -37,6 +38,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         documents::ROUTES,
         queries::ROUTES,
         indexes::ROUTES,
+        activity::ROUTES,
         commands::ROUTES,
         cluster_stream::ROUTES,
         ui::ROUTES,

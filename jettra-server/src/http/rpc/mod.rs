@@ -136,6 +136,7 @@ const CALLS: &[Call] = &[
     call!("digests", Member, Little, views::digests),
     call!("report", Member, Little, views::report),
     call!("doctor", Member, Little, views::doctor),
+    call!("activity", Member, Little, views::activity),
     call!("samples", Member, Little, views::samples),
     call!("append", Member, Little, Connects(app, by, body, line), raft::append(&app, by, body, line)),
     call!("vote", Member, Little, raft::vote),

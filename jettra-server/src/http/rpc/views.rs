@@ -10,6 +10,7 @@ use super::{Caller, between_members, json_bytes};
 use crate::cluster::DigestRequest;
 use crate::error::Result;
 use crate::http::app::App;
+use crate::service::activity::node;
 
 /// Since when figures are wanted, in milliseconds of the leader's clock.
 #[derive(Deserialize)]
@@ -58,4 +59,10 @@ pub(super) async fn samples(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
         return json_bytes(&app.service.cluster.samples.after(call.body.after));
     }
     json_bytes(&app.service.cluster.samples_for_peer(call.from, call.body.after, call.body.clock))
+}
+
+/// `activity`: reports this node's operations, slow queries or index usage, or kills an operation.
+pub(super) async fn activity(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
+    let (_, call) = between_members::<node::Request>(app, caller.member()?, &body)?;
+    json_bytes(&node::respond(&app.service, call.body).await?)
 }

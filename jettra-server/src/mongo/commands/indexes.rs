@@ -86,7 +86,11 @@ fn driver_name(definition: &IndexDefinition) -> String {
 }
 
 /// The indexes that exist or are being built.
-async fn existing(request: &Request<'_>, context: &Context, namespace: &Namespace) -> Result<Vec<IndexDefinition>> {
+pub(super) async fn existing(
+    request: &Request<'_>,
+    context: &Context,
+    namespace: &Namespace,
+) -> Result<Vec<IndexDefinition>> {
     let list = indexes::list(request.service, context, namespace).await?;
     Ok(list
         .indexes
@@ -177,7 +181,7 @@ pub async fn list(request: &Request<'_>) -> Result<Reply> {
     Batch::whole(request.server, &format!("{}.{}", namespace.0, namespace.1), &rows, request.model(&namespace.0).await)
 }
 
-fn describe(index: &IndexDefinition) -> Vec<u8> {
+pub(super) fn describe(index: &IndexDefinition) -> Vec<u8> {
     let mut out = Vec::new();
     let mut object = ObjectWriter::new(&mut out);
     object.key("v").push(b'2');

@@ -1,5 +1,6 @@
 //! The table of commands. To add one, write its handler and add a row.
 
+mod activity;
 mod arguments;
 mod catalog;
 mod change_stream;
@@ -67,7 +68,7 @@ commands! {
     "getMore", Read, read::get_more, ["collection", "batchSize"], "";
     "killCursors", Read, read::kill_cursors, ["cursors"], "";
     "aggregate", Read, read::aggregate, ["pipeline", "cursor", "hint", "let", "allowDiskUse", "bypassDocumentValidation"],
-        "The first stage may also be `$changeStream` or `$collStats`";
+        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp` or `$indexStats`";
     "count", Read, read::count, ["query", "skip", "limit", "hint", "fields"], "";
     "distinct", Read, read::distinct, ["key", "query", "hint"], "";
     "explain", Other, read::explain, ["verbosity"], "For `find` and `count`. The plan has JettraDB's format";
@@ -86,6 +87,10 @@ commands! {
     "listIndexes", Other, indexes::list, ["cursor"], "";
     "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
     "collStats", Other, statistics::collection, ["scale"], "";
+    "currentOp", Other, activity::current_op, ["$ownOps"], "Covers all nodes and shows queries without their values. Other fields are a filter";
+    "killOp", Other, activity::kill_op, ["op"], "Works on any node. The id is a string, as on `mongos`";
+    "profile", Other, activity::profile, ["slowms"], "Reports level 0 and `SlowQueryMs`, and cannot change them";
+    "top", Other, activity::top, [], "Rejected, with a pointer to the slow-query log";
     "hello", Public, handshake::hello, [], "Fails while the node has no leader, is catching up or is draining, so that drivers use another node";
     "isMaster", Public, handshake::hello, [], "";
     "ping", Public, handshake::ping, [], "";

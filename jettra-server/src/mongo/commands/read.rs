@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 
 use super::arguments::{Parser, admit, check_hint};
-use super::{change_stream, statistics};
+use super::{activity, change_stream, statistics};
 use crate::dialect::{Find, Operation};
 use crate::document::extended::Typed;
 use crate::document::path::Path;
@@ -92,9 +92,15 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         Some((name @ "$changeStream", stage)) => {
             return change_stream::open(request, &stage.nested(name)?, &json, size).await;
         }
+        Some((name @ "$currentOp", stage)) => {
+            return activity::current_op_stage(request, &stage.nested(name)?, &json).await;
+        }
+        Some((name @ "$indexStats", stage)) => {
+            return activity::index_stats(request, &stage.nested(name)?, &json).await;
+        }
         Some(("$collStats", _)) => return statistics::stage(request, &json).await,
         _ if fields.first().is_some_and(|(_, target)| target.as_str().is_none()) => {
-            return Err(unsupported("aggregate without a collection, other than for $changeStream,"));
+            return Err(unsupported("aggregate without a collection, other than for $changeStream and $currentOp,"));
         }
         _ => {}
     }

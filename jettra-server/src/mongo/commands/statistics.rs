@@ -1,5 +1,6 @@
 //! The sizes of databases and collections.
 
+use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use crate::document::ValueModel;
@@ -10,7 +11,7 @@ use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::catalog::{self, CollectionSize};
-use crate::service::parsing::ParseCost;
+use crate::service::parsing::{ParseCost, off_runtime};
 
 fn scale(request: &Request<'_>) -> Result<u64> {
     Ok(request.fields.count("scale")?.unwrap_or(1).max(1) as u64)
@@ -68,7 +69,12 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 pub async fn stage(request: &Request<'_>, stages: &[u8]) -> Result<Reply> {
     let stats = describe(request).await?;
     let row = json!({ "ns": stats["ns"], "count": stats["count"], "storageStats": stats });
+    run_later_stages(request, row["ns"].as_str().unwrap_or_default(), &[row.to_string().into()], stages)
+}
+
+/// Passes the rows that a pipeline's first stage has produced through its other stages.
+pub fn run_later_stages(request: &Request<'_>, namespace: &str, rows: &[Bytes], stages: &[u8]) -> Result<Reply> {
     let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
-    let rows = run_on_documents(&pipeline, &[row.to_string().into()], Budget::until(request.context.call.deadline))?;
-    Batch::whole(request.server, row["ns"].as_str().unwrap_or_default(), &rows, ValueModel::Bson)
+    let rows = off_runtime(|| run_on_documents(&pipeline, rows, Budget::until(request.context.call.deadline)))?;
+    Batch::whole(request.server, namespace, &rows, ValueModel::Bson)
 }

@@ -283,6 +283,7 @@ impl Run {
 
     /// The entries of an index that are looked for, in its order.
     fn entries(&self, access: &IndexAccess, ranges: &[KeyRange]) -> Items<Entry> {
+        self.budget.used_index(access.index.id);
         let mut ranges = ranges.to_vec();
         if access.order == Order::Descending {
             ranges.reverse();

@@ -5,6 +5,7 @@
 //! - `shape`, `projection`, `columns`: the fields of a result
 //! - `group`, `accumulator`, `ranking`: groups and their values
 //! - `order`, `join`, `lookup`, `unwind`: the operands of those stages
+//! - `redact`: a plan without its values
 
 pub(super) mod accumulator;
 pub(super) mod bind;
@@ -17,6 +18,7 @@ mod parse;
 mod plan;
 mod projection;
 mod ranking;
+mod redact;
 mod shape;
 mod unwind;
 

@@ -24,6 +24,8 @@ struct Shared {
     account: Mutex<Account>,
     /// Fails if the query must end.
     check: Mutex<Check>,
+    /// The ids of the indexes that the query has read, and how many of them have been reported.
+    indexes: Mutex<(Vec<u64>, usize)>,
     steps: AtomicUsize,
     documents: AtomicUsize,
     document_bytes: AtomicUsize,
@@ -77,6 +79,7 @@ impl Budget {
         Budget(Arc::new(Shared {
             pool: pool.clone(),
             account: Mutex::default(),
+            indexes: Mutex::default(),
             check: Mutex::new(Box::new(check)),
             steps: AtomicUsize::new(0),
             documents: AtomicUsize::new(0),
@@ -127,6 +130,25 @@ impl Budget {
     /// An estimate of the data that the store has read ahead for the query.
     pub fn read_ahead_bytes(&self) -> usize {
         crate::storage::read_ahead_bytes(self.0.documents.load(Relaxed), self.0.document_bytes.load(Relaxed))
+    }
+
+    /// The number of stored documents that the query has read. Any thread may call this.
+    pub fn documents_examined(&self) -> u64 {
+        self.0.documents.load(Relaxed) as u64
+    }
+
+    /// Records that a scan reads the index with this id. Repeated calls count once.
+    pub fn used_index(&self, id: u64) {
+        let (used, _) = &mut *self.0.indexes.lock();
+        if !used.contains(&id) {
+            used.push(id);
+        }
+    }
+
+    /// Passes the ids of the indexes that the query has first used since the previous call.
+    pub fn report_used_indexes(&self, report: impl FnMut(u64)) {
+        let (used, reported) = &mut *self.0.indexes.lock();
+        used[std::mem::replace(reported, used.len())..].iter().copied().for_each(report);
     }
 
     /// An empty reservation.

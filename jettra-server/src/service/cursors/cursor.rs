@@ -1,11 +1,13 @@
 //! The state of a cursor between requests.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::document::ValueModel;
 use crate::query::exec::Resumable;
+use crate::service::activity::subject::Description;
 use crate::service::context::Namespace;
 use crate::state::Pin;
 
@@ -22,7 +24,7 @@ pub struct Cursor {
 
 /// The rows after those in the buffer.
 pub(super) enum Rest {
-    Suspended(Box<Resumable>),
+    Suspended(Box<Resumable>, Arc<Description>),
     /// The query failed, or the request that was running it was canceled.
     Lost,
     None,
@@ -30,7 +32,7 @@ pub(super) enum Rest {
 
 impl Drop for Cursor {
     fn drop(&mut self) {
-        if let Rest::Suspended(query) = std::mem::replace(&mut self.rest, Rest::None)
+        if let Rest::Suspended(query, _) = std::mem::replace(&mut self.rest, Rest::None)
             && let Ok(runtime) = tokio::runtime::Handle::try_current()
         {
             // Releasing spilled data waits for the file system.

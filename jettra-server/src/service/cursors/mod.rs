@@ -13,6 +13,8 @@ use bytes::Bytes;
 
 use self::cursor::{Cursor, Rest};
 pub use self::registry::Registry;
+use super::activity::subject::Subject;
+use super::activity::tracker::Tracked;
 use super::context::{Context, Namespace};
 use super::query::view::{self, Scope};
 use super::shared::Service;
@@ -63,6 +65,7 @@ pub(super) async fn open(
     context: &Context,
     namespace: Namespace,
     plan: Plan,
+    subject: Subject,
     FirstBatch { size, is_single_batch, session, sink }: FirstBatch<'_>,
 ) -> Result<Option<i64>> {
     let model = plan.pipeline.model;
@@ -89,8 +92,9 @@ pub(super) async fn open(
         is_last: is_single_batch,
         is_in_transaction: context.transaction.is_some(),
     };
-    let started = view::compute(service, context, Scope::parsed_in(model, namespace.clone()), move |view, executor| {
-        Ok((read(Box::new(Resumable::start(plan, executor)?), limit)?, view.pin.clone()))
+    let scope = Scope::parsed_in(model, namespace.clone());
+    let started = view::compute(service, context, scope, subject, move |view, executor| {
+        Ok((read(Box::new(Resumable::start(plan, executor)?), limit, &view.operation)?, view.pin.clone()))
     });
     let ((buffer, rest), pin) = started.await?.value;
     let mut cursor = Cursor { namespace, model, transaction: context.transaction.clone(), session, pin, buffer, rest };
@@ -149,7 +153,7 @@ impl Cursor {
         // A suspended query has already computed its next row.
         self.buffer.is_empty()
             && match &mut self.rest {
-                Rest::Suspended(query) => !query.has_next(),
+                Rest::Suspended(query, _) => !query.has_next(),
                 Rest::Lost => false,
                 Rest::None => true,
             }
@@ -161,7 +165,7 @@ impl Cursor {
         if self.buffer.len() >= size || buffered >= BATCH_BYTES || matches!(self.rest, Rest::None) {
             return Ok(());
         }
-        let Rest::Suspended(query) = std::mem::replace(&mut self.rest, Rest::Lost) else { return Ok(()) };
+        let Rest::Suspended(query, description) = std::mem::replace(&mut self.rest, Rest::Lost) else { return Ok(()) };
         // In a transaction, rows that the client may never ask for would widen the read set.
         let read_ahead_bytes = if self.transaction.is_some() || query.is_spilled() { 0 } else { READ_AHEAD_BYTES };
         let limit = BatchLimit {
@@ -173,7 +177,9 @@ impl Cursor {
         };
         let scope =
             Scope { resumed: Some((self.pin.clone(), query.budget().clone())), ..Scope::new(self.namespace.clone()) };
-        let (rows, rest) = view::compute(service, context, scope, move |_, _| read(query, limit)).await?.value;
+        let subject = Subject::GetMore(description);
+        let batch = view::compute(service, context, scope, subject, move |view, _| read(query, limit, &view.operation));
+        let (rows, rest) = batch.await?.value;
         self.buffer.extend(rows);
         self.rest = rest;
         Ok(())
@@ -192,12 +198,13 @@ impl Cursor {
 }
 
 /// Reads a batch and suspends the query. Blocks.
-fn read(mut query: Box<Resumable>, limit: BatchLimit) -> Result<(VecDeque<Bytes>, Rest)> {
+fn read(mut query: Box<Resumable>, limit: BatchLimit, operation: &Tracked) -> Result<(VecDeque<Bytes>, Rest)> {
     let (mut rows, mut ahead, mut bytes) = (VecDeque::new(), Vec::new(), 0);
     while (rows.len() < limit.rows && bytes < limit.bytes) || bytes < limit.read_ahead_bytes {
         let Some(row) = query.next().transpose()? else { break };
         let is_in_batch = rows.len() < limit.rows
             && (rows.is_empty() || limit.is_last || query.is_spilled() || row.len() < limit.bytes);
+        operation.add_returned(1);
         bytes += row.len() + ROW_OVERHEAD;
         if is_in_batch { rows.push_back(row) } else { ahead.push(row) }
     }
@@ -206,5 +213,5 @@ fn read(mut query: Box<Resumable>, limit: BatchLimit) -> Result<(VecDeque<Bytes>
     }
     query.suspend(&mut ahead, limit.is_in_transaction)?;
     rows.extend(ahead);
-    Ok((rows, Rest::Suspended(query)))
+    Ok((rows, Rest::Suspended(query, operation.description().clone())))
 }

@@ -11,6 +11,7 @@ use crate::error::{Error, Result};
 use crate::query::logical::{FindProjection, Input, Pipeline, Plan, Scan};
 use crate::query::source::Index;
 use crate::query::{Cursor, exec, with_joins};
+use crate::service::activity::subject::Subject;
 use crate::service::context::Context;
 use crate::service::cursors::{self, FirstBatch};
 use crate::service::query::rows::QueryResult;
@@ -54,18 +55,22 @@ pub(super) async fn execute(
         scope.is_full_scan =
             matches!(&operation, Operation::Find(find) if find.scan.limit.is_none() || find.scan.offset > LARGE_OFFSET);
     }
+    let subject = Subject::of_read(&operation);
     let (outcome, produce) = match (operation, delivery) {
         (Operation::Count(scan), _) => {
-            return view::compute(service, context, scope, move |view, _| view.count(&scan)).await.map(Outcome::Count);
+            let count = view::compute(service, context, scope, subject, move |view, _| {
+                view.count(&scan).inspect(|count| view.operation.add_returned(*count))
+            });
+            return count.await.map(Outcome::Count);
         }
         (operation, Delivery::Cursor(batch)) => {
-            return cursors::open(service, context, scope.namespace, plan(operation)?, batch)
+            return cursors::open(service, context, scope.namespace, plan(operation)?, subject, batch)
                 .await
                 .map(Outcome::Cursor);
         }
         (operation, delivery) => producer(operation, matches!(delivery, Delivery::Page { .. }))?,
     };
-    view::stream(service, context, scope, produce).await.map(outcome)
+    view::stream(service, context, scope, subject, produce).await.map(outcome)
 }
 
 /// The plan of an operation that does not depend on the data.
@@ -93,6 +98,7 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
         Operation::Find(find) if find.is_one => value(move |view| {
             exec::run(Plan::find(find.scan, find.fields), &view.executor)?
                 .next()
+                .inspect(|row| view.operation.add_returned(row.is_ok().into()))
                 .unwrap_or(Ok(Bytes::from_static(b"null")))
         }),
         Operation::Find(find) if is_paged => {

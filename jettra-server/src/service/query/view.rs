@@ -1,6 +1,7 @@
 //! The read path: access check, consistency, snapshot, quota and deadline around a function that reads one revision.
 
 use std::collections::HashMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -17,6 +18,8 @@ use crate::query::logical::{Plan, Scan};
 use crate::query::source::{Items, Source};
 use crate::query::{self, Budget, Database, Find, Held};
 use crate::service::access::{self, Grant};
+use crate::service::activity::subject::Subject;
+use crate::service::activity::tracker::Tracked;
 use crate::service::context::{Context, Namespace};
 use crate::service::shared::{Service, internal};
 use crate::service::snapshots::{NEWEST, Snapshots};
@@ -62,6 +65,7 @@ pub struct View {
     /// Stops the query at its deadline, or when its client is gone or no longer authorized.
     pub executor: Executor,
     pub pin: Pin,
+    pub operation: Arc<Tracked>,
 }
 
 impl View {
@@ -105,6 +109,7 @@ impl View {
                 buffer.put_u8(b',');
             }
             buffer.put_slice(&row?);
+            self.operation.add_returned(1);
             if sink.has_started() || buffer.len() > BUFFERED_BYTES {
                 sink.start(Ok((self.pin.index(), next.take())));
                 sink.write(|out| out.put(buffer.split()))?;
@@ -138,10 +143,23 @@ impl From<StreamError> for QueryError {
 pub async fn stream(
     service: &Service,
     context: &Context,
-    Scope { namespace, at, is_full_scan, model, resumed }: Scope,
+    scope: Scope,
+    subject: Subject,
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {
-    access::check_read(&context.principal, &namespace.0)?;
+    access::check_read(&context.principal, &scope.namespace.0)?;
+    let operation = service.activity.register(context, &scope.namespace.0, subject);
+    let query = pin!(admit_and_run(service, context, scope, operation.clone(), produce));
+    operation.switch.unless_killed(query).await.inspect_err(|error| operation.end(Some(error)))
+}
+
+async fn admit_and_run(
+    service: &Service,
+    context: &Context,
+    Scope { namespace, at, is_full_scan, model, resumed }: Scope,
+    operation: Arc<Tracked>,
+    produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
+) -> Result<QueryResult<Output>> {
     let entered = transactions::enter(service, context).await?;
     if entered.is_none() && resumed.is_none() {
         service.wait_until_readable(context).await?;
@@ -163,7 +181,8 @@ pub async fn stream(
         let (_quota, session, db) = (quota, entered.map(Entered::session), namespace.0.clone());
         let (is_wanted, is_authorized) =
             (sink.cancellation_check(deadline), grant.clone().periodic_check(state.clone()));
-        let check = move || is_wanted().and_then(|()| is_authorized());
+        let switch = operation.switch.clone();
+        let check = move || switch.check().and_then(|()| is_wanted()).and_then(|()| is_authorized());
         let (pin, budget) = match resumed {
             Some((pin, budget)) => {
                 budget.resume(check);
@@ -178,17 +197,11 @@ pub async fn stream(
             }
             // Another database may have been renamed to this name since the access check.
             grant.check(&state)?;
-            Ok(View { executor: database.executor(budget), database, pin })
+            Ok(View { executor: database.executor(budget), database, pin, operation: operation.clone() })
         });
-        match view.map_err(QueryError::Failed).and_then(|view| produce(sink, &view)) {
-            Err(QueryError::Failed(error)) if !sink.has_started() => {
-                sink.start(Err(error));
-                Ok(())
-            }
-            Err(QueryError::Failed(error)) => Err(error.into()),
-            Err(QueryError::Stream(error)) => Err(error),
-            Ok(()) => Ok(()),
-        }
+        let run = |view: View| operation.run(&view.executor.budget, || produce(sink, &view));
+        let result = view.map_err(QueryError::Failed).and_then(run);
+        conclude(sink, &operation, result)
     };
     let (head, output) = service.stream(deadline.saturating_duration_since(Instant::now()), job).await?;
     let (index, next) = head?;
@@ -200,15 +213,35 @@ pub async fn stream(
     Ok(QueryResult { value: output, position: Some(ReadPosition { index, rev: Some(rev) }), next })
 }
 
+/// Records how a query ended, and passes its error to the client if the response has not started.
+fn conclude(sink: &mut Sink<Head>, operation: &Tracked, result: Result<(), QueryError>) -> Result<(), StreamError> {
+    match &result {
+        Ok(()) => operation.end(None),
+        Err(QueryError::Failed(error)) if !sink.is_disconnected() => operation.end(Some(error)),
+        Err(QueryError::Stream(StreamError::Failed(why))) => operation.end(Some(&internal(why))),
+        Err(_) => {}
+    }
+    match result {
+        Err(QueryError::Failed(error)) if !sink.has_started() => {
+            sink.start(Err(error));
+            Ok(())
+        }
+        Err(QueryError::Failed(error)) => Err(error.into()),
+        Err(QueryError::Stream(error)) => Err(error),
+        Ok(()) => Ok(()),
+    }
+}
+
 /// Like [`stream`], for a small result that is returned as a value.
 pub async fn compute<T: Send + 'static>(
     service: &Service,
     context: &Context,
     scope: Scope,
+    subject: Subject,
     compute: impl FnOnce(&View, &Executor) -> Result<T> + Send + 'static,
 ) -> Result<QueryResult<T>> {
     let (sender, mut receiver) = oneshot::channel();
-    let result = stream(service, context, scope, move |sink, view| {
+    let result = stream(service, context, scope, subject, move |sink, view| {
         sender.send(compute(view, &view.executor)?).ok();
         Ok(sink.complete(view.head(), BytesMut::new())?)
     });

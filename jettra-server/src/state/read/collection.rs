@@ -42,6 +42,11 @@ impl State {
         indexes.map(|index| (Arc::clone(index), view.stats.get(index.id).count)).collect()
     }
 
+    /// The ids of the indexes of all collections.
+    pub fn index_ids(&self) -> std::collections::BTreeSet<u64> {
+        self.view().core.catalog.all_indexes().map(|index| index.id.0).collect()
+    }
+
     /// The size of the entries of an index.
     pub(crate) fn index_bytes(&self, index: &Index) -> u64 {
         self.view().stats.get(index.id).bytes

@@ -28,7 +28,7 @@ pub(crate) enum Arithmetic {
 }
 
 impl Arithmetic {
-    pub(super) fn symbol(self) -> &'static str {
+    pub(crate) fn symbol(self) -> &'static str {
         match self {
             Arithmetic::Add => "+",
             Arithmetic::Subtract => "-",

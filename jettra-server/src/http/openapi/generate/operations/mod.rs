@@ -1,5 +1,6 @@
 //! The description of every route. The examples follow one story and are sent to a node by a system test.
 
+mod activity;
 mod catalog;
 mod cluster;
 mod documents;
@@ -20,6 +21,7 @@ pub fn by_area() -> Vec<(&'static str, &'static str, Vec<Operation>)> {
         ("Queries", "Filters, pipelines, statements and the change feed.", documents::queries()),
         ("Transactions", "Atomic writes to several documents.", documents::transactions()),
         ("Catalog", "Databases, collections, indexes and rules.", catalog::operations()),
+        ("Activity", "Running operations, slow queries and index usage of all nodes.", activity::operations()),
         ("Files", "Import and export of JSON, NDJSON and CSV.", files::transfers()),
         (
             "Backups",

@@ -1,0 +1,56 @@
+//! Running operations, slow queries and index usage.
+
+use crate::client::JettraClient;
+use crate::error::Result;
+use crate::request::Request;
+use crate::retry::Safety;
+use crate::wire::{IndexUsageList, OperationList, SlowQueryList, StatusAnswer};
+
+impl JettraClient {
+    /// The operations that are running on any node, in one database or in all that the user may read.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> jettra_client::Result<()> {
+    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
+    /// # let client = node.client();
+    /// for operation in client.get_operations(Some("shop")).await?.operations {
+    ///     if operation.may_kill && operation.elapsed_ms > 10_000 {
+    ///         client.kill_operation(&operation.id).await?;
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn get_operations(&self, database: Option<&str>) -> Result<OperationList> {
+        self.outside().call_json(Request::read("/api/operations").maybe("db", database)).await
+    }
+
+    /// Tells an operation to stop, and returns whether it was still running. A write that is being committed completes.
+    ///
+    /// # Errors
+    /// Code `forbidden` if the operation is another user's and the caller is not an administrator.
+    pub async fn kill_operation(&self, id: &str) -> Result<bool> {
+        let request = Request::delete("/api/operations", Safety::Idempotent).param("id", id);
+        Ok(self.outside().call_json::<StatusAnswer>(request).await?.status == "killing")
+    }
+
+    /// The slow queries of all nodes by shape, in one database or in all that the user may read.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn get_slow_queries(&self, database: Option<&str>) -> Result<SlowQueryList> {
+        self.outside().call_json(Request::read("/api/slow-queries").maybe("db", database)).await
+    }
+
+    /// How often each secondary index was used on all nodes, in one database or in all that the user may read.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn get_index_usage(&self, database: Option<&str>) -> Result<IndexUsageList> {
+        self.outside().call_json(Request::read("/api/index/usage").maybe("db", database)).await
+    }
+}

@@ -1,0 +1,72 @@
+//! SQL expressions with `?` in place of each value.
+
+use super::{Function, Relation, Scalar, Test};
+
+impl Scalar {
+    /// The fields and operators. `groups` has the text of each column of a grouped row.
+    pub fn redacted(&self, groups: &[String]) -> String {
+        let operand = |operand: &Scalar| match operand {
+            Scalar::Test(Test::And | Test::Or, _) | Scalar::Call(Function::Arithmetic(_), _) => {
+                format!("({})", operand.redacted(groups))
+            }
+            _ => operand.redacted(groups),
+        };
+        let operands = self.operands().iter().map(operand).collect();
+        match self {
+            Scalar::Literal(_) => "?".to_owned(),
+            Scalar::Field { path, .. } => path.text().to_owned(),
+            Scalar::Whole(place) => groups.get(*place).map_or("*", String::as_str).to_owned(),
+            Scalar::Call(function, _) => call(function, operands),
+            Scalar::Test(test, _) => predicate(test, operands),
+        }
+    }
+}
+
+fn call(function: &Function, operands: Vec<String>) -> String {
+    let name = match function {
+        Function::Arithmetic(operators) => {
+            let signs = operators.iter().map(|operator| format!(" {} ", operator.symbol())).chain([String::new()]);
+            return operands.into_iter().zip(signs).map(|(operand, sign)| operand + &sign).collect();
+        }
+        Function::AsId => return operands.concat(),
+        Function::Negated => "-",
+        Function::Case | Function::Switch => "CASE",
+        Function::Named(entry) => entry.name,
+        Function::Cast { .. } => "CAST",
+    };
+    format!("{name}({})", operands.join(", "))
+}
+
+fn predicate(test: &Test, mut operands: Vec<String>) -> String {
+    if matches!(test, Test::And | Test::Or) {
+        operands.sort_unstable();
+        operands.dedup();
+    }
+    let operand = |n: usize| operands.get(n).map_or("?", String::as_str);
+    let (first, second) = (operand(0), operand(1));
+    match test {
+        Test::And => operands.join(" AND "),
+        Test::Or => operands.join(" OR "),
+        Test::Not => format!("NOT {first}"),
+        Test::Compare(relation) => format!("{first} {} {second}", symbol(*relation)),
+        Test::AnyOf(relation) => format!("{first} {} ANY({second})", symbol(*relation)),
+        Test::Between => format!("{first} BETWEEN {second} AND {}", operand(2)),
+        Test::In(_) => format!("{first} IN (?)"),
+        Test::Like(_) => format!("{first} LIKE {second}"),
+        Test::IsNull => format!("{first} IS NULL"),
+        Test::Is(_) => format!("{first} IS ?"),
+        Test::Subquery(_) if operands.is_empty() => "EXISTS (SELECT …)".to_owned(),
+        Test::Subquery(_) => format!("{first} IN (SELECT …)"),
+    }
+}
+
+fn symbol(relation: Relation) -> &'static str {
+    match relation {
+        Relation::Equal => "=",
+        Relation::NotEqual => "<>",
+        Relation::Less => "<",
+        Relation::LessOrEqual => "<=",
+        Relation::Greater => ">",
+        Relation::GreaterOrEqual => ">=",
+    }
+}

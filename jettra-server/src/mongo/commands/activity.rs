@@ -1,0 +1,168 @@
+//! Running operations, the profiler's settings and index usage.
+
+use bytes::Bytes;
+use jettra_client::wire::RunningOperation;
+use serde_json::{Value, json};
+
+use super::arguments::admit;
+use super::indexes;
+use super::statistics::run_later_stages;
+use crate::document::compose::{ArrayWriter, ObjectWriter};
+use crate::document::{ValueModel, json};
+use crate::error::{Error, Result};
+use crate::mongo::decode::Target;
+use crate::mongo::failure::{Cause, fail, unsupported};
+use crate::mongo::fields::{self, Fields, GENERIC, missing};
+use crate::mongo::request::{Reply, Request};
+use crate::query::Budget;
+use crate::query::exec::run_on_documents;
+use crate::query::logical::Pipeline;
+use crate::service::activity::reports;
+use crate::service::parsing::off_runtime;
+
+const SLOW_LOG: &str = "read the slow-query log at GET /api/slow-queries or on the web UI's Activity page";
+
+fn long(number: u64) -> Value {
+    json!({ "$numberLong": number.to_string() })
+}
+
+/// Extended JSON in the normal form that filters and pipelines expect.
+fn document(row: &Value) -> Result<Bytes> {
+    let text = row.to_string();
+    let normal =
+        json::compact(text.as_bytes(), ValueModel::Bson).map_err(|error| Error::internal(error.to_string()))?;
+    Ok(Bytes::copy_from_slice(&normal))
+}
+
+fn describe(operation: &RunningOperation) -> Result<Bytes> {
+    let query = &operation.query;
+    let mut row = json!({
+        "type": "op",
+        "opid": operation.id,
+        "host": operation.node,
+        "active": true,
+        "op": match query.kind.as_str() {
+            "find" => "query",
+            "getMore" => "getmore",
+            "update" => "update",
+            "delete" => "remove",
+            _ => "command",
+        },
+        "ns": format!("{}.{}", query.database, query.collection),
+        "command": { &query.kind: query.collection, "shape": query.shape },
+        "secs_running": long(operation.elapsed_ms / 1000),
+        "microsecs_running": long(operation.elapsed_ms * 1000),
+        "docsExamined": long(operation.documents_examined),
+        "state": operation.state,
+        "killPending": operation.state == "killing",
+        "inTransaction": operation.in_transaction,
+    });
+    if let Some(user) = &operation.user {
+        row["effectiveUsers"] = json!([{ "user": user, "db": "admin" }]);
+    }
+    if let Some(client) = &operation.client {
+        row["client"] = client.as_str().into();
+    }
+    document(&row)
+}
+
+/// The operations as documents, and the members that are not included.
+async fn operations(request: &Request<'_>, is_own: bool, is_local: bool) -> Result<(Vec<Bytes>, Vec<String>)> {
+    let list = reports::operations(request.service, &request.context, None).await?;
+    let (user, node) = (&request.context.principal.name, request.service.cluster.name());
+    let is_wanted = |operation: &&RunningOperation| {
+        (!is_own || operation.user.as_ref() == Some(user)) && (!is_local || operation.node == node)
+    };
+    Ok((list.operations.iter().filter(is_wanted).map(describe).collect::<Result<_>>()?, list.missing_nodes))
+}
+
+/// A pipeline that matches the fields of `currentOp` that are not options.
+fn filter_stage(fields: &Fields<'_>) -> Result<Pipeline> {
+    let mut filter = Vec::new();
+    let mut object = ObjectWriter::new(&mut filter);
+    for name in fields.names().skip(1).filter(|name| !GENERIC.contains(name) && !matches!(*name, "$all" | "$ownOps")) {
+        object
+            .key(name)
+            .extend(fields.json(name, Target::query(ValueModel::Bson))?.unwrap_or_else(|| b"null".to_vec()));
+    }
+    object.end();
+    Pipeline::parse(&[br#"[{"$match":"#, &filter[..], b"}]"].concat(), ValueModel::Bson)
+}
+
+pub async fn current_op(request: &Request<'_>) -> Result<Reply> {
+    if request.fields.is_set("$all")? {
+        return Err(unsupported("listing idle connections with $all"));
+    }
+    let (cost, _permit) = admit(request).await?;
+    let filter = cost.run(|| filter_stage(request.fields))?;
+    let (rows, missing_nodes) = operations(request, request.fields.is_set("$ownOps")?, false).await?;
+    let rows = off_runtime(|| run_on_documents(&filter, &rows, Budget::until(request.context.call.deadline)))?;
+    let mut list = Vec::new();
+    let mut array = ArrayWriter::new(&mut list);
+    rows.iter().for_each(|row| array.push(row));
+    array.end();
+    let mut reply = Reply::of(&json!({ "missingNodes": missing_nodes }))?;
+    reply.body.json("inprog", &list, ValueModel::Bson)?;
+    Ok(reply)
+}
+
+/// A pipeline that begins with `$currentOp`.
+pub async fn current_op_stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
+    options.check_known("$currentOp", |name| match name {
+        "idleConnections" | "idleCursors" | "idleSessions" | "backtrace" => options.flag(name) == Ok(Some(false)),
+        name => matches!(name, "allUsers" | "localOps" | "truncateOps"),
+    })?;
+    let (rows, _) = operations(request, !options.is_set("allUsers")?, options.is_set("localOps")?).await?;
+    run_later_stages(request, &format!("{}.$cmd.aggregate", request.database()?), &rows, stages)
+}
+
+pub async fn kill_op(request: &Request<'_>) -> Result<Reply> {
+    let id = request.fields.text("op")?.ok_or_else(|| missing("op"))?;
+    let was_running = reports::kill(request.service, &request.context, id).await?;
+    Reply::of(&json!({ "info": if was_running { "attempting to kill op" } else { "the operation is not running" } }))
+}
+
+/// A pipeline that begins with `$indexStats`.
+pub async fn index_stats(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
+    options.check_known("$indexStats", |_| false)?;
+    let namespace @ (db, col) = &request.namespace()?;
+    let definitions = indexes::existing(request, &request.context, namespace).await?;
+    let list = reports::index_usage(request.service, &request.context, Some(db)).await?;
+    let mut rows = Vec::new();
+    for usage in list.indexes.iter().filter(|usage| usage.collection == col.as_str()) {
+        let Some(definition) = definitions.iter().find(|definition| definition.name == usage.name) else { continue };
+        let spec: Value = serde_json::from_slice(&indexes::describe(definition))
+            .map_err(|error| Error::internal(error.to_string()))?;
+        rows.push(document(&json!({
+            "name": usage.name,
+            "key": spec["key"],
+            "host": request.service.cluster.name(),
+            "accesses": { "ops": long(usage.uses), "since": { "$date": long(usage.since) } },
+            "spec": spec,
+            "missingNodes": list.missing_nodes,
+        }))?);
+    }
+    run_later_stages(request, &format!("{db}.{col}"), &rows, stages)
+}
+
+/// The level is always 0, at which MongoDB also logs slow queries without writing `system.profile`.
+pub async fn profile(request: &Request<'_>) -> Result<Reply> {
+    let level = request.fields.first().and_then(|(_, level)| fields::integer(level));
+    let level = level.ok_or_else(|| fail(Cause::TYPE_MISMATCH, "profile must be an integer"))?;
+    let threshold = request.service.config.slow_query.as_millis() as i64;
+    if level > 0 {
+        let message = format!("profiling level {level} and system.profile are not supported by JettraDB: {SLOW_LOG}");
+        return Err(fail(Cause::NOT_SUPPORTED, message));
+    }
+    if request.fields.integer("slowms")?.is_some_and(|wanted| wanted != threshold) {
+        let message = "changing slowms is not supported by JettraDB: set SlowQueryMs in each node's configuration";
+        return Err(fail(Cause::NOT_SUPPORTED, message));
+    }
+    Reply::of(&json!({ "was": 0, "slowms": threshold, "sampleRate": 1.0 }))
+}
+
+pub async fn top(_: &Request<'_>) -> Result<Reply> {
+    let message =
+        format!("top is not supported by JettraDB, which keeps times per collection only for slow queries: {SLOW_LOG}");
+    Err(fail(Cause::NOT_SUPPORTED, message))
+}

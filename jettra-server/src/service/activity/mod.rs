@@ -1,0 +1,19 @@
+//! Running operations, slow queries and index usage. Each node keeps its own in memory, and any node reports all of them.
+//!
+//! - `subject`: the query of an operation, and its description without values
+//! - `kill_switch`: stops an operation that runs or waits
+//! - `slow_log`, `index_usage`: the records that operations leave
+//! - `tracker`: the operations of this node
+//! - `node`: this node's part of a report, and the calls that fetch the other parts
+//! - `reports`: the merged reports and the kill, with access control
+
+mod index_usage;
+mod kill_switch;
+pub mod node;
+pub mod reports;
+mod slow_log;
+pub(super) mod subject;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+pub(super) mod tracker;

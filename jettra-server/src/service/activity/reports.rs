@@ -1,0 +1,107 @@
+//! The activity of the whole cluster, as far as the caller may see it. Without `db`, a report covers all readable databases.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+
+use jettra_client::wire::{IndexUsage, IndexUsageList, OperationList, SlowQueryList};
+
+use super::node::{self, KillResult, Request};
+use super::slow_log;
+use crate::document::DatabaseName;
+use crate::document::names::shown;
+use crate::error::{Error, Result};
+use crate::service::access::{self, ADMINISTER};
+use crate::service::context::Context;
+use crate::service::shared::Service;
+
+fn checked(context: &Context, db: Option<&DatabaseName>) -> Result<Option<String>> {
+    db.map(|db| access::check_read(&context.principal, db).map(|()| db.to_string())).transpose()
+}
+
+fn is_visible(context: &Context, db: &str) -> bool {
+    DatabaseName::parse(db).is_ok_and(|db| access::check_read(&context.principal, &db).is_ok())
+}
+
+pub async fn operations(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<OperationList> {
+    let (responses, missing) =
+        node::call_all(service, context, Request::Operations { db: checked(context, db)? }).await?;
+    let (mut list, principal) = (OperationList::default(), &context.principal);
+    list.missing_nodes = missing;
+    list.operations = responses.into_iter().flat_map(|response| response.operations).collect();
+    list.operations.retain(|operation| is_visible(context, &operation.query.database));
+    list.operations.sort_by_key(|operation| Reverse(operation.elapsed_ms));
+    for operation in &mut list.operations {
+        operation.may_kill = principal.role >= ADMINISTER || operation.user.as_ref() == Some(&principal.name);
+        if !operation.may_kill {
+            (operation.user, operation.client) = (None, None);
+        }
+    }
+    Ok(list)
+}
+
+/// Tells an operation to stop, and returns whether it was running. One that the caller cannot see counts as not running.
+///
+/// # Errors
+/// `forbidden` for another user's operation, unless the caller is an administrator; `unavailable` if its node does not respond.
+pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool> {
+    let Some((node, Ok(number))) = id.rsplit_once(':').map(|(node, number)| (node, number.parse())) else {
+        let message =
+            format!("invalid operation id {}: use an id from the list of operations, such as node1:42", shown(id));
+        return Err(Error::bad_request(message));
+    };
+    let (user, is_admin) = (context.principal.name.clone(), context.principal.role >= ADMINISTER);
+    match node::call_one(service, context, node, Request::Kill { number, user, is_admin }).await?.kill {
+        KillResult::Killing => {
+            // Any reader can kill their own queries, and could otherwise displace the entries of the audit log.
+            if is_admin {
+                service.cluster.audit(&context.call, ("kill_operation", format!("{node}:{number}")), &Ok(()));
+            }
+            Ok(true)
+        }
+        KillResult::OtherUser { db } if is_visible(context, &db) => Err(Error::forbidden(format!(
+            "operation {} belongs to another user: ask an administrator to kill it",
+            shown(id)
+        ))),
+        KillResult::OtherUser { .. } | KillResult::NotRunning => Ok(false),
+    }
+}
+
+pub async fn slow_queries(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<SlowQueryList> {
+    let (responses, missing) =
+        node::call_all(service, context, Request::SlowQueries { db: checked(context, db)? }).await?;
+    let mut shapes = BTreeMap::new();
+    for runs in responses.into_iter().flat_map(|response| response.slow_queries) {
+        shapes.entry(runs.query.clone()).and_modify(|totals| slow_log::add(totals, &runs)).or_insert(runs);
+    }
+    let mut list = SlowQueryList::default();
+    list.missing_nodes = missing;
+    list.threshold_ms = service.config.slow_query.as_millis() as u64;
+    list.queries = shapes.into_values().filter(|totals| is_visible(context, &totals.query.database)).collect();
+    list.queries.sort_by_key(|totals| Reverse(totals.total_ms));
+    Ok(list)
+}
+
+/// The usage of the indexes that this node knows.
+pub async fn index_usage(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<IndexUsageList> {
+    let (db, state) = (checked(context, db)?, service.cluster.state()?);
+    let indexes = node::indexes(&state, db.as_deref());
+    let (responses, missing) = node::call_all(service, context, Request::IndexUsage { db }).await?;
+    let mut totals = HashMap::<u64, IndexUsage>::new();
+    for (id, (uses, since)) in responses.into_iter().flat_map(|response| response.index_usage) {
+        let usage = totals.entry(id).or_default();
+        (usage.uses, usage.since) = (usage.uses + uses, usage.since.max(since));
+    }
+    let mut list = IndexUsageList::default();
+    list.missing_nodes = missing;
+    for ((db, col), index) in indexes {
+        let Some(mut usage) = totals.remove(&index.id.0).filter(|_| is_visible(context, db.as_str())) else { continue };
+        (usage.database, usage.collection) = (db.to_string(), col.to_string());
+        usage.name = index.definition.name.clone();
+        usage.bytes = state.index_bytes(&index);
+        usage.unique = index.definition.unique;
+        usage.ttl = index.definition.expire_after.is_some();
+        list.indexes.push(usage);
+    }
+    list.indexes.sort_by_key(|usage| usage.uses);
+    Ok(list)
+}

@@ -1,0 +1,271 @@
+//! The running operations of this node.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use jettra_client::wire::{ErrorCode, QueryShape, RunningOperation, SlowQuery};
+use parking_lot::Mutex;
+
+use super::index_usage::IndexCounters;
+use super::kill_switch::KillSwitch;
+use super::slow_log::{Entry, SlowLog};
+use super::subject::{Description, Subject};
+use crate::cluster::Cluster;
+use crate::document::DatabaseName;
+use crate::error::{Cause, Error};
+use crate::query::Budget;
+use crate::query::advice::is_wasteful;
+use crate::service::context::Context;
+use crate::sys::{clock, random};
+
+/// A node's running operations, and the records of those that have ended.
+pub struct Tracker {
+    cluster: Arc<Cluster>,
+    threshold: Duration,
+    /// Starts at random, so that an id from before a restart does not name another operation.
+    next_number: AtomicU64,
+    /// At most one for each request in flight. An operation removes itself, so none may be dropped under this lock.
+    running: Mutex<BTreeMap<u64, Weak<Tracked>>>,
+    pub(super) slow_log: SlowLog,
+    pub indexes: IndexCounters,
+}
+
+impl Tracker {
+    /// An operation that takes at least `threshold` is slow.
+    pub fn new(cluster: Arc<Cluster>, threshold: Duration) -> Arc<Self> {
+        Arc::new(Tracker {
+            cluster,
+            threshold,
+            next_number: AtomicU64::new(u32::from_le_bytes(random::bytes()).into()),
+            running: Mutex::default(),
+            slow_log: SlowLog::default(),
+            indexes: IndexCounters::default(),
+        })
+    }
+
+    /// Lists an operation until the result and its clones are dropped.
+    pub fn register(self: &Arc<Self>, context: &Context, database: &DatabaseName, subject: Subject) -> Arc<Tracked> {
+        let operation = Arc::new(Tracked {
+            tracker: self.clone(),
+            number: self.next_number.fetch_add(1, Relaxed),
+            user: context.principal.name.clone(),
+            client: context.call.address,
+            database: database.clone(),
+            is_in_transaction: context.transaction.is_some(),
+            started: Instant::now(),
+            subject,
+            description: OnceLock::new(),
+            switch: Arc::default(),
+            returned: AtomicU64::new(0),
+            progress: Mutex::default(),
+        });
+        self.running.lock().insert(operation.number, Arc::downgrade(&operation));
+        operation
+    }
+
+    /// Oldest first.
+    pub(super) fn running(&self) -> Vec<Arc<Tracked>> {
+        self.running.lock().values().filter_map(Weak::upgrade).collect()
+    }
+
+    pub(super) fn find(&self, number: u64) -> Option<Arc<Tracked>> {
+        self.running.lock().get(&number)?.upgrade()
+    }
+
+    /// Follows the catalog. The slow queries of a dropped database must not appear in a later one of the same name.
+    pub fn maintain(&self) {
+        let Ok(state) = self.cluster.state() else { return };
+        self.indexes.synchronize(|| state.index_ids());
+        self.slow_log
+            .retain_databases(|name| DatabaseName::parse(name).is_ok_and(|db| state.value_model(&db).is_some()));
+    }
+}
+
+/// An operation, shared by its request's task and its query thread.
+pub struct Tracked {
+    tracker: Arc<Tracker>,
+    number: u64,
+    pub(super) user: String,
+    client: Option<IpAddr>,
+    pub(super) database: DatabaseName,
+    is_in_transaction: bool,
+    started: Instant,
+    subject: Subject,
+    description: OnceLock<Arc<Description>>,
+    /// Separate, because the budget of a cursor refers to it after the operation has ended.
+    pub switch: Arc<KillSwitch>,
+    returned: AtomicU64,
+    progress: Mutex<Progress>,
+}
+
+#[derive(Default)]
+struct Progress {
+    phase: Phase,
+    /// The documents that finished searches have read.
+    examined: u64,
+    ending: Ending,
+}
+
+#[derive(Default)]
+enum Phase {
+    #[default]
+    Queued,
+    /// With the number of documents that earlier batches of the same cursor have read.
+    Running(Budget, u64),
+    /// The search has ended.
+    Finishing,
+    Committing,
+}
+
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    /// The request was dropped without a result.
+    #[default]
+    Disconnected,
+    Completed,
+    Killed,
+    Failed(ErrorCode),
+}
+
+impl Progress {
+    fn examined(&self) -> u64 {
+        match &self.phase {
+            Phase::Running(budget, earlier) => self.examined + budget.documents_examined().saturating_sub(*earlier),
+            _ => self.examined,
+        }
+    }
+}
+
+impl Tracked {
+    /// Runs `search`, and attributes the work that `budget` counts meanwhile to this operation.
+    pub fn run<T>(&self, budget: &Budget, search: impl FnOnce() -> T) -> T {
+        self.enter(Phase::Running(budget.clone(), budget.documents_examined()));
+        let result = search();
+        self.enter(Phase::Finishing);
+        budget.report_used_indexes(|index| self.tracker.indexes.count(index));
+        result
+    }
+
+    pub fn set_queued(&self) {
+        self.enter(Phase::Queued);
+    }
+
+    pub fn set_committing(&self) {
+        self.enter(Phase::Committing);
+    }
+
+    fn enter(&self, phase: Phase) {
+        let mut progress = self.progress.lock();
+        (progress.examined, progress.phase) = (progress.examined(), phase);
+    }
+
+    /// Counts rows of the result. One thread at a time does so.
+    pub fn add_returned(&self, rows: u64) {
+        self.returned.store(self.returned.load(Relaxed) + rows, Relaxed);
+    }
+
+    /// Records success or an error. The first error is final.
+    pub fn end(&self, error: Option<&Error>) {
+        let ending = &mut self.progress.lock().ending;
+        if matches!(ending, Ending::Disconnected | Ending::Completed) {
+            *ending = match error {
+                None => Ending::Completed,
+                Some(error) if error.has_cause(Cause::Killed) => Ending::Killed,
+                Some(error) => Ending::Failed(error.code()),
+            };
+        }
+    }
+
+    pub fn description(&self) -> &Arc<Description> {
+        self.description.get_or_init(|| Arc::new(self.subject.describe()))
+    }
+
+    fn shape(&self) -> QueryShape {
+        let (description, mut query) = (self.description(), QueryShape::default());
+        query.database = self.database.to_string();
+        query.collection = description.collection.clone();
+        query.kind = description.kind.to_owned();
+        query.shape = description.shape.clone();
+        query
+    }
+
+    /// The operation with its user and client, which the caller hides if necessary.
+    pub(super) fn report(&self, node: &str) -> RunningOperation {
+        let mut report = RunningOperation::default();
+        report.id = format!("{node}:{}", self.number);
+        report.node = node.to_owned();
+        report.query = self.shape();
+        report.elapsed_ms = self.started.elapsed().as_millis() as u64;
+        report.in_transaction = self.is_in_transaction;
+        report.user = Some(self.user.clone());
+        report.client = self.client.map(|address| address.to_string());
+        let progress = self.progress.lock();
+        report.documents_examined = progress.examined();
+        report.state = String::from(match progress.phase {
+            Phase::Committing => "committing",
+            _ if self.switch.check().is_err() => "killing",
+            Phase::Queued => "queued",
+            Phase::Running(..) | Phase::Finishing => "running",
+        });
+        report
+    }
+
+    fn record_slow(&self, elapsed: Duration, ending: Ending) {
+        let mut run = SlowQuery::default();
+        run.query = self.shape();
+        run.count = 1;
+        run.total_ms = elapsed.as_millis() as u64;
+        run.max_ms = run.total_ms;
+        run.documents_examined = self.progress.lock().examined();
+        run.returned = self.returned.load(Relaxed);
+        run.last_seen = clock::now_ms();
+        let (outcome, counter) = match ending {
+            Ending::Completed => ("ok", &mut run.count),
+            Ending::Killed => ("killed", &mut run.killed),
+            Ending::Failed(ErrorCode::Timeout) => ("timeout", &mut run.timed_out),
+            Ending::Failed(code) => (code.as_str(), &mut run.failed),
+            Ending::Disconnected => ("disconnected", &mut run.failed),
+        };
+        *counter = 1;
+        let needs_index = is_wasteful(run.documents_examined, run.returned);
+        let entry =
+            Entry { totals: run, advice: if needs_index { self.description().advice.clone() } else { Vec::new() } };
+        metrics::counter!("jettra_slow_queries_total", "outcome" => outcome).increment(1);
+        if self.tracker.slow_log.admit_line() {
+            self.log(&entry, outcome);
+        }
+        self.tracker.slow_log.record(entry);
+    }
+
+    /// The line has no error message, which could quote a value.
+    fn log(&self, entry: &Entry, outcome: &str) {
+        let suggestions = self.tracker.cluster.state().map(|state| entry.suggestions(&state)).unwrap_or_default();
+        let SlowQuery { query, total_ms, documents_examined, returned, .. } = &entry.totals;
+        tracing::info!(
+            user = self.user,
+            db = query.database,
+            col = query.collection,
+            kind = query.kind,
+            shape = query.shape,
+            ms = total_ms,
+            documents_examined,
+            returned,
+            outcome,
+            suggested_index = suggestions.first().map(|index| format!("{} {}", index.collection, index.paths())),
+            "slow query"
+        );
+    }
+}
+
+impl Drop for Tracked {
+    fn drop(&mut self) {
+        self.tracker.running.lock().remove(&self.number);
+        let (elapsed, ending) = (self.started.elapsed(), self.progress.get_mut().ending);
+        if elapsed >= self.tracker.threshold || matches!(ending, Ending::Killed | Ending::Failed(ErrorCode::Timeout)) {
+            self.record_slow(elapsed, ending);
+        }
+    }
+}
