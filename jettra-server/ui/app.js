@@ -9,6 +9,7 @@ import { api, session } from "./api.js";
 import { fill, h, say, setText } from "./dom.js";
 import { connectionNotice, protectedNotice } from "./notices.js";
 import { live } from "./live.js";
+import { activityPage } from "./pages/activity.js";
 import { backupsPage } from "./pages/backups.js";
 import { clusterPage } from "./pages/cluster.js";
 import { dataPage } from "./pages/data.js";
@@ -20,6 +21,7 @@ const PAGES = [
   { path: "cluster", name: "Cluster", page: clusterPage },
   { path: "data", name: "Data", page: dataPage },
   { path: "query", name: "Query", page: queryPage },
+  { path: "activity", name: "Activity", page: activityPage },
   { path: "backups", name: "Backups", page: backupsPage },
   { path: "users", name: "Users", page: usersPage },
 ];

@@ -1,6 +1,6 @@
 //! Queries in the shell against real nodes, as people type them.
 
-use crate::common::{Cluster, Node, SECOND};
+use crate::common::{Cluster, Node, SECOND, activity};
 use serde_json::json;
 
 /// Runs commands in the database `shop`. Gives the exit code, what was printed, and what was complained of.
@@ -226,4 +226,26 @@ async fn find_and_modify_prints_a_document_and_a_bulk_write_its_counts() {
     assert_eq!(printed(&node, update).await, "{\n  \"message\": \"bye\"\n}\n");
     let deleted = printed(&node, "db.c.findOneAndDelete({}); db.c.findOneAndDelete({})").await;
     assert_eq!(deleted, "{\n  \"_id\": \"a\",\n  \"message\": \"bye\"\n}\n(no document)\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_query_is_listed_killed_and_given_an_index() {
+    let node = Node::standalone(json!({})).await;
+    activity::fill(&node).await;
+    let ((code, _, error), id) = tokio::join!(run(&node, activity::ENDLESS_SQL), async {
+        activity::entry(&node, "/api/operations", "operations", |listed| {
+            listed["documentsExamined"].as_u64() > Some(8)
+        })
+        .await;
+        let id = activity::operation(&node, "select", "running").await;
+        assert!(printed(&node, "show operations shop").await.contains(&id));
+        assert_eq!(printed(&node, &format!("kill {id}")).await, format!("Killing operation {id}\n"));
+        id
+    });
+    assert!(code == 1 && error.contains("was killed"), "{error}");
+    activity::slow_query(&node, |slow| slow["killed"] == 1).await;
+    let output = printed(&node, &format!("kill {id}\nshow slow queries\ncreate index items k\nshow usage")).await;
+    for part in ["is not running", "1 killed", "index on items (k)", "unused"] {
+        assert!(output.contains(part), "{part}: {output}");
+    }
 }

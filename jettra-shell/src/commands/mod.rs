@@ -1,5 +1,6 @@
 //! The table of commands. To add a command, write its file in one of the folders and add a line to [`TABLE`].
 
+mod activity;
 mod backup;
 mod cluster;
 mod command;
@@ -58,6 +59,10 @@ pub const TABLE: &[Command] = &[
     schema::show_indexes::COMMAND,
     schema::create_index::COMMAND,
     schema::drop_index::COMMAND,
+    activity::show_index_usage::COMMAND,
+    activity::show_slow_queries::COMMAND,
+    activity::show_operations::COMMAND,
+    activity::kill::COMMAND,
     documents::insert::COMMAND,
     query::find::COMMAND,
     query::explain::COMMAND,

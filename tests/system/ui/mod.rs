@@ -1,5 +1,6 @@
 //! The web UI in a real browser.
 
+mod activity;
 mod admin;
 mod bson;
 mod cluster;

@@ -1,0 +1,184 @@
+// The Activity page: running operations, slow queries and index usage of all nodes.
+
+import { api, pause, session } from "../api.js";
+import { confirm, failure } from "../dialog.js";
+import { fill, h, keyed, setText } from "../dom.js";
+import { ago, bytes, count, dateOf, duration } from "../format.js";
+
+/**
+ * @typedef {{database: string, collection: string, kind: string, shape: string}} Shape
+ * @typedef {{collection: string, keys: [string, number][]}} Suggestion
+ * @typedef {{id: string, node: string, query: Shape, state: string, elapsedMs: number, documentsExamined: number,
+ *   inTransaction: boolean, mayKill: boolean, user?: string}} Operation
+ * @typedef {{query: Shape, count: number, killed: number, timedOut: number, failed: number, totalMs: number, maxMs: number,
+ *   documentsExamined: number, returned: number, lastSeen: number, suggestedIndexes: Suggestion[]}} SlowQuery
+ * @typedef {{database: string, collection: string, name: string, uses: number, since: number, bytes: number,
+ *   unique: boolean, ttl: boolean}} IndexUsage
+ * @typedef {(pending: string, work: () => Promise<string>) => Promise<void>} Perform Runs an action and shows its result.
+ */
+/**
+ * @template T
+ * @typedef {{name: string, cell: (item: T) => unknown, class?: string}} Column
+ */
+
+const REFRESH_MS = 2000;
+const MAX_ROWS = 200;
+
+/** @param {HTMLElement} main */
+export function activityPage(main) {
+  const left = new AbortController();
+  const problem = h("div");
+  const outcome = h("div", { class: "activity-outcome", id: "activity-outcome", "aria-live": "polite" });
+  /** @type {Perform} */
+  const perform = async (pending, work) => {
+    fill(outcome, h("p", { class: "callout" }, h("span", { class: "spinner" }), ` ${pending} …`));
+    fill(outcome, await work().then((text) => h("p", { class: "callout good" }, text), failure));
+    await refresh();
+  };
+  const running = panel("operations", "Running operations", operationColumns(perform), (operation) => operation.id);
+  const slow = panel("slow-queries", "Slow queries", slowColumns(perform), ({ query }) => JSON.stringify(query));
+  const usage = panel("index-usage", "Index usage", usageColumns(), (index) => `${index.database}/${index.collection}/${index.name}`);
+  fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Activity"),
+    problem, outcome, running.element, slow.element, usage.element));
+
+  async function refresh() {
+    try {
+      const lists = await Promise.all(["operations", "slow-queries", "index/usage"].map((path) => api.get(`/api/${path}`)));
+      const [{ operations }, { queries, thresholdMs }, { indexes }] = lists;
+      running.show(operations, "On all nodes, oldest first", "No operation is running.");
+      slow.show(queries, `Took at least ${duration(thresholdMs)}, timed out or were killed`, "No slow query has been recorded.");
+      usage.show(indexes, "Summed over all nodes, least used first", "There are no secondary indexes.");
+      const missing = [...new Set(lists.flatMap((list) => list.missingNodes))].join(", ");
+      update(problem, missing && h("p", { class: "callout warn" }, `These lists are incomplete: there is no data from ${missing}.`));
+    } catch (error) {
+      update(problem, failure(error));
+    }
+  }
+
+  (async () => {
+    while (!left.signal.aborted) {
+      if (!document.hidden) await refresh();
+      await pause(REFRESH_MS);
+    }
+  })();
+  return () => left.abort();
+}
+
+/**
+ * Replaces content only if its text has changed, so that a refresh keeps the focus and the selection.
+ * @param {Element} element
+ * @param {unknown} content
+ */
+function update(element, content) {
+  const next = h("div", null, content);
+  if (next.textContent !== element.textContent) fill(element, [...next.childNodes]);
+}
+
+/**
+ * @template T
+ * @param {string} id
+ * @param {string} title
+ * @param {Column<T>[]} columns
+ * @param {(item: T) => string} key
+ */
+function panel(id, title, columns, key) {
+  const [rows, note, footer] = [h("tbody"), h("span", { class: "muted small-text" }), h("p", { class: "empty" }, "Loading …")];
+  const head = columns.map((column) => h("th", { scope: "col", class: column.class }, column.name));
+  const table = h("div", { class: "table-wrap", hidden: true }, h("table", { class: "cards" }, h("thead", null, h("tr", null, head)), rows));
+  const emptyRow = () => h("tr", null, columns.map((column, n) => h("td", { class: column.class, "data-label": n ? column.name : null })));
+  /** @type {(row: HTMLElement, item: T) => void} */
+  const fillRow = (row, item) => columns.forEach((column, n) => update(row.children[n], column.cell(item)));
+  return {
+    element: h("section", { class: "panel", id, "aria-label": title }, h("div", { class: "panel-head" }, h("h2", null, title), note), table, footer),
+    /** @type {(items: T[], about: string, ifEmpty: string) => void} */
+    show(items, about, ifEmpty) {
+      keyed(rows, items.slice(0, MAX_ROWS), key, emptyRow, fillRow);
+      setText(note, about);
+      setText(footer, items.length ? `Showing the first ${MAX_ROWS} of ${count(items.length)}.` : ifEmpty);
+      table.hidden = items.length === 0;
+      footer.hidden = items.length > 0 && items.length <= MAX_ROWS;
+    },
+  };
+}
+
+/** @type {(text: string, kind?: string) => HTMLElement} */
+const chip = (text, kind = "") => h("span", { class: `chip ${kind}` }, text);
+
+/** @param {{database: string, collection: string}} namespace */
+function link({ database, collection }) {
+  const parts = [database, collection].filter(Boolean);
+  return h("a", { href: `#/data/${parts.map(encodeURIComponent).join("/")}` }, h("bdi", null, parts.join("/")));
+}
+
+/** @type {(query: Shape, ...chips: unknown[]) => unknown} */
+const queryCell = (query, ...chips) => [h("div", { class: "row" }, link(query), chips), h("code", null, `${query.kind} ${query.shape}`)];
+
+/** @type {(perform: Perform) => Column<Operation>[]} */
+function operationColumns(perform) {
+  /** @param {Operation} operation */
+  async function kill({ id, query }) {
+    const text = "Its client receives an error. Writes that it has already committed remain.";
+    const content = h("p", null, h("code", null, `${query.kind} ${query.shape}`));
+    if (!await confirm({ title: `Kill operation ${id}?`, text, content, confirm: "Kill", danger: true })) return;
+    await perform(`Killing ${id}`, async () => {
+      const { status } = await api.delete("/api/operations", { id });
+      return status === "killing" ? `Operation ${id} was told to stop.` : `Operation ${id} had already ended.`;
+    });
+  }
+  return [
+    { name: "Query", class: "activity-query", cell: ({ query, inTransaction }) => queryCell(query, inTransaction && chip("in a transaction")) },
+    { name: "Node", cell: ({ node }) => node },
+    { name: "User", cell: ({ user }) => h("bdi", null, user ?? "another user") },
+    { name: "State", cell: ({ state }) => chip(state, state === "running" ? "good" : "warn") },
+    { name: "Time", class: "number", cell: ({ elapsedMs }) => duration(elapsedMs) },
+    { name: "Examined", class: "number", cell: ({ documentsExamined }) => count(documentsExamined) },
+    { name: "Action", class: "number", cell: (operation) => operation.mayKill &&
+      h("button", { type: "button", class: "small", "aria-label": `Kill ${operation.id}`, onclick: () => kill(operation) }, "Kill") },
+  ];
+}
+
+/** @type {(query: Shape, suggestion: Suggestion, perform: Perform) => HTMLElement} */
+function suggestion({ database }, { collection, keys }, perform) {
+  const name = `${collection} (${keys.map(([path, direction]) => (direction < 0 ? `${path} desc` : path)).join(", ")})`;
+  async function create() {
+    const text = "The collection stays available during the build. Each index takes disk space and adds work to writes.";
+    if (!await confirm({ title: `Create an index on ${name}?`, text, confirm: "Create" })) return;
+    await perform(`Building the index on ${name}`, async () => {
+      const { status } = await api.post("/api/index", { database, collection, keys });
+      return status === "building" ? `The index on ${name} is being built; the Data page shows its progress.` : `Created the index on ${name}.`;
+    });
+  }
+  return h("div", { class: "row spread activity-suggestion" }, h("code", null, name), session.may("owner") &&
+    h("button", { type: "button", class: "small", "aria-label": `Create index on ${name}`, onclick: create }, "Create index"));
+}
+
+/** @type {(perform: Perform) => Column<SlowQuery>[]} */
+function slowColumns(perform) {
+  /** @type {(runs: number, ending: string) => unknown} */
+  const ended = (runs, ending) => runs > 0 && chip(`${count(runs)} ${ending}`, "bad");
+  return [
+    { name: "Query", class: "activity-query", cell: ({ query, killed, timedOut, failed }) =>
+      queryCell(query, ended(killed, "killed"), ended(timedOut, "timed out"), ended(failed, "failed")) },
+    { name: "Runs", class: "number", cell: (slow) => count(slow.count) },
+    { name: "Total", class: "number", cell: ({ totalMs }) => duration(totalMs) },
+    { name: "Longest", class: "number", cell: ({ maxMs }) => duration(maxMs) },
+    { name: "Examined", class: "number", cell: ({ documentsExamined }) => count(documentsExamined) },
+    { name: "Returned", class: "number", cell: ({ returned }) => count(returned) },
+    { name: "Last run", class: "number", cell: ({ lastSeen }) => ago(lastSeen) },
+    { name: "Suggested index", cell: ({ query, suggestedIndexes }) => (suggestedIndexes.length
+      ? h("div", null, suggestedIndexes.map((index) => suggestion(query, index, perform)))
+      : h("span", { class: "muted" }, "none")) },
+  ];
+}
+
+/** @returns {Column<IndexUsage>[]} */
+function usageColumns() {
+  return [
+    { name: "Index", cell: ({ name, uses, unique, ttl }) => h("div", { class: "row" }, h("code", null, name),
+      unique && chip("unique"), ttl && chip("TTL"), uses === 0 && !unique && !ttl && chip("unused", "warn")) },
+    { name: "Collection", cell: link },
+    { name: "Uses", class: "number", cell: ({ uses }) => count(uses) },
+    { name: "Size", class: "number", cell: (index) => bytes(index.bytes) },
+    { name: "Counted since", class: "number", cell: ({ since }) => dateOf(since) },
+  ];
+}

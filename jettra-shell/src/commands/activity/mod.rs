@@ -1,0 +1,7 @@
+//! Running operations, slow queries and index usage.
+
+pub mod kill;
+mod listing;
+pub mod show_index_usage;
+pub mod show_operations;
+pub mod show_slow_queries;

@@ -1,0 +1,38 @@
+//! The Activity page, in a real browser.
+
+use serde_json::json;
+
+use crate::browser::Browser;
+use crate::common::Node;
+use crate::common::activity::{ENDLESS_SQL, fill};
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn the_suggested_index_is_created_and_a_query_is_killed() {
+    let node = Node::standalone(json!({"SlowQueryMs": 0})).await;
+    let run = |command: &str| node.post("/api/command?db=shop", json!({ "command": command }));
+    fill(&node).await;
+    let browser = Browser::open(&format!("{}/#/activity", node.url())).await;
+    browser.shows("#operations", "No operation is running").await;
+
+    let find = "db.items.find({'<b>tag': 'private'}).sort({n: -1})";
+    run(find).await.ok();
+    browser.shows("#slow-queries", "find {<b>tag: ?} sort {n: -1}").await;
+    browser.click("#slow-queries button").await;
+    browser.press("dialog", "Create").await;
+    browser.shows("#index-usage", "unused").await;
+    browser.is_gone("#slow-queries button").await;
+    assert_eq!(node.get("/api/index?db=shop&col=items").await.ok()[0]["keys"], json!([["<b>tag", 1], ["n", -1]]));
+    run(find).await.ok();
+    browser.is_gone("#index-usage .chip").await;
+
+    let (response, ()) = tokio::join!(run(ENDLESS_SQL), async {
+        browser.shows("#operations", "JOIN items").await;
+        browser.click("#operations button").await;
+        browser.press("dialog", "Kill").await;
+    });
+    assert_eq!(response.error("bad_request")["killed"], true);
+    browser.shows("#slow-queries", "1 killed").await;
+    browser.pictures("activity", true).await;
+    assert_eq!(browser.complaints().await, Vec::<String>::new());
+}
