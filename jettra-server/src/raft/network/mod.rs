@@ -1,5 +1,6 @@
 //! openraft's outgoing calls, over [`crate::peers`].
 
+mod commit_notices;
 mod pipeline;
 
 use std::future::Future;

@@ -16,6 +16,7 @@ use openraft::RaftNetworkV2;
 use openraft::network::RPCOption;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult};
 
+use super::commit_notices::CommitNotices;
 use super::{Connection, LogId, RpcError, TypeConfig, Vote};
 
 type Request = AppendEntriesRequest<TypeConfig>;
@@ -50,6 +51,7 @@ struct Pipeline<'s, S> {
     input: futures_util::stream::Fuse<S>,
     option: RPCOption,
     in_flight: VecDeque<Sent>,
+    notices: CommitNotices,
     /// A request that must go alone, once those in flight are answered.
     held: Option<Request>,
     /// The earliest time for the next request.
@@ -73,6 +75,7 @@ where
         input: input.fuse(),
         option,
         in_flight: VecDeque::new(),
+        notices: CommitNotices::default(),
         held: None,
         next_send: now,
         waiting_since: now,
@@ -95,7 +98,7 @@ impl<S: Stream<Item = Request> + Unpin> Pipeline<'_, S> {
         loop {
             let request = match (self.in_flight.is_empty(), self.held.take_if(|_| self.in_flight.is_empty())) {
                 (_, Some(request)) => request,
-                (true, None) => self.input.next().await?,
+                (true, None) => self.notices.next(&mut self.input).await?,
                 (false, None) => match self.response_or_request().await {
                     Ok(Event::Request(request)) => request,
                     Ok(Event::Response(sent, response)) => return Some(Ok((sent, response))),
