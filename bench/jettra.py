@@ -28,6 +28,8 @@ class Jettra(System):
         self.protocols = ("http", "mongo") if "--mongo-port" in usage else ("http",)
         # Nodes do not exchange a generated secret through a relay.
         self.environment = {**clusters.ENVIRONMENT, "JETTRA_CLUSTER_SECRET": secrets.token_hex(16)}
+        # The prefix of each node's command line.
+        self.launcher: list[str] = []
         self.nodes: list[subprocess.Popen[bytes]] = []
         self.relays: list[subprocess.Popen[bytes]] = []
 
@@ -60,10 +62,11 @@ class Jettra(System):
             ends = [address(self.port(node, "relay")), address(self.port(node, "http"))]
             relay = [self.generator, "relay", *ends, str(self.delay_ms)]
             self.relays.append(subprocess.Popen(relay, start_new_session=True))
+        command = [*self.launcher, self.server]
         with open(f"{folder}.log", "wb") as log:
             self.nodes.append(
                 subprocess.Popen(
-                    [self.server], cwd=folder, stdout=log, stderr=log, env=self.environment, start_new_session=True
+                    command, cwd=folder, stdout=log, stderr=log, env=self.environment, start_new_session=True
                 )
             )
 
