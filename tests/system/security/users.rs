@@ -11,7 +11,8 @@ fn basic(name: &str, password: &str) -> String {
 }
 
 /// Routes that touch no database, or what all see of every one. A new route is one of them, or says which database it touches.
-const OF_NO_DATABASE: [&str; 16] = [
+const OF_NO_DATABASE: [&str; 17] = [
+    "DELETE /api/operations",
     "GET /api/cluster",
     "GET /api/cluster/doctor",
     "GET /api/cluster/events",
