@@ -18,7 +18,7 @@
 //! | 6 | a new key for tokens ([`TOKEN_KEY`]) |
 //! | 7 | documents that come in bulk name their collection once, in the log and among the changes ([`BULK`]); what indexes, references and schemas make of one command is bounded in memory ([`FAN_OUT`]) |
 //! | 8 | commit validation over multikey indexes ([`MULTIKEY_CONFLICTS`]); verified restores ([`VERIFIED_RESTORES`]); a work budget for each command ([`APPLY_BUDGET`]); indexes for rules stored earlier ([`RULE_INDEXES`]); eviction of idle sessions first ([`SESSION_EVICTION`]); the count of replaced documents in a load ([`LOAD_COUNTS`]); date literals and plausible TTL dates ([`DATES`]); updates that `apply` evaluates ([`MODIFY`]); `bson` databases ([`BSON`]); SCRAM verifiers ([`SCRAM`]); batches of forwarded writes ([`FORWARD_BATCHES`]) |
-//! | 9 | session numbers at every step ([`SESSION_STEPS`]); value models in commands ([`CARRIED_MODELS`]); size limits in `apply` ([`SIZE_LIMITS`]); documents measured as BSON ([`BSON_SIZES`]); complete change events ([`BSON_EVENTS`]); DBRefs in updates ([`DBREF_UPDATES`]); distinct timestamps ([`DISTINCT_TIMESTAMPS`]); records of drops ([`DROP_RECORDS`]); SQL assignments in `modify` ([`SQL_MODIFY`]); updates that share an entry ([`SEQUENCES`]); relayed claims ([`CLAIM_RELAY`]); operations and slow queries of other nodes ([`ACTIVITY`]) |
+//! | 9 | session numbers at every step ([`SESSION_STEPS`]); value models in commands ([`CARRIED_MODELS`]); size limits in `apply` ([`SIZE_LIMITS`]); documents measured as BSON ([`BSON_SIZES`]); complete change events ([`BSON_EVENTS`]); DBRefs in updates ([`DBREF_UPDATES`]); distinct timestamps ([`DISTINCT_TIMESTAMPS`]); records of drops ([`DROP_RECORDS`]); SQL assignments in `modify` ([`SQL_MODIFY`]); the contents of indexes ([`INDEX_CONTENTS`]); updates that share an entry ([`SEQUENCES`]); relayed claims ([`CLAIM_RELAY`]); operations and slow queries of other nodes ([`ACTIVITY`]) |
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -48,6 +48,8 @@ pub const BSON_SIZES: u64 = 9;
 /// From this level on, SQL's `UPDATE` and `DELETE` by id are a `modify`, which may carry computed assignments and
 /// alternative ids.
 pub const SQL_MODIFY: u64 = 9;
+/// From this level on, a new index records the classes of values that its keys do not tell apart.
+pub const INDEX_CONTENTS: u64 = 9;
 /// From this level on, a `bson` database records each write of a transaction, with the versions that the same command
 /// supersedes, and records the end of its collections before its own.
 pub const BSON_EVENTS: u64 = 9;

@@ -19,6 +19,11 @@ impl FieldSet {
         self.0.as_ref().map(Vec::len)
     }
 
+    /// `None` for all fields.
+    pub fn names(&self) -> Option<&[Box<str>]> {
+        self.0.as_deref()
+    }
+
     pub fn add(&mut self, name: &str) {
         match &mut self.0 {
             Some(names) if names.iter().any(|known| **known == *name) => {}

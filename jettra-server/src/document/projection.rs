@@ -104,6 +104,13 @@ impl Projection {
         Ok(Projection { fields: Some(Choice { are_shown: *are_shown, fields }), without_id, model })
     }
 
+    /// Whether `_id` is included, and the other field, if at most one whole top-level field is included besides.
+    pub fn single_field(&self) -> Option<(bool, Option<&str>)> {
+        let Tree(fields) = &self.fields.as_ref().filter(|choice| choice.are_shown)?.fields;
+        let is_single = fields.len() <= 1 && fields.iter().all(|(name, part)| name != "_id" && part.is_none());
+        is_single.then(|| (!self.without_id, fields.keys().next().map(String::as_str)))
+    }
+
     /// Whether whole documents are shown.
     pub fn is_whole(&self) -> bool {
         self.fields.is_none() && !self.without_id

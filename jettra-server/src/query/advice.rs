@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::logical::lookup::LookupOperands;
 use super::logical::{Input, Operator, Pipeline, Plan, Scan};
+use super::optimize::implied::Implied;
 use super::optimize::optimize;
 use crate::document::path::Path;
 use crate::document::{Filter, IndexDefinition, Sort};
@@ -69,7 +70,10 @@ pub struct Advice {
 
 impl Advice {
     pub fn for_scan(scan: &Scan) -> Option<Advice> {
-        Some(Advice { collection: scan.collection.clone(), index: AdvisedKeys::of(&scan.filter, &scan.sort)? })
+        let model = scan.filter.model();
+        let plain = Implied { model, is_scalar: &|_| true }.by(&scan.filter.test);
+        let filter = plain.map_or_else(|| Filter::all(model), |test| Filter::new(test, model));
+        Some(Advice { collection: scan.collection.clone(), index: AdvisedKeys::of(&filter, &scan.sort)? })
     }
 
     /// The index for the foreign side of a join.
@@ -107,8 +111,5 @@ impl Advice {
 
 /// `foreignField`, or the field that the lookup's pipeline compares with a variable.
 fn foreign_field(lookup: &LookupOperands) -> Option<Path> {
-    lookup.on.as_ref().map(|on| on.foreign.clone()).or_else(|| {
-        let field = &lookup.equality.as_ref()?.foreign;
-        Path::parse(field.model().value(field.json()).text().strip_prefix('$')?, field.model()).ok()
-    })
+    lookup.on.as_ref().map(|on| on.foreign.clone()).or_else(|| lookup.equality.as_ref()?.foreign.as_path())
 }

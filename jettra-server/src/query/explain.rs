@@ -1,62 +1,155 @@
-//! A plan and what running it took, for people.
+//! A report on the scans of a query: their access paths, the alternatives, and the work.
 
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::Instant;
 
-use super::advice::{AdvisedKeys, is_wasteful};
-use super::exec::scan::{Find, Results};
-use super::exec::{Executor, is_indexed};
-use super::logical::Join;
-use super::optimize::access::{Access, IndexAccess};
-use super::optimize::bounds::Range;
-use crate::document::filter::Filter;
-use crate::document::json::push_string;
-use crate::error::Result;
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value, json};
+
+use super::advice::{Advice, is_wasteful};
+use super::exec::scan::{self, Choice, Work};
+use super::exec::{self, Collections, Executor, is_indexed};
+use super::logical::{Join, Scan};
+use super::memory::Budget;
+use super::optimize::access::{Access, IndexAccess, Sortedness, id_order};
+use super::optimize::candidates::Planner;
+use super::optimize::range::Range;
+use super::source::{Found, Items, Source};
+use super::view::Database;
+use crate::document::index::PRIMARY;
+use crate::document::path::Path;
+use crate::document::{Filter, Sort};
+use crate::error::{Error, Result};
 use crate::storage::Order;
 
-/// Runs a query to its end and tells, as a JSON object, how it was done.
+/// The collections that are reported, and the ranges of one path.
+const MAX_SCANS: usize = 32;
+const MAX_RANGES: usize = 20;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Report {
+    plan: Box<RawValue>,
+    candidates: Vec<Value>,
+    keys_examined: u64,
+    documents_examined: u64,
+    returned: u64,
+    sort_in_memory: bool,
+    ms: f64,
+    revision: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    advice: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    rejected_plans: Vec<RejectedPlan>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    scans: Vec<OtherScan>,
+}
+
+/// The counts are those of the plan's trials.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RejectedPlan {
+    plan: Box<RawValue>,
+    keys_examined: u64,
+    documents_examined: u64,
+    sort_in_memory: bool,
+}
+
+#[derive(Serialize)]
+struct OtherScan {
+    collection: String,
+    plan: Box<RawValue>,
+}
+
+/// Collections that record their scans.
+struct Recorder {
+    database: Arc<Database>,
+    plain: Arc<dyn Collections>,
+    /// The first scan of each collection.
+    scans: Mutex<Vec<(Scan, Choice)>>,
+    /// The work of the scans that may still run, and the keys and documents of the others.
+    work: Mutex<(Vec<Arc<Work>>, (u64, u64))>,
+}
+
+fn plus(sum: (u64, u64), work: Arc<Work>) -> (u64, u64) {
+    (sum.0 + work.examined().0, sum.1 + work.examined().1)
+}
+
+impl Collections for Recorder {
+    fn scan(&self, scan: &Scan, budget: &Budget) -> Result<Items<Found>> {
+        let (found, choice) = scan::start(&self.database.source(&scan.collection), scan, budget)?;
+        let ((running, ended), scans) = (&mut *self.work.lock(), &mut *self.scans.lock());
+        *ended = running.extract_if(.., |work| Arc::strong_count(work) == 1).fold(*ended, plus);
+        running.push(choice.work.clone());
+        if scans.len() < MAX_SCANS && scans.iter().all(|(known, _)| known.collection != scan.collection) {
+            scans.push((scan.clone(), choice));
+        }
+        Ok(found)
+    }
+
+    fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<exec::Access> {
+        self.plain.access(collection, filter, sort)
+    }
+
+    fn is_scalar(&self, collection: &str, path: &Path) -> bool {
+        self.plain.is_scalar(collection, path)
+    }
+}
+
+/// Runs a query, which returns the number of its rows, and describes its first scan as a JSON object. The counts are
+/// those of all scans, without the trials of rejected plans.
 ///
 /// # Errors
-/// Those of the query.
+/// Those of the query; `bad_request` if it reads no collection.
 pub fn explain(
-    mut results: Results,
-    find: &Find<'_>,
+    database: &Arc<Database>,
+    budget: &Budget,
     revision: u64,
-    took: impl FnOnce() -> Duration,
+    run: impl FnOnce(&Executor) -> Result<u64>,
 ) -> Result<Vec<u8>> {
-    let mut returned = 0u64;
-    for found in &mut results {
-        found?;
-        returned += 1;
-    }
-    let (keys, documents) = results.figures.examined();
-    let plan = &results.plan;
-    let mut out = b"{\"plan\":".to_vec();
-    stages(&plan.access, find.filter, &mut out);
-    out.extend_from_slice(b",\"candidates\":[");
-    for (n, candidate) in plan.candidates.iter().enumerate() {
-        out.extend_from_slice(if n > 0 { b",{\"index\":" } else { b"{\"index\":" });
-        push_string(&mut out, &candidate.index);
-        out.extend_from_slice(format!(",\"taken\":{},\"why\":", candidate.taken).as_bytes());
-        push_string(&mut out, &candidate.why);
-        out.push(b'}');
-    }
-    let ms = took().as_micros() as f64 / 1_000.0;
-    let sorts = !plan.is_in_order && !find.sort.is_by_id();
-    let figures = format!(
-        "],\"keysExamined\":{keys},\"documentsExamined\":{documents},\"returned\":{returned},\"sortInMemory\":{sorts},\"ms\":{ms},\"revision\":{revision}"
-    );
-    out.extend_from_slice(figures.as_bytes());
-    if is_wasteful(documents, returned)
-        && let Some(paths) = advised(find)
-    {
-        out.extend_from_slice(b",\"advice\":");
-        push_string(
-            &mut out,
-            &format!("an index on ({paths}) would examine {returned} documents instead of {documents}"),
-        );
-    }
-    out.push(b'}');
-    Ok(out)
+    let (plain, started) = (database.executor(budget.clone()).collections, Instant::now());
+    let recorder =
+        Arc::new(Recorder { database: database.clone(), plain, scans: Mutex::default(), work: Mutex::default() });
+    let returned = run(&Executor { collections: recorder.clone(), budget: budget.clone() })?;
+    let ms = started.elapsed().as_micros() as f64 / 1_000.0;
+    let ((running, ended), scans) = (&mut *recorder.work.lock(), recorder.scans.lock());
+    let (keys_examined, documents_examined) = running.drain(..).fold(*ended, plus);
+    let Some(((scan, choice), others)) = scans.split_first() else {
+        return Err(Error::bad_request("there is nothing to explain: the statement reads no collection"));
+    };
+    let source = database.source(&scan.collection);
+    let planner = Planner::new(&*source, scan);
+    let (paths, sorts) =
+        (planner.candidates(), |path: &Access| !path.is_ordered() && id_order(&scan.sort.parts).is_none());
+    let tried: Vec<_> = choice.losers.iter().map(|(path, _)| path).chain([&choice.path]).map(input).collect();
+    let is_alternative = |path: &&Access| scan.hint.is_none() && (path.is_narrowed() || path.as_index().is_some());
+    let untried = paths
+        .iter()
+        .filter(is_alternative)
+        .filter(|path| !tried.contains(&input(path)))
+        .map(|path| (path.clone(), (0, 0)));
+    let rejected = choice.losers.iter().cloned().chain(untried).map(|(path, (keys_examined, documents_examined))| {
+        Ok(RejectedPlan { plan: plan(&path, scan)?, keys_examined, documents_examined, sort_in_memory: sorts(&path) })
+    });
+    let others = others.iter().map(|(scan, choice)| {
+        Ok(OtherScan { collection: scan.collection.to_string(), plan: plan(&choice.path, scan)? })
+    });
+    let report = Report {
+        plan: plan(&choice.path, scan)?,
+        candidates: candidates(&*source, scan, choice, &paths),
+        keys_examined,
+        documents_examined,
+        returned,
+        sort_in_memory: sorts(&choice.path),
+        ms,
+        revision,
+        advice: advice(&*source, scan, &choice.work),
+        rejected_plans: rejected.collect::<Result<_>>()?,
+        scans: others.collect::<Result<_>>()?,
+    };
+    serde_json::to_vec(&report).map_err(|error| Error::internal(error.to_string()))
 }
 
 /// Adds to a report how each join finds its documents: by an `index`, or by one `scan` of the collection.
@@ -77,85 +170,47 @@ pub fn with_joins(mut report: Vec<u8>, joins: &[Join], executor: &Executor) -> R
     Ok(report)
 }
 
-fn stages(access: &Access, filter: &Filter, out: &mut Vec<u8>) {
-    let filter = if let Access::Index(access) = access { &*access.rest } else { filter };
+/// The filter stays text, so that its numbers keep their digits.
+fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
+    let (filter, mut json) =
+        (path.as_index().map_or(&*scan.filter, |access| &access.residual), input(path).to_string());
     if !filter.is_all() {
-        out.extend_from_slice(b"{\"stage\":\"fetch\",\"filter\":");
-        out.extend_from_slice(&filter.to_json());
-        out.extend_from_slice(b",\"input\":");
+        json = format!(r#"{{"stage":"fetch","filter":{},"input":{json}}}"#, String::from_utf8_lossy(&filter.to_json()));
     }
-    input(access, out);
-    if !filter.is_all() {
-        out.push(b'}');
+    RawValue::from_string(json).map_err(|error| Error::internal(error.to_string()))
+}
+
+fn input(path: &Access) -> Value {
+    match path {
+        Access::Documents { order, .. } => {
+            let stage = if path.is_narrowed() { "index" } else { "scan" };
+            json!({ "stage": stage, "index": PRIMARY, "direction": direction(order.unwrap_or(Order::Ascending)) })
+        }
+        Access::Index(access) => index(access, path.streams()),
+        Access::Union(branches) => json!({ "stage": "union", "inputs": branches.iter().map(input).collect::<Value>() }),
     }
 }
 
-fn input(access: &Access, out: &mut Vec<u8>) {
-    match access {
-        Access::Documents { ids, order } => {
-            let is_all =
-                ids.iter().all(|range| matches!(range, (std::ops::Bound::Unbounded, std::ops::Bound::Unbounded)));
-            let stage = if is_all { "scan" } else { "index" };
-            out.extend_from_slice(
-                format!("{{\"stage\":\"{stage}\",\"index\":\"_id\",\"direction\":\"{}\"}}", direction(*order))
-                    .as_bytes(),
-            );
-        }
-        Access::Index(access) => index(access, out),
-        Access::Union(parts) => {
-            out.extend_from_slice(b"{\"stage\":\"union\",\"inputs\":[");
-            for (n, part) in parts.iter().enumerate() {
-                if n > 0 {
-                    out.push(b',');
-                }
-                input(part, out);
-            }
-            out.extend_from_slice(b"]}");
-        }
-    }
-}
-
-fn index(access: &IndexAccess, out: &mut Vec<u8>) {
-    out.extend_from_slice(b"{\"stage\":\"index\",\"index\":");
-    push_string(out, &access.index.definition.name);
-    out.extend_from_slice(format!(",\"direction\":\"{}\"", direction(access.order)).as_bytes());
+fn index(access: &IndexAccess, streams: usize) -> Value {
+    let mut stage =
+        json!({ "stage": "index", "index": access.index.definition.name, "direction": direction(access.direction()) });
+    let shown = |ranges: &Vec<Range>| ranges.iter().take(MAX_RANGES).map(|range| json!(range.shown)).collect();
     match &access.bounds[..] {
         [] => {}
-        [(_, ranges)] if ranges.len() == 1 => {
-            out.extend_from_slice(b",\"range\":");
-            ranges.iter().for_each(|range| shown(range, out));
-        }
+        [ranges] if ranges.len() == 1 => stage["range"] = json!(ranges[0].shown),
         bounds => {
-            out.extend_from_slice(b",\"ranges\":{");
-            for (n, (part, ranges)) in bounds.iter().enumerate() {
-                if n > 0 {
-                    out.push(b',');
-                }
-                push_string(out, part.path.text());
-                out.extend_from_slice(b":[");
-                for (m, range) in ranges.iter().take(RANGES).enumerate() {
-                    if m > 0 {
-                        out.push(b',');
-                    }
-                    shown(range, out);
-                }
-                out.push(b']');
-            }
-            out.push(b'}');
+            let paths = access.keys().iter().map(|key| key.path.to_string());
+            stage["ranges"] = paths.zip(bounds.iter().map(shown)).collect::<Map<_, _>>().into();
         }
     }
-    out.push(b'}');
-}
-
-/// Ranges of one path that are shown.
-const RANGES: usize = 20;
-
-fn shown(range: &Range, out: &mut Vec<u8>) {
-    out.push(b'[');
-    push_string(out, &range.shown[0]);
-    out.push(b',');
-    push_string(out, &range.shown[1]);
-    out.push(b']');
+    if !access.key_filters.is_empty() {
+        stage["keyFilter"] =
+            access.key_filters.iter().map(|filter| access.keys()[filter.position].path.text()).collect();
+    }
+    if streams > 1 {
+        stage["merged"] = streams.into();
+    }
+    stage
 }
 
 fn direction(order: Order) -> &'static str {
@@ -165,8 +220,65 @@ fn direction(order: Order) -> &'static str {
     }
 }
 
-/// The paths of an index that would serve a query: those with given values, then the order, then ranges.
-fn advised(find: &Find<'_>) -> Option<String> {
+/// Each index with the reason that it was taken or not; those that were taken come first.
+fn candidates(
+    source: &dyn Source,
+    scan: &Scan,
+    Choice { path: best, losers, .. }: &Choice,
+    paths: &[Access],
+) -> Vec<Value> {
+    let planner = Planner::new(source, scan);
+    let is_hinted = planner.hint().is_ok_and(|hint| hint == Some(best.name()));
+    let reasons = advantages(best, scan, is_hinted);
+    let indexes = source.indexes().iter().map(|index| (index.definition.name.as_str(), planner.why_unusable(index)));
+    let describe = |(name, unusable): (&str, &'static str)| {
+        let is_used = best.branches().iter().any(|branch| branch.name() == name);
+        let is_own = |path: &&Access| path.name() == name && path.branches().len() == 1;
+        let is_taken = is_used && !reasons.is_empty();
+        let why = match paths.iter().find(is_own) {
+            _ if is_taken => &reasons,
+            _ if is_hinted => "hint_names_other",
+            Some(path) if !path.is_narrowed() && scan.sort.parts.is_empty() => unusable,
+            Some(_) if losers.iter().any(|(path, _)| is_own(&path)) => "higher_cost",
+            Some(path) if path.equalities() >= best.equalities() && path.sortedness() < best.sortedness() => {
+                "does_not_sort"
+            }
+            Some(_) => "fewer_equalities",
+            None => unusable,
+        };
+        (!is_used, json!({ "index": name, "taken": is_taken, "why": why }))
+    };
+    let mut all: Vec<_> = indexes.chain([(PRIMARY, "no_condition")]).map(describe).collect();
+    all.sort_by_key(|(is_unused, _)| *is_unused);
+    all.into_iter().map(|(_, candidate)| candidate).collect()
+}
+
+/// For example `range on total, gives the sort`. It is empty for a plain scan.
+fn advantages(path: &Access, scan: &Scan, is_hinted: bool) -> String {
+    let bounded: Vec<_> = match path {
+        Access::Union(_) => return "serves a branch of $or".to_owned(),
+        Access::Index(access) => access.keys()[..access.bounds.len()].iter().map(|key| key.path.text()).collect(),
+        Access::Documents { .. } => path.is_narrowed().then_some(PRIMARY).into_iter().collect(),
+    };
+    let (equal, ranges) = bounded.split_at(path.equalities());
+    let on = |kind: &str, paths: &[&str]| (!paths.is_empty()).then(|| format!("{kind} on {}", paths.join(", ")));
+    let other = match path.sortedness() {
+        Sortedness::Sorted if !scan.sort.parts.is_empty() => Some("gives the sort"),
+        Sortedness::Prefix => Some("gives a prefix of the sort"),
+        _ => (bounded.is_empty() && path.as_index().is_some()).then_some("holds the values"),
+    };
+    let all =
+        [is_hinted.then(|| "hint".to_owned()), on("equality", equal), on("range", ranges), other.map(str::to_owned)];
+    all.into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+fn advice(source: &dyn Source, scan: &Scan, work: &Work) -> Option<String> {
+    let (documents, returned) = (work.examined().1, work.returned());
+    let advised = Advice::for_scan(scan).filter(|_| is_wasteful(documents, returned))?.index;
+    if source.indexes().iter().any(|index| advised.is_covered_by(&index.definition)) {
+        return None;
+    }
     let name = |(path, _): (String, i8)| if path.contains('.') { format!("{path:?}") } else { path };
-    Some(AdvisedKeys::of(find.filter, find.sort)?.keys.into_iter().map(name).collect::<Vec<_>>().join(", "))
+    let paths = advised.keys.into_iter().map(name).collect::<Vec<_>>().join(", ");
+    Some(format!("an index on ({paths}) would examine {returned} documents instead of {documents}"))
 }

@@ -1,14 +1,14 @@
 //! The query engine, which every entry point shares. It is synchronous and reads one revision.
 //!
 //! From the lowest layer to the highest:
-//! - [`source`]: the documents and indexes of a collection
 //! - [`memory`]: the node's memory pool, and spilling
+//! - [`source`]: the documents and indexes of a collection
 //! - `cursor`: the token with which HTTP requests the next page
 //! - [`logical`]: the plan that a find, a pipeline or a `SELECT` becomes
-//! - `optimize`: rewrite rules, and the choice of an index
+//! - `optimize`: rewrite rules, and access paths
 //! - [`advice`]: the indexes that would serve a query
 //! - [`exec`]: resumable operators
-//! - `explain`: a report on a scan
+//! - `explain`: a report on the scans of a query
 //! - `view`: the replicated state as a source
 
 pub mod advice;
@@ -28,9 +28,9 @@ mod tests;
 mod view;
 
 pub use cursor::Cursor;
-pub use exec::scan::{Find, count, find};
+pub use exec::scan::{count, find};
 pub use explain::{explain, with_joins};
 pub use memory::Budget;
-pub use optimize::locate;
+pub use optimize::Search;
 pub use source::Held;
 pub use view::{Database, Pinned};

@@ -6,8 +6,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::memory::Budget;
 use crate::document::ValueModel;
 use crate::document::index::IndexDefinition;
+use crate::document::index_contents::Contents;
+use crate::document::path::Path;
 use crate::error::Result;
 use crate::storage::Order;
 
@@ -22,6 +25,8 @@ pub struct Index {
     pub is_ready: bool,
     /// Whether a document may have several keys in it.
     pub is_multikey: bool,
+    /// The values that may occur at its paths.
+    pub contents: Contents,
 }
 
 /// A document: checked, compact JSON.
@@ -64,9 +69,21 @@ pub trait Source: Send + Sync {
     /// So many documents are about to be asked for, in the order of their ids: they may be read together.
     fn announce(&self, _documents: usize) {}
 
-    /// Whether reads are validated later, so that [`Source::assume_single_key`] matters.
-    fn tracks_reads(&self) -> bool {
-        false
+    /// If reads are recorded for later validation: the stored data, which the planner can probe without that.
+    fn unrecorded(&self) -> Option<Arc<dyn Source>> {
+        None
+    }
+
+    /// Whether no document has an array on `path`, as far as the indexes show.
+    fn is_scalar(&self, path: &Path) -> bool {
+        let shows = |index: &&Index| index.is_ready && !index.contents.has(Contents::ARRAYS);
+        path.is_id()
+            || self.indexes().iter().filter(shows).flat_map(|index| &index.definition.keys).any(|key| key.path == *path)
+    }
+
+    /// The ids at ascending positions in the order of ids; `None` if only a scan can find them.
+    fn at_positions(&self, _positions: &[u64], _budget: &Budget) -> Result<Option<Vec<String>>> {
+        Ok(None)
     }
 
     /// A plan relies on no document having several keys in `index`. Without that assumption it would read `otherwise`.

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use super::exec::{Executor, Sources};
 use super::memory::Budget;
 use super::source::{Entry, Found, Index, Items, Source};
+use crate::document::index_contents::Contents;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{CollectionView, Halt, Pin, State};
@@ -43,6 +44,7 @@ impl From<&crate::state::Index> for Index {
             definition: index.definition.clone(),
             is_ready: index.is_ready(),
             is_multikey: index.is_multikey,
+            contents: index.contents.unwrap_or(Contents::UNKNOWN),
         }
     }
 }

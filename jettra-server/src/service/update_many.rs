@@ -349,6 +349,7 @@ impl UpdateSpec {
             sort: sort.clone(),
             limit,
             after: self.after.clone(),
+            goal: (!self.modification.is_many).then_some(1),
             ..Scan::new(col.as_str(), condition.filter().clone())
         };
         // The previous match, if the update may be split after it.

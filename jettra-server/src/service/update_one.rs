@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::parsing::off_runtime;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Service};
 use crate::dialect::Change;
@@ -9,6 +10,7 @@ use crate::document::extended::is_dbref_field;
 use crate::document::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Filter, json, zero_names};
 use crate::error::{Cause, Result};
+use crate::query::logical::Scan;
 use crate::state::{Access, Edit, Modify, Op, RULES, State};
 use crate::{feature, query};
 
@@ -86,8 +88,17 @@ fn command(
         (None, Some((first, second))) if is_sql => Access::EitherId(first.into(), second.into()),
         _ => {
             // Without a sort, a `json` database changes the matching document with the least id.
-            let sort = Some(&modification.sort).filter(|sort| spec.model.is_json() || !sort.parts.is_empty());
-            query::locate(state.indexes(db, col).iter().map(|(index, _)| &**index), filter, sort)?
+            let is_ordered = spec.model.is_json() || !modification.sort.parts.is_empty();
+            let scan = Scan { sort: modification.sort.clone(), ..Scan::new(col.as_str(), filter.clone()) };
+            let source = query::Pinned::new(state.collection_at(db, col.as_str(), &state.pin()), spec.model);
+            let search = query::Search::new(&source, scan, is_ordered);
+            if modification.is_many {
+                search.by_id()
+            } else if search.may_block() {
+                off_runtime(|| search.access())
+            } else {
+                search.access()
+            }?
         }
     };
     if modification.is_many && !matches!(access, Access::Id(_) | Access::EitherId(..)) {

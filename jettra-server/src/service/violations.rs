@@ -1,7 +1,6 @@
 //! Finds the stored documents that violate validation rules.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -13,9 +12,10 @@ use super::shared::Service;
 use crate::document::path::Path;
 use crate::document::rule::{Rule, RuleCache, Rules, Work};
 use crate::document::value::Kind;
-use crate::document::{CollectionName, DatabaseName, Filter, Sort, ValueModel};
+use crate::document::{CollectionName, DatabaseName, Filter, ValueModel};
 use crate::error::{Error, Result};
-use crate::query::{Budget, Find, find};
+use crate::query::Budget;
+use crate::query::logical::Scan;
 use crate::state::RULES;
 
 /// The maximum number of violations that are reported.
@@ -51,7 +51,7 @@ pub async fn check(
         let rules = match given {
             Some(_) if view.database.model().is_bson() => return Err(super::rules::unsupported()),
             Some(rules) => vec![rules],
-            None => rules_of(view, budget, &mut found)?,
+            None => rules_of(view, &mut found)?,
         };
         let more = !violations(view, budget, &rules, &mut found)?;
         Ok(Violations { violations: found, more })
@@ -67,10 +67,10 @@ fn parse(json: &[u8]) -> Result<Rules> {
 }
 
 /// The stored rules. A document of `_rules` that is not a rule is reported in `broken`.
-fn rules_of(view: &View, budget: &Budget, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
-    let (all, sort) = (Filter::all(view.database.model()), Sort::by_id(view.database.model()));
+fn rules_of(view: &View, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
+    let all = Filter::all(view.database.model());
     let (mut rules, cache) = (Vec::new(), RuleCache::default());
-    for found in find(view.database.source(RULES), &Find::of(&all, &sort), budget)? {
+    for found in view.executor.scan(&Scan::new(RULES, all.clone()))? {
         let found = found?;
         match Rules::load(&found.body, &cache) {
             Ok(parsed) => rules.push(parsed),
@@ -90,17 +90,17 @@ fn violations(view: &View, budget: &Budget, rules: &[Rules], broken: &mut Vec<Vi
     let mut names: Vec<&str> = rules.iter().flat_map(|rules| rules.all().map(|(name, _)| name)).collect();
     names.sort_unstable();
     names.dedup();
-    let (all, sort) = (Filter::all(view.database.model()), Sort::by_id(view.database.model()));
+    let all = Filter::all(view.database.model());
     for name in names {
         let of: Vec<&Rule> = rules.iter().flat_map(|rules| rules.of(name)).collect();
         let mut taken: Vec<BTreeMap<Vec<u8>, String>> = of.iter().map(|_| BTreeMap::new()).collect();
-        for found in find(view.database.source(name), &Find::of(&all, &sort), budget)? {
+        for found in view.executor.scan(&Scan::new(name, all.clone()))? {
             let found = found?;
             for (rule, taken) in of.iter().zip(&mut taken) {
                 let checked = match rule.check(&found.body, &mut Work::bounded()) {
                     Ok(()) => match rule.unique() {
                         Some(path) => repeated(budget, path, (&found.id, &found.body), taken)?,
-                        None => missing(view, budget, rule, &found.body)?,
+                        None => missing(view, rule, &found.body)?,
                     },
                     Err(error) => Some(error.message().to_owned()),
                 };
@@ -143,17 +143,12 @@ fn repeated(
 }
 
 /// What a document refers to that is not there.
-fn missing(view: &View, budget: &Budget, rule: &Rule, document: &[u8]) -> Result<Option<String>> {
+fn missing(view: &View, rule: &Rule, document: &[u8]) -> Result<Option<String>> {
     let Some((target, path, values)) = rule.refers(document) else { return Ok(None) };
     for value in values {
         let text = format!(r#"{{"{}":{{"$eq":{}}}}}"#, path.text(), String::from_utf8_lossy(value.bytes()));
-        let (filter, sort) = (
-            Filter::parse_replicated(text.as_bytes(), crate::feature::LEVEL, ValueModel::Json)?,
-            Sort::by_id(ValueModel::Json),
-        );
-        let query = Find { limit: Some(1), ..Find::of(&filter, &sort) };
-        let source = view.database.source(target);
-        if find(Arc::clone(&source), &query, budget)?.next().transpose()?.is_none() {
+        let filter = Filter::parse_replicated(text.as_bytes(), crate::feature::LEVEL, ValueModel::Json)?;
+        if !view.executor.exists(target, &filter, None)? {
             let shown = match value.kind() {
                 Kind::String => value.text(),
                 _ => String::from_utf8_lossy(value.bytes()),

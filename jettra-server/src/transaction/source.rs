@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use super::session::{Session, failed};
 use super::work::{Read, RecordRange, Work};
 use super::writes::{Documents, Entries, Place, keys};
+use crate::document::index_contents::Contents;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::feature;
@@ -34,9 +35,11 @@ impl Session {
         Database::new(model, move |name| {
             let Ok(col) = CollectionName::parse(name) else { return Arc::new(Held::new([], model)) };
             let (view, place) = (state.collection_at(&db, col.as_str(), &pin), (db.clone(), col));
-            let (mark, stored) = (view.mark(), Pinned::new(view, model));
+            let (mark, stored) = (view.mark(), Arc::new(Pinned::new(view, model)));
             let index = |index: &Index| Index {
                 is_multikey: index.is_multikey || work.lock().writes.is_multikey(&place, index),
+                // A commit cannot validate an assumption about them.
+                contents: Contents::UNKNOWN,
                 ..index.clone()
             };
             Arc::new(Within {
@@ -55,7 +58,7 @@ impl Session {
 /// A collection within a transaction.
 struct Within {
     noting: Arc<Noting>,
-    stored: Pinned,
+    stored: Arc<Pinned>,
     own: Arc<Documents>,
     /// The number of the transaction's writes that `own` reflects.
     write_count: usize,
@@ -105,8 +108,8 @@ impl Source for Within {
         &self.indexes
     }
 
-    fn tracks_reads(&self) -> bool {
-        true
+    fn unrecorded(&self) -> Option<Arc<dyn Source>> {
+        Some(self.stored.clone())
     }
 
     /// Where there is no room left to record it, committing fails.

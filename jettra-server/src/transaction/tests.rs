@@ -8,8 +8,9 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, IndexDefinition, Sort, ValueModel};
-use crate::query::{Budget, Find, count, find};
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, IndexDefinition, ValueModel};
+use crate::query::logical::Scan;
+use crate::query::{Budget, count, find};
 use crate::state::{Action, LogEntry, Op, Outcome, Payload, Write};
 use crate::storage::Store;
 
@@ -95,10 +96,10 @@ fn run(session: &Session, step: &Step) -> String {
     let budget = Budget::standalone(|| Ok(()));
     let found = |filter: &str, limit| {
         let filter = Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap();
-        let sort = Sort::by_id(ValueModel::Json);
-        let query = Find { limit, ..Find::of(&filter, &sort) };
-        let found = find(session.database(place.0.clone(), ValueModel::Json).source(place.1.as_str()), &query, &budget)
-            .unwrap();
+        let query = Scan { limit, ..Scan::new(place.1.as_str(), filter) };
+        let found =
+            find(&session.database(place.0.clone(), ValueModel::Json).source(place.1.as_str()), &query, &budget)
+                .unwrap();
         let found: Vec<_> = found.map(|found| String::from_utf8(found.unwrap().body.to_vec()).unwrap()).collect();
         found.join(",")
     };
@@ -112,9 +113,8 @@ fn run(session: &Session, step: &Step) -> String {
         Step::Between(from, to) => found(&format!(r#"{{"_id":{{"$gt":"{}","$lt":"{}"}}}}"#, id(*from), id(*to)), None),
         Step::First(limit) => found("{}", Some(*limit)),
         Step::Count => count(
-            session.database(place.0.clone(), ValueModel::Json).source(place.1.as_str()),
-            &Filter::all(ValueModel::Json),
-            None,
+            &session.database(place.0.clone(), ValueModel::Json).source(place.1.as_str()),
+            &Scan::new(place.1.as_str(), Filter::all(ValueModel::Json)),
             &budget,
         )
         .unwrap()

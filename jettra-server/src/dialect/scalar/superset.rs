@@ -22,6 +22,26 @@ pub(in crate::dialect) fn superset(condition: &Scalar, place: usize, model: Valu
 }
 
 impl Scalar {
+    /// Like [`Self::equals_its_superset`], given the paths on which no document has an array.
+    pub fn is_filter(&self, is_scalar: &dyn Fn(&Path) -> bool, model: ValueModel) -> bool {
+        let is_field = |scalar: &Scalar| path_at(scalar, 0).is_some_and(is_scalar);
+        let is_plain = |value: Value<'_>| {
+            matches!(value.kind(), Kind::String | Kind::Number | Kind::ObjectId | Kind::Date | Kind::False | Kind::True)
+        };
+        let is_constant = |scalar: &Scalar| scalar.constant(model).is_some_and(is_plain);
+        let Scalar::Test(test, operands) = self else { return false };
+        match (test, &operands[..]) {
+            (Test::And | Test::Or, parts) => parts.iter().all(|part| part.is_filter(is_scalar, model)),
+            (Test::Compare(Relation::NotEqual), _) => false,
+            (Test::Compare(_), [a, b]) => (is_field(a) && is_constant(b)) || (is_field(b) && is_constant(a)),
+            (Test::Between, [field, low, high]) => is_field(field) && is_constant(low) && is_constant(high),
+            (Test::In(constants), [field]) => {
+                is_field(field) && constants.values.iter().all(|value| is_plain(model.value(value)))
+            }
+            _ => false,
+        }
+    }
+
     /// Whether this condition on one collection is true for every document that passes its [`superset`]. That holds for
     /// equalities on `_id`, the only field that is never an array.
     pub fn equals_its_superset(&self, model: ValueModel) -> bool {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::{Aggregate, Groups, Order, Select};
 use crate::dialect::scalar::Scalar;
+use crate::document::path::Path;
 use crate::document::sort::{self, Sort, SortPart};
 use crate::error::{Error, Result};
 use crate::query::exec::Executor;
@@ -35,7 +36,15 @@ impl Select {
         if !is_ordered {
             scan.sort = Sort::by_id(self.model);
         }
-        Ok(select.lower(Plan::scan(scan), is_ordered.then_some(&paths[..])))
+        let is_scalar = |path: &Path| executor.collections.is_scalar(&scan.collection, path);
+        let is_filtered = select.sources.len() == 1
+            && select.condition.as_ref().is_some_and(|condition| condition.is_filter(&is_scalar, self.model));
+        let mut plan = select.lower(Plan::scan(scan), is_ordered.then_some(&paths[..]));
+        if is_filtered {
+            // The first stage is `WHERE`, which would keep the limit and the counts from the scan.
+            plan.pipeline.stages.remove(0);
+        }
+        Ok(plan)
     }
 
     /// The scan and the joins that `EXPLAIN` reports.

@@ -55,7 +55,7 @@ impl Memory {
 }
 
 impl Collections for Memory {
-    fn scan(&self, Scan { collection, filter, sort, limit, .. }: &Scan, _: &Budget) -> Result<Items<Found>> {
+    fn scan(&self, Scan { collection, filter, sort, offset, limit, .. }: &Scan, _: &Budget) -> Result<Items<Found>> {
         let text = |json: Vec<u8>| String::from_utf8(json).unwrap();
         self.asked.lock().push(format!("{collection} {} {}", text(filter.to_json()), text(sort.to_json())));
         let mut found = Vec::new();
@@ -66,7 +66,11 @@ impl Collections for Memory {
         }
         found.sort();
         Ok(Box::new(
-            found.into_iter().take(limit.unwrap_or(usize::MAX)).map(|(_, body)| Ok(Found { id: String::new(), body })),
+            found
+                .into_iter()
+                .skip(*offset)
+                .take(limit.unwrap_or(usize::MAX))
+                .map(|(_, body)| Ok(Found { id: String::new(), body })),
         ))
     }
 

@@ -12,7 +12,7 @@ impl Expression {
 }
 
 impl Node {
-    fn add_inputs(&self, fields: &mut FieldSet) {
+    pub(super) fn add_inputs(&self, fields: &mut FieldSet) {
         match self {
             Node::Path(path) => match (path.from, path.top_level_name()) {
                 (Start::Document, Some(name)) => fields.add(name),

@@ -5,6 +5,7 @@
 //!
 //! - `parse`: from JSON to nodes
 //! - `path`: `"$a.b"`; `field_set`: the fields that an expression reads
+//! - `predicate`: the parts that the planner understands
 //! - `arguments`: what an operator sees of its place, and how it answers
 //! - `sql`: the operators of SQL, which have no name in JSON
 //! - `operators`: the list of operator families. Each other module is one family, with its table
@@ -22,6 +23,7 @@ mod objects;
 mod operators;
 mod parse;
 mod path;
+mod predicate;
 mod sets;
 pub(crate) mod sql;
 mod strings;
@@ -43,6 +45,7 @@ use arguments::{Arguments, Operator, Scope, Yields};
 pub(crate) use operators::reference;
 pub(crate) use parse::is_variable;
 use path::FieldPath;
+pub use predicate::Predicate;
 
 use super::compose::{self, ArrayWriter, ObjectWriter};
 use super::number::Number;

@@ -55,6 +55,12 @@ impl FieldPath {
         matches!((self.from, &*self.names), (Start::Document, [name]) if &*name.text == "_id")
     }
 
+    /// The same names as the path of a filter, if they start from the document.
+    pub fn in_document(&self, model: ValueModel) -> Option<Path> {
+        let names: Vec<_> = self.names.iter().map(|name| &*name.text).collect();
+        Path::parse(&names.join("."), model).ok().filter(|_| matches!(self.from, Start::Document))
+    }
+
     pub fn top_level_name(&self) -> Option<&str> {
         self.names.first().map(|name| &*name.text)
     }

@@ -6,22 +6,27 @@ use std::cmp::Ordering;
 use super::{Comparison, Condition, Filter, Operand, Test};
 use crate::document::ValueModel;
 use crate::document::path::Path;
+use crate::document::sort::SortPart;
 use crate::document::value;
 
 impl Filter {
     /// Whether every document that passes this filter surely passes `other`.
     pub fn implies(&self, other: &Filter) -> bool {
-        let own = self.conjuncts();
-        self.model == other.model && other.conjuncts().into_iter().all(|wanted| implied(&own, wanted, self.model))
+        self.model == other.model && implies(&self.conjuncts(), other)
     }
+}
 
-    /// Whether every document that passes has something at one of these paths.
-    pub(crate) fn needs_one_of(&self, paths: &[Path]) -> bool {
-        self.conjuncts().into_iter().any(|test| match test {
-            Test::At(path, condition) => paths.contains(path) && condition.excludes_missing(self.model),
-            _ => false,
-        })
-    }
+/// Whether every document that satisfies all `conjuncts` is sure to match `filter`.
+pub(crate) fn implies(conjuncts: &[&Test], filter: &Filter) -> bool {
+    filter.conjuncts().into_iter().all(|wanted| implied(conjuncts, wanted, filter.model))
+}
+
+/// Whether every document that satisfies all `conjuncts` has a value at one of the paths of `keys`.
+pub(crate) fn needs_one_of(conjuncts: &[&Test], keys: &[SortPart], model: ValueModel) -> bool {
+    conjuncts.iter().any(|test| match test {
+        Test::At(path, condition) => keys.iter().any(|key| key.path == *path) && condition.excludes_missing(model),
+        _ => false,
+    })
 }
 
 fn implied(own: &[&Test], wanted: &Test, model: ValueModel) -> bool {
@@ -137,6 +142,7 @@ impl Filter {
                 Condition::Equal(_) | Condition::In(_) => Some(0),
                 Condition::Compare(..) | Condition::Date(_) | Condition::Regex(_) => Some(2),
                 Condition::All(conditions) => conditions.iter().filter_map(rank).min(),
+                Condition::Not(negated) if matches!(**negated, Condition::Compare(..)) => Some(2),
                 _ => None,
             }
         }

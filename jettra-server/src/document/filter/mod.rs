@@ -16,6 +16,7 @@ mod show;
 mod tests;
 
 pub(crate) use dates::{DateCondition, DateOperands, sorted};
+pub(crate) use implies::{implies, needs_one_of};
 #[cfg(test)]
 pub(crate) use parse::reference;
 
@@ -195,6 +196,11 @@ impl Filter {
         DocumentId::of_value(first.bytes()).ok().zip(DocumentId::of_value(second.bytes()).ok())
     }
 
+    /// Whether one of its conjuncts is an `$or`.
+    pub fn has_alternatives(&self) -> bool {
+        self.conjuncts().iter().any(|test| matches!(test, Test::Any(_)))
+    }
+
     /// Whether it looks for a regular expression.
     pub fn has_regex(&self) -> bool {
         self.test.has(|condition| matches!(condition, Condition::Regex(_)))
@@ -272,7 +278,7 @@ impl Test {
         }
     }
 
-    fn has_expression(&self) -> bool {
+    pub fn has_expression(&self) -> bool {
         match self {
             Test::All(tests) | Test::Any(tests) => tests.iter().any(Test::has_expression),
             Test::Not(test) => test.has_expression(),

@@ -47,6 +47,16 @@ pub fn run_on_documents(pipeline: &Pipeline, documents: &[Bytes], budget: Budget
 
 fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     optimize(&mut plan);
+    build(plan, executor)
+}
+
+/// Runs a plan without rewriting it.
+#[cfg(test)]
+pub fn run_as_written(plan: Plan, executor: &Executor) -> Result<Vec<Bytes>> {
+    build(plan, executor)?.map(|row| row.map(Row::into_document)).collect()
+}
+
+fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     // `$facet` may read its input several times, so it starts the stages before it by itself.
     let last_facet = plan.pipeline.stages.iter().rposition(|stage| matches!(stage.operator, Operator::Facet(_)));
     let (stages, model) = (plan.pipeline.stages.split_off(last_facet.unwrap_or(0)), plan.pipeline.model);

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use super::row::Rows;
-use super::scan::{Find, find};
+use super::scan::find;
+use crate::document::path::Path;
 use crate::document::{Filter, Sort};
 use crate::error::Result;
 use crate::query::logical::{Plan, Scan};
 use crate::query::memory::Budget;
-use crate::query::optimize::access;
+use crate::query::optimize::candidates::Planner;
 use crate::query::source::{Found, Items, Source};
 
-/// What indexes contribute to a scan.
+/// What indexes can contribute to a scan, judged by their definitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Access {
     /// Whether the scan reads only a part of the collection.
@@ -33,6 +34,11 @@ pub trait Collections: Send + Sync {
     /// # Errors
     /// As [`find`].
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access>;
+
+    /// See [`Source::is_scalar`].
+    fn is_scalar(&self, _collection: &str, _path: &Path) -> bool {
+        false
+    }
 }
 
 /// Collections that a function opens by name.
@@ -40,13 +46,20 @@ pub struct Sources<F>(pub F);
 
 impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sources<F> {
     fn scan(&self, scan: &Scan, budget: &Budget) -> Result<Items<Found>> {
-        let source = (self.0)(&scan.collection)?;
-        Ok(find(source.clone(), &Find::of_scan(scan, &*source)?, budget)?.items)
+        find(&(self.0)(&scan.collection)?, scan, budget)
     }
 
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
-        let path = access::plan(&*(self.0)(collection)?, filter, sort, false, None)?;
-        Ok(Access { is_narrowed: path.is_narrowed(), is_ordered: path.is_in_order })
+        let scan = Scan { sort: sort.clone(), goal: Some(1), ..Scan::new(collection, filter.clone()) };
+        let paths = Planner::new(&*(self.0)(collection)?, &scan).candidates();
+        Ok(Access {
+            is_narrowed: paths.iter().any(|path| path.is_narrowed()),
+            is_ordered: paths.iter().any(|path| path.is_ordered()),
+        })
+    }
+
+    fn is_scalar(&self, collection: &str, path: &Path) -> bool {
+        (self.0)(collection).is_ok_and(|source| source.is_scalar(path))
     }
 }
 

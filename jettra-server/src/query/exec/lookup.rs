@@ -97,13 +97,23 @@ impl Foreign {
     /// A table on the join key, unless an index serves the join or there is no such key.
     fn build_table(&self, Lookup { operands, pipeline }: &Lookup) -> Result<Option<JoinTable>> {
         let model = pipeline.model;
-        let is_useful = match &operands.on {
-            Some(on) => {
-                // The planner's choice does not depend on the value.
-                let (probe, sort) = (on.filter(vec![Operand::new(model.value(br#""""#))], model), Sort::by_id(model));
-                !on.foreign.is_id() && !self.executor.collections.access(&operands.from, &probe, &sort)?.is_narrowed
+        let is_indexed = |path: &Path| {
+            let probe = Filter::new(Test::At(path.clone(), Condition::Equal(Operand::new(model.value(b"0")))), model);
+            self.executor
+                .collections
+                .access(&operands.from, &probe, &Sort::by_id(model))
+                .map(|access| access.is_narrowed)
+        };
+        let is_useful = match (&operands.on, operands.equality.as_ref().and_then(|equality| equality.foreign.as_path()))
+        {
+            (Some(on), _) => !on.foreign.is_id() && !is_indexed(&on.foreign)?,
+            (None, Some(path)) => {
+                // An index does not find the array that a path collects from several elements.
+                let is_stored_value =
+                    path.names().len() == 1 || self.executor.collections.is_scalar(&operands.from, &path);
+                !is_stored_value || !is_indexed(&path)?
             }
-            None => operands.equality.is_some(),
+            (None, None) => false,
         };
         if !is_useful {
             return Ok(None);

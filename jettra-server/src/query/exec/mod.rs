@@ -29,9 +29,9 @@ mod suspended;
 mod tests;
 mod unwind;
 
-pub use build::{run, run_on_documents};
 #[cfg(test)]
-pub use context::{Access, Collections};
-pub use context::{Executor, Sources};
+pub(super) use build::run_as_written;
+pub use build::{run, run_on_documents};
+pub use context::{Access, Collections, Executor, Sources};
 pub use join::is_indexed;
 pub use suspended::Resumable;

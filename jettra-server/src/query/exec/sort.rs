@@ -26,7 +26,7 @@ pub(super) fn run(
             }
             SortKey::Value => order_key::push(&mut key, Some(row.document()), false, model),
             SortKey::Appended => key.extend_from_slice(row.columns().last().map_or(&[], |key| key)),
-            SortKey::Random(state) => key.extend_from_slice(&next_random(state).to_be_bytes()),
+            SortKey::Random { seed, .. } => key.extend_from_slice(&next_random(seed).to_be_bytes()),
         }
         sorter.push(&key, row.document())?;
     }
@@ -83,7 +83,7 @@ fn key_up_to_null(order: &[OrderKey], row: &Row, model: ValueModel) -> Option<Ve
 }
 
 /// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014).
-fn next_random(state: &mut u64) -> u64 {
+pub(super) fn next_random(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let mut value = *state;
     value = (value ^ (value >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

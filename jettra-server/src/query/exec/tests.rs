@@ -39,7 +39,11 @@ impl Collections for Store {
         Ok(Access { is_narrowed: false, is_ordered: true })
     }
 
-    fn scan(&self, Scan { collection, filter, sort, limit, .. }: &Scan, budget: &Budget) -> Result<Items<Found>> {
+    fn scan(
+        &self,
+        Scan { collection, filter, sort, offset, limit, .. }: &Scan,
+        budget: &Budget,
+    ) -> Result<Items<Found>> {
         self.asked.lock().push(format!(
             "{collection} {} {}",
             String::from_utf8_lossy(&filter.to_json()),
@@ -62,7 +66,11 @@ impl Collections for Store {
             found.sort_by_cached_key(key);
         }
         Ok(Box::new(
-            found.into_iter().take(limit.unwrap_or(usize::MAX)).map(|body| Ok(Found { id: String::new(), body })),
+            found
+                .into_iter()
+                .skip(*offset)
+                .take(limit.unwrap_or(usize::MAX))
+                .map(|body| Ok(Found { id: String::new(), body })),
         ))
     }
 }

@@ -231,6 +231,11 @@ impl Accumulator {
         }
     }
 
+    /// Whether only the first row of a group matters.
+    pub(super) fn is_first(&self) -> bool {
+        matches!(self.start(), State::One(Choice::First, _))
+    }
+
     /// The state of a new group.
     pub fn start(&self) -> State {
         let state = (self.start)(self.expression.model());

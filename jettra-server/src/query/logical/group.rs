@@ -3,11 +3,13 @@
 use bytes::Bytes;
 
 use super::accumulator::Accumulator;
+use super::demand::Demand;
 use crate::document::date_literal;
 use crate::document::expression::{Evaluated, Expression};
 use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
+use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -109,6 +111,28 @@ impl Group {
         self.keys.iter().for_each(|key| key.add_inputs(&mut fields));
         self.accumulators.iter().for_each(|accumulator| accumulator.add_inputs(&mut fields));
         fields
+    }
+
+    /// The path whose value becomes `_id`.
+    pub fn id_path(&self) -> Option<Path> {
+        self.keys.first().filter(|_| self.names.is_some() && self.buckets.is_none())?.as_path()
+    }
+
+    /// What it needs of its input, if that is less than all documents.
+    pub fn demand(&self) -> Option<Demand> {
+        if self.inputs() == FieldSet::EMPTY {
+            return Some(Demand::Count);
+        }
+        let paths = self.keys.iter().map(Expression::arranged_paths).collect::<Option<Vec<_>>>()?.concat();
+        let (firsts, others): (Vec<_>, Vec<_>) =
+            self.accumulators.iter().partition(|accumulator| accumulator.is_first());
+        let mut inputs = FieldSet::EMPTY;
+        others.iter().for_each(|accumulator| accumulator.add_inputs(&mut inputs));
+        (inputs == FieldSet::EMPTY).then_some(Demand::Groups {
+            paths,
+            needs_first: !firsts.is_empty(),
+            is_counted: !others.is_empty(),
+        })
     }
 
     /// The value of one of the keys for a row.

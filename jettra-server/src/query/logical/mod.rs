@@ -1,6 +1,7 @@
 //! Logical plans: what a query computes, whichever language it was written in.
 //!
 //! - `plan`: a scan and its stages. Joins, unions and facets contain further plans
+//! - `demand`: what the stages need from the scan
 //! - `parse`: the table of pipeline stages; `bind`: variables of `let`
 //! - `shape`, `projection`, `columns`: the fields of a result
 //! - `group`, `accumulator`, `ranking`: groups and their values
@@ -10,6 +11,7 @@
 pub(super) mod accumulator;
 pub(super) mod bind;
 mod columns;
+mod demand;
 mod group;
 mod join;
 pub(super) mod lookup;
@@ -25,6 +27,7 @@ mod unwind;
 pub use accumulator::{Accumulator, Summary};
 pub use bind::Variables;
 pub use columns::{Column, Output};
+pub use demand::Demand;
 pub use group::Group;
 pub use join::Join;
 pub use order::{OrderBy, OrderKey, SortKey};

@@ -16,8 +16,8 @@ pub enum SortKey {
     Value,
     /// The key that [`Operator::Output`](super::Operator::Output) appended.
     Appended,
-    /// Random numbers from this seed.
-    Random(u64),
+    /// Random numbers. If the user has chosen the seed, every plan must select the same rows.
+    Random { seed: u64, is_repeatable: bool },
 }
 
 /// One term of SQL's `ORDER BY`. A missing field and null are both NULL.

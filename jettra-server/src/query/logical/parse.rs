@@ -327,5 +327,8 @@ fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     }
     let size =
         size.ok_or_else(|| at.error("$sample takes {\"size\":…}, and \"seed\" for the same documents each time"))?;
-    Ok(vec![Operator::Sort { key: SortKey::Random(seed), limit: Some(size) }])
+    Ok(vec![Operator::Sort {
+        key: SortKey::Random { seed, is_repeatable: json.member("seed").is_some() },
+        limit: Some(size),
+    }])
 }

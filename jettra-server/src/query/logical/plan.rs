@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::columns::Output;
+use super::demand::Demand;
 use super::group::Group;
 use super::join::Join;
 use super::lookup::LookupOperands;
@@ -48,6 +49,11 @@ pub struct Scan {
     pub after: Option<Cursor>,
     /// The index that must be used.
     pub hint: Option<IndexChoice>,
+    /// Whether a hint that cannot serve the scan is ignored.
+    pub is_hint_optional: bool,
+    /// The number of rows after which the reader is likely to stop. Unlike `limit`, it only guides the planner.
+    pub goal: Option<usize>,
+    pub demand: Demand,
 }
 
 /// An index, as a statement refers to it.
@@ -130,7 +136,33 @@ impl Scan {
     /// All documents that match `filter`, by `_id`.
     pub fn new(collection: &str, filter: Filter) -> Scan {
         let (collection, sort) = (collection.into(), Sort::by_id(filter.model()));
-        Scan { collection, filter: Arc::new(filter), sort, offset: 0, limit: None, after: None, hint: None }
+        Scan {
+            collection,
+            filter: Arc::new(filter),
+            sort,
+            offset: 0,
+            limit: None,
+            after: None,
+            hint: None,
+            is_hint_optional: false,
+            goal: None,
+            demand: Demand::Documents,
+        }
+    }
+
+    /// The number of matching documents after which the scan ends.
+    pub fn end(&self) -> Option<usize> {
+        self.limit.map(|limit| limit.saturating_add(self.offset))
+    }
+
+    /// The number of matching documents that are likely to be read; `None` for all.
+    pub fn row_goal(&self) -> Option<usize> {
+        self.limit.into_iter().chain(self.goal).min().map(|rows| rows.saturating_add(self.offset))
+    }
+
+    /// Whether it omits some of the matching documents.
+    pub fn is_paged(&self) -> bool {
+        self.offset > 0 || self.limit.is_some() || self.after.is_some()
     }
 }
 
@@ -191,6 +223,33 @@ impl Pipeline {
     /// `bad_request` if an expression cannot be evaluated, `too_large` if the result is too large.
     pub fn transform(&self, document: Bytes) -> Result<Bytes> {
         self.stages.iter().try_fold(document, |document, stage| stage.transform(document))
+    }
+}
+
+impl Operator {
+    /// Whether it returns exactly one row for each row of its input, in the same order.
+    pub(in crate::query) fn is_one_to_one(&self) -> bool {
+        matches!(
+            self,
+            Operator::Shape(_)
+                | Operator::Replace(_)
+                | Operator::Project(..)
+                | Operator::Output(..)
+                | Operator::Lookup(_)
+        )
+    }
+
+    /// Whether it treats each document by itself, and leaves these top-level fields as they are.
+    pub(in crate::query) fn preserves<'a>(&self, mut fields: impl Iterator<Item = &'a str>) -> bool {
+        match self {
+            Operator::Match(_) | Operator::Sort { key: SortKey::Paths(_), limit: None } => true,
+            Operator::Shape(shape) => fields.all(|name| shape.preserves(name)),
+            Operator::Lookup(lookup) => fields.all(|name| lookup.operands.into.preserves(name)),
+            Operator::Unwind(unwind) => {
+                fields.all(|name| unwind.place.iter().chain([&unwind.without]).all(|shape| shape.preserves(name)))
+            }
+            _ => false,
+        }
     }
 }
 

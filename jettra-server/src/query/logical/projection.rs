@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::{Bytes, BytesMut};
 
+use super::demand::Demand;
 use super::shape::Shape;
 use crate::document::filter::Place;
 use crate::document::projection::QueryProjection;
@@ -68,6 +69,13 @@ impl FindProjection {
     /// Whether it only includes or excludes paths.
     pub fn is_plain(&self) -> bool {
         matches!(&self.form, Form::Paths(paths) if paths.arrays.is_empty())
+    }
+
+    /// What it needs of a document, if an index could hold that.
+    pub(in crate::query) fn demand(&self) -> Option<Demand> {
+        let Form::Paths(paths) = &self.form else { return None };
+        let (has_id, field) = paths.fields.single_field().filter(|_| paths.arrays.is_empty())?;
+        Some(Demand::Fields { has_id, field: field.map(Into::into) })
     }
 
     pub fn is_computed(&self) -> bool {

@@ -172,6 +172,21 @@ impl Shape {
         false
     }
 
+    /// Whether a top-level field stays as it is.
+    pub fn preserves(&self, name: &str) -> bool {
+        self.position(name).map_or(self.others_stay, |n| matches!(self.parts[n].1, Part::Stays))
+    }
+
+    /// The path whose value a top-level field gets.
+    pub fn copied_from(&self, name: &str) -> Option<Path> {
+        if let Part::Gets(value) = &self.parts[self.position(name)?].1 { value.as_path() } else { None }
+    }
+
+    /// Whether any field gets a new value.
+    pub fn computes(&self) -> bool {
+        self.sets
+    }
+
     /// The document in this shape; `at` says where the stage stands.
     pub fn apply(&self, document: &[u8], given: Option<&[u8]>, at: &str) -> Result<Bytes> {
         let mut out = Vec::with_capacity(document.len() + given.map_or(0, <[u8]>::len) + 64);

@@ -1,124 +1,196 @@
-//! What of an index a condition needs: ranges of values, as `order_key` writes them.
+//! The index keys that a document must have to satisfy a condition.
 
-use std::cmp::Ordering;
-
-use crate::document::ValueModel;
-use crate::document::date::{DAY, Moment};
-use crate::document::date_literal;
+use super::range::{Range, complement, in_order, missing};
 use crate::document::extended::UNDEFINED;
 use crate::document::filter::{Comparison, Condition, DateCondition, ElementTest, Operand, Test, TypeName};
 use crate::document::filter::{has_null, is_nan};
-use crate::document::order_key;
 use crate::document::path::Path;
-use crate::document::value::{Kind, Value};
+use crate::document::value::Kind;
+use crate::document::{ValueModel, date_literal, order_key};
 use crate::storage::keys::after_prefix;
 
-/// Values from one on and before another.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::query) struct Range {
-    pub from: Vec<u8>,
-    /// None: up to the end.
-    pub to: Option<Vec<u8>>,
-    /// Both bounds for people: `[10` and `∞)`.
-    pub shown: [String; 2],
-}
+/// The conditions on one path that are turned into bounds. Combining them takes quadratic time.
+pub const MAX_CONDITIONS: usize = 32;
 
-/// What a condition needs of the values at its path.
+/// The values of which a matching document has at least one as a key.
 #[derive(Debug, Clone)]
-pub(in crate::query) struct Bounds {
-    /// In order, apart from each other.
+pub struct Bounds {
+    /// Sorted and disjoint.
     pub ranges: Vec<Range>,
-    /// Whether whatever lies there also meets the condition.
+    /// Whether every document with such a key matches.
     pub are_exact: bool,
     /// Whether each range is one value.
     pub are_points: bool,
 }
 
-/// Values in the most ranges that one path has.
-const MOST: usize = 1_000;
+/// Receives bounds that all apply.
+type Collector<'a> = &'a mut dyn FnMut(Bounds);
 
-/// What a filter's parts say of the values at `path`, one by one.
-pub(in crate::query) fn of_path(conjuncts: &[&Test], path: &Path, model: ValueModel) -> Vec<Bounds> {
-    let mut found = Vec::new();
-    for test in conjuncts {
-        of_test(test, "", path.text(), model, &mut |bounds| found.push(bounds));
-    }
-    found
+/// One path of an index.
+pub struct KeyPath<'a> {
+    pub path: &'a Path,
+    pub model: ValueModel,
+    pub is_multikey: bool,
+    /// Whether no document has an array on the path.
+    pub is_scalar: bool,
+    /// A longer list of values gives no bounds.
+    pub max_values: usize,
 }
 
-/// Whether a part of a filter says nothing else than the bounds that are found for `path`.
-pub(in crate::query) fn covers(test: &Test, path: &Path, model: ValueModel) -> bool {
-    fn is_exact(condition: &Condition, model: ValueModel) -> bool {
+impl KeyPath<'_> {
+    /// Whether a test may give bounds.
+    pub fn occurs_in(&self, test: &Test) -> bool {
+        match test {
+            Test::All(tests) => tests.iter().any(|test| self.occurs_in(test)),
+            Test::Any(tests) => tests.iter().all(|test| self.occurs_in(test)),
+            Test::Not(test) => self.occurs_in(test),
+            Test::At(at, _) => below(self.path.text(), at).is_some(),
+            Test::Expression(_) => false,
+        }
+    }
+
+    /// Finds the bounds of a test. Returns whether they are exact and the test says nothing else.
+    pub fn collect(&self, test: &Test, found: Collector<'_>) -> bool {
+        let joined = |test| self.joined(|found| self.collect(test, found));
+        match test {
+            Test::All(tests) => all(tests, |test| self.collect(test, found)),
+            Test::Any(tests) => self.emit(self.union(tests.iter().map(joined)), found),
+            Test::Not(test) => self.emit(self.negated(joined(test)), found),
+            Test::At(at, condition) if at == self.path => self.of_condition(condition, found),
+            Test::At(at, condition) => {
+                below(self.path.text(), at).into_iter().for_each(|rest| self.of_nested(condition, rest, found));
+                false
+            }
+            Test::Expression(_) => false,
+        }
+    }
+
+    fn of_condition(&self, condition: &Condition, found: Collector<'_>) -> bool {
+        let joined = |condition| self.joined(|found| self.of_condition(condition, found));
+        let bounds = match condition {
+            Condition::All(parts) => return all(parts, |part| self.of_condition(part, found)),
+            Condition::Any(parts) => self.union(parts.iter().map(joined)),
+            Condition::Not(negated) => self.negated(joined(negated)),
+            simple => self.of_simple(simple),
+        };
+        self.emit(bounds, found)
+    }
+
+    fn of_simple(&self, condition: &Condition) -> Option<Bounds> {
+        // Below an array, a `bson` index also has the key null for elements that are not objects.
+        let is_null_exact = self.is_scalar || self.path.names().len() == 1;
         match condition {
-            Condition::All(conditions) => conditions.iter().all(|condition| is_exact(condition, model)),
-            condition => Bounds::of(condition, model).is_some_and(|bounds| bounds.are_exact),
+            Condition::Equal(operand) => Some(Bounds::points(std::slice::from_ref(operand), self.model, is_null_exact)),
+            Condition::In(operands) if operands.len() <= self.max_values => {
+                Some(Bounds::points(operands, self.model, is_null_exact))
+            }
+            Condition::Element(test) => match &**test {
+                ElementTest::Value(condition) => Some(Bounds { are_exact: false, ..self.of_element(condition)? }),
+                ElementTest::Object(_) => None,
+            },
+            _ => Bounds::of(condition, self.model),
         }
     }
-    // An index has keys for the elements of an array at a position, but a filter does not look at them.
-    let has_extra_keys = model.is_bson() && path.ends_in_position();
-    !has_extra_keys && matches!(test, Test::At(at, condition) if at == path && is_exact(condition, model))
-}
 
-fn of_test(test: &Test, before: &str, path: &str, model: ValueModel, found: &mut dyn FnMut(Bounds)) {
-    match test {
-        Test::All(tests) => tests.iter().for_each(|test| of_test(test, before, path, model, found)),
-        Test::At(at, condition) => of_condition(condition, &format!("{before}{at}"), path, model, found),
-        Test::Any(_) | Test::Not(_) | Test::Expression(_) => {}
-    }
-}
-
-fn of_condition(condition: &Condition, at: &str, path: &str, model: ValueModel, found: &mut dyn FnMut(Bounds)) {
-    match condition {
-        Condition::All(conditions) => {
-            conditions.iter().for_each(|condition| of_condition(condition, at, path, model, found))
+    /// The bounds of conditions that one element satisfies together. The elements of an element have no keys.
+    fn of_element(&self, condition: &Condition) -> Option<Bounds> {
+        match condition {
+            Condition::All(parts) => {
+                parts.iter().filter_map(|part| self.of_element(part)).reduce(|a, b| a.intersection(&b))
+            }
+            // An element that is an array also matches if it contains null.
+            Condition::Equal(operand) | Condition::Compare(_, operand) if operand.is_null() => None,
+            Condition::In(operands) if has_null(operands) => None,
+            Condition::Element(_) => None,
+            simple => self.of_simple(simple),
         }
-        Condition::Element(test) => match &**test {
-            ElementTest::Value(condition) if at == path => {
-                // All of it is about one element, so its ranges may be joined.
-                let mut joined: Option<Bounds> = None;
-                of_element(condition, model, &mut |bounds| {
-                    joined = Some(joined.take().map_or(bounds.clone(), |joined| joined.both(&bounds)));
-                });
-                if let Some(joined) = joined {
-                    found(Bounds { are_exact: false, ..joined });
+    }
+
+    /// The bounds inside `$elemMatch`, for a condition on a value from which `rest` leads to the indexed one.
+    fn of_nested(&self, condition: &Condition, rest: &str, found: Collector<'_>) {
+        // A name that is a number may select from a nested array, for which the index has no key.
+        if self.model.is_bson() && self.path.names().any(|name| name.parse::<usize>().is_ok()) {
+            return;
+        }
+        match condition {
+            Condition::All(parts) => parts.iter().for_each(|part| self.of_nested(part, rest, found)),
+            _ if rest.is_empty() => {
+                // If one element lacks the field and another has it, only that one has a key.
+                let bounds = self.of_simple(condition).filter(|bounds| !bounds.take_missing(self.model));
+                bounds.into_iter().for_each(|bounds| found(Bounds { are_exact: false, ..bounds }));
+            }
+            Condition::Element(test) => {
+                let ElementTest::Object(test) = &**test else { return };
+                for test in test.conjuncts() {
+                    if let Test::At(at, condition) = test
+                        && let Some(rest) = below(rest, at)
+                    {
+                        self.of_nested(condition, rest, found);
+                    }
                 }
             }
-            // A name that is a number may select from a nested array, for which the index has no key.
-            ElementTest::Object(_) if model.is_bson() && path.split('.').any(|name| name.parse::<usize>().is_ok()) => {}
-            ElementTest::Object(test) => of_test(test, &format!("{at}."), path, model, &mut |bounds| {
-                // What one element lacks, another one may have, and then it alone has an entry.
-                if !bounds.take_missing(model) {
-                    found(Bounds { are_exact: false, ..bounds });
-                }
-            }),
-            ElementTest::Value(_) => {}
-        },
-        condition if at == path => {
-            if let Some(bounds) = Bounds::of(condition, model) {
-                found(bounds);
-            }
+            _ => {}
         }
-        _ => {}
+    }
+
+    fn emit(&self, bounds: Option<Bounds>, found: Collector<'_>) -> bool {
+        // An index has keys for the elements of an array at a position, but a filter does not look at them.
+        let has_extra_keys = self.model.is_bson() && self.path.ends_in_position();
+        let is_exact = !has_extra_keys && bounds.as_ref().is_some_and(|bounds| bounds.are_exact);
+        bounds.into_iter().for_each(found);
+        is_exact
+    }
+
+    /// One set of bounds for all that `collect` finds.
+    fn joined(&self, collect: impl FnOnce(Collector<'_>) -> bool) -> Option<Bounds> {
+        let mut found = Vec::new();
+        let are_exact = collect(&mut |bounds| found.push(bounds))
+            && found.len() <= if self.is_multikey { 1 } else { MAX_CONDITIONS };
+        let bounds = match self.is_multikey {
+            true => found.into_iter().min_by_key(Bounds::breadth),
+            false => found.into_iter().take(MAX_CONDITIONS).reduce(|a, b| a.intersection(&b)),
+        };
+        Some(Bounds { are_exact, ..bounds? })
+    }
+
+    fn union(&self, branches: impl Iterator<Item = Option<Bounds>>) -> Option<Bounds> {
+        let mut all = Bounds { ranges: Vec::new(), are_exact: true, are_points: true };
+        for branch in branches {
+            let branch = branch.filter(|branch| all.ranges.len() + branch.ranges.len() <= self.max_values)?;
+            all.are_exact &= branch.are_exact;
+            all.are_points &= branch.are_points;
+            all.ranges.extend(branch.ranges);
+        }
+        Some(Bounds { ranges: in_order(all.ranges), ..all })
+    }
+
+    /// A document that fails a condition with exact bounds has all of its keys outside of them.
+    fn negated(&self, bounds: Option<Bounds>) -> Option<Bounds> {
+        let ranges = complement(&bounds.filter(|bounds| bounds.are_exact)?.ranges);
+        Some(Bounds { ranges, are_exact: !self.is_multikey, are_points: false })
     }
 }
 
-/// What conditions on one element need. An index has no entries for the elements of an element.
-fn of_element(condition: &Condition, model: ValueModel, found: &mut dyn FnMut(Bounds)) {
-    match condition {
-        Condition::All(conditions) => conditions.iter().for_each(|condition| of_element(condition, model, found)),
-        // An element that is an array passes as well where one of its own is null.
-        Condition::Equal(operand) | Condition::Compare(_, operand) if operand.is_null() => {}
-        Condition::In(operands) if has_null(operands) => {}
-        condition => Bounds::of(condition, model).into_iter().for_each(found),
-    }
+/// Unlike [`Iterator::all`], this visits every part.
+fn all<T>(parts: &[T], mut test: impl FnMut(&T) -> bool) -> bool {
+    parts.iter().filter(|part| test(part)).count() == parts.len()
+}
+
+/// The names of `path` after those of `prefix`.
+fn below<'a>(path: &'a str, prefix: &Path) -> Option<&'a str> {
+    let rest = path.strip_prefix(prefix.text())?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_prefix('.') }
 }
 
 impl Bounds {
-    /// What a condition needs; `None`: anything.
+    /// Orders bounds by how many entries they are likely to contain.
+    pub fn breadth(&self) -> (bool, usize) {
+        (!self.are_points, self.ranges.len())
+    }
+
+    /// The bounds of a condition that accepts ranges of values.
     fn of(condition: &Condition, model: ValueModel) -> Option<Bounds> {
         match condition {
-            Condition::Equal(operand) => Some(Bounds::points(std::slice::from_ref(operand), model)),
-            Condition::In(operands) if operands.len() <= MOST => Some(Bounds::points(operands, model)),
             Condition::Compare(comparison, operand) => Bounds::compared(*comparison, operand, model),
             Condition::Date(date) => Bounds::dated(date, model),
             // A `bson` index has a missing field under null.
@@ -126,10 +198,12 @@ impl Bounds {
                 Some(Bounds::inexact(vec![Range::point(model.value(b"null"))]))
             }
             Condition::Exists(true) if model.is_bson() => {
-                Some(Bounds::inexact(vec![Range::from(&[Kind::MinKey as u8], "(-∞")]))
+                Some(Bounds::inexact(vec![Range::starting_at(&[Kind::MinKey as u8], "(-∞")]))
             }
             Condition::Exists(false) => Some(Bounds::exact(vec![missing()])),
-            Condition::Exists(true) => Some(Bounds::exact(vec![Range::from(&[order_key::MISSING + 1], "(missing")])),
+            Condition::Exists(true) => {
+                Some(Bounds::exact(vec![Range::starting_at(&[order_key::MISSING + 1], "(missing")]))
+            }
             Condition::Type(names) => Bounds::typed(names, model),
             Condition::Regex(pattern) => {
                 let prefix = pattern.prefix();
@@ -143,7 +217,8 @@ impl Bounds {
             Condition::Remainder { .. } => {
                 Some(Bounds { ranges: vec![Range::of_kind(Kind::Number, model)], are_exact: false, are_points: false })
             }
-            Condition::In(_)
+            Condition::Equal(_)
+            | Condition::In(_)
             | Condition::Size(_)
             | Condition::All(_)
             | Condition::Any(_)
@@ -161,14 +236,14 @@ impl Bounds {
     }
 
     /// Values that equal one of these.
-    fn points(operands: &[Operand], model: ValueModel) -> Bounds {
+    fn points(operands: &[Operand], model: ValueModel, is_null_exact: bool) -> Bounds {
         let (mut ranges, mut are_exact) = (Vec::new(), true);
         for operand in operands {
             ranges.push(Range::point(operand.value()));
             if model.is_bson() {
                 // An empty array is indexed as undefined, and a missing field as null.
                 ranges.extend((operand.value() == b"[]").then(|| Range::point(model.value(UNDEFINED))));
-                are_exact &= !matches!(operand.bytes(), b"[]" | b"null" | UNDEFINED);
+                are_exact &= !matches!(operand.bytes(), b"[]" | UNDEFINED) && (is_null_exact || !operand.is_null());
             } else if operand.is_null() {
                 ranges.push(missing());
             }
@@ -184,7 +259,7 @@ impl Bounds {
     fn compared(comparison: Comparison, operand: &Operand, model: ValueModel) -> Option<Bounds> {
         if operand.is_null() || (operand.kind() == Kind::Number && is_nan(operand.bytes())) {
             return Some(if comparison.takes_equal() {
-                Bounds::points(std::slice::from_ref(operand), model)
+                Bounds::points(std::slice::from_ref(operand), model, false)
             } else {
                 Bounds::exact(Vec::new())
             });
@@ -219,7 +294,7 @@ impl Bounds {
             DateCondition::Compare(_, moment) => vec![Range::of_dates(Some(*moment), None, model)],
             DateCondition::In(_) if condition.accepts_null() => return None,
             DateCondition::In(set) => {
-                let mut ranges = Bounds::points(&set.plain, model).ranges;
+                let mut ranges = Bounds::points(&set.plain, model, false).ranges;
                 for operand in &set.dated {
                     let moment = date_literal::instant(operand.value())?;
                     ranges.push(Range::of_dates(Some(moment), Some(moment), model));
@@ -260,12 +335,9 @@ impl Bounds {
         self.ranges.iter().any(|range| range.from[..] <= [missing][..])
     }
 
-    /// The same in an index where what is missing stands as null.
-    pub fn with_missing_as_null(mut self, model: ValueModel) -> Bounds {
-        if model.is_bson() {
-            return self;
-        }
-        let null = Range::point(model.value(b"null"));
+    /// The bounds in a unique `json` index, which has a missing field under null.
+    pub fn with_missing_as_null(mut self) -> Bounds {
+        let null = Range::point(ValueModel::Json.value(b"null"));
         for range in &mut self.ranges {
             let ends_before_values = range.to.as_ref().is_some_and(|to| *to <= null.from);
             if ends_before_values {
@@ -278,133 +350,15 @@ impl Bounds {
         self
     }
 
-    /// What both need.
-    pub fn both(&self, other: &Bounds) -> Bounds {
+    pub fn intersection(&self, other: &Bounds) -> Bounds {
         let mut ranges = Vec::new();
         for one in &self.ranges {
             let first = other.ranges.partition_point(|two| two.to.as_ref().is_some_and(|to| *to <= one.from));
             let overlapping =
                 other.ranges[first..].iter().take_while(|two| one.to.as_ref().is_none_or(|to| two.from < *to));
-            ranges.extend(overlapping.map(|two| one.both(two)).filter(|range| !range.is_empty()));
+            ranges.extend(overlapping.map(|two| one.intersection(two)).filter(|range| !range.is_empty()));
         }
         let are_points = self.are_points || other.are_points;
         Bounds { ranges: in_order(ranges), are_exact: self.are_exact && other.are_exact, are_points }
     }
-}
-
-impl Range {
-    fn from(from: &[u8], shown: &str) -> Range {
-        Range { from: from.to_vec(), to: None, shown: [shown.to_owned(), "∞)".to_owned()] }
-    }
-
-    /// One value.
-    fn point(value: Value<'_>) -> Range {
-        let text = String::from_utf8_lossy(value.bytes()).chars().take(64).collect::<String>();
-        let from = value.order_key();
-        Range { to: after_prefix(&from), from, shown: [format!("[{text}"), format!("{text}]")] }
-    }
-
-    /// All values of a type.
-    fn of_kind(kind: Kind, model: ValueModel) -> Range {
-        let (first, last) = match kind {
-            Kind::False | Kind::True => (Kind::False, Kind::True),
-            kind => (kind, kind),
-        };
-        let (first, last) = (order_key::first_byte(first, model), order_key::first_byte(last, model));
-        Range { from: vec![first], to: Some(vec![last + 1]), shown: ["(-∞".to_owned(), "∞)".to_owned()] }
-    }
-
-    /// Strings that begin so.
-    fn beginning(prefix: &str, model: ValueModel) -> Range {
-        let mut quoted = Vec::new();
-        crate::document::json::push_string(&mut quoted, prefix);
-        let mut from = model.value(&quoted).order_key();
-        // Without the byte that ends a string.
-        from.pop();
-        Range { to: after_prefix(&from), from, shown: [format!("[{prefix:?}"), format!("{prefix:?}…)")] }
-    }
-
-    /// The strings that may spell an instant from `first` to `last`. A date string begins with its local day, which is at
-    /// most one day from the day in UTC.
-    fn of_dates(first: Option<Moment>, last: Option<Moment>, model: ValueModel) -> Range {
-        let day = |moment: Option<Moment>, days: i64| {
-            let (year, month, day) = Moment::of_ms(moment?.ms() + days * DAY)?.date();
-            Some(format!("\"{year:04}-{month:02}-{day:02}\""))
-        };
-        let mut range = Range::of_kind(Kind::String, model);
-        if let Some(from) = day(first, -1) {
-            (range.from, range.shown[0]) = (model.value(from.as_bytes()).order_key(), format!("[{from}"));
-        }
-        if let Some(to) = day(last, 2) {
-            (range.to, range.shown[1]) = (Some(model.value(to.as_bytes()).order_key()), format!("{to})"));
-        }
-        range
-    }
-
-    fn is_empty(&self) -> bool {
-        self.to.as_ref().is_some_and(|to| self.from >= *to)
-    }
-
-    fn both(&self, other: &Range) -> Range {
-        let from = if self.from >= other.from { self } else { other };
-        let to = match (&self.to, &other.to) {
-            (None, _) => other,
-            (_, None) => self,
-            (Some(a), Some(b)) => {
-                if a <= b {
-                    self
-                } else {
-                    other
-                }
-            }
-        };
-        Range { from: from.from.clone(), to: to.to.clone(), shown: [from.shown[0].clone(), to.shown[1].clone()] }
-    }
-
-    /// The same values in an index that is in descending order by them. What begins there with a single value is not the same: its
-    /// bytes are complemented.
-    pub fn reversed(&self) -> Range {
-        let flip = |bound: &[u8]| {
-            let mut bound = bound.to_vec();
-            order_key::complement(&mut bound);
-            after_prefix(&bound)
-        };
-        let from = self.to.as_deref().and_then(flip).unwrap_or_default();
-        // What begins nowhere ends nowhere.
-        let to = if self.from.is_empty() { None } else { flip(&self.from) };
-        Range { from, to, shown: self.shown.clone() }
-    }
-}
-
-fn missing() -> Range {
-    Range {
-        from: vec![order_key::MISSING],
-        to: Some(vec![order_key::MISSING + 1]),
-        shown: ["[missing".to_owned(), "missing]".to_owned()],
-    }
-}
-
-/// Ranges in order, without those that lie in another one.
-fn in_order(mut ranges: Vec<Range>) -> Vec<Range> {
-    ranges.sort_by(|a, b| {
-        a.from.cmp(&b.from).then_with(|| match (&a.to, &b.to) {
-            (None, None) => Ordering::Equal,
-            (None, _) => Ordering::Less,
-            (_, None) => Ordering::Greater,
-            (Some(a), Some(b)) => b.cmp(a),
-        })
-    });
-    let mut apart: Vec<Range> = Vec::with_capacity(ranges.len());
-    for range in ranges {
-        match apart.last_mut() {
-            Some(last) if last.to.as_ref().is_none_or(|to| range.from < *to) => {
-                if last.to.is_some() && range.to.as_ref().is_none_or(|to| Some(to) > last.to.as_ref()) {
-                    last.to = range.to;
-                    last.shown[1].clone_from(&range.shown[1]);
-                }
-            }
-            _ => apart.push(range),
-        }
-    }
-    apart
 }

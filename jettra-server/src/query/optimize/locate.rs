@@ -1,13 +1,10 @@
 //! Plans the search of a single-document update that `apply` evaluates.
 
-use std::ops::Bound;
-
-use bytes::Bytes;
-
-use super::access::{self, Access};
-use crate::document::{Filter, Sort, ValueModel};
-use crate::error::Result;
-use crate::query::source::{Entry, Found, Index, Items, Source};
+use super::access::{Access, IndexAccess, Ties, single_id};
+use super::candidates::{Planner, find_small};
+use super::id_path;
+use crate::query::logical::Scan;
+use crate::query::source::Source;
 use crate::state;
 use crate::storage::Order;
 use crate::sys::random::to_hex;
@@ -15,60 +12,64 @@ use crate::sys::random::to_hex;
 /// Ranges that one command may name.
 const MAX_RANGES: usize = 64;
 
-/// The definitions of a collection's indexes, which are all that the planner reads.
-struct Definitions {
-    indexes: Vec<Index>,
-    model: ValueModel,
+/// The search for one document that matches a scan.
+pub struct Search<'a> {
+    source: &'a dyn Source,
+    scan: Scan,
 }
 
-impl Source for Definitions {
-    fn model(&self) -> ValueModel {
-        self.model
+impl<'a> Search<'a> {
+    /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan.
+    pub fn new(source: &'a dyn Source, scan: Scan, is_ordered: bool) -> Self {
+        Search { source, scan: Scan { goal: is_ordered.then_some(1), ..scan } }
     }
 
-    fn indexes(&self) -> &[Index] {
-        &self.indexes
+    /// Whether [`Search::access`] may read the store, and so block.
+    pub fn may_block(&self) -> bool {
+        self.scan.filter.has_alternatives() || self.contenders().len() > 1
     }
 
-    fn count(&self) -> u64 {
-        0
+    /// The only id that can match, if the filter names one.
+    pub fn by_id(&self) -> Option<state::Access> {
+        let ids = id_path::ranges(&self.scan.filter.conjuncts(), self.source.model())?;
+        self.command(&Access::Documents { ids: ids.into(), order: None })
     }
 
-    fn document(&self, _: &str) -> Result<Option<Bytes>> {
-        Ok(None)
+    fn contenders(&self) -> Vec<Access> {
+        let mut paths = Planner::new(self.source, &self.scan).contenders().unwrap_or_default();
+        paths.retain(|path| path.is_narrowed() || path.as_index().is_some());
+        paths
     }
 
-    fn documents(&self, _: Bound<&str>, _: Bound<&str>, _: Order) -> Items<Found> {
-        Box::new(std::iter::empty())
+    /// Where `apply` finds the document. `None` if the best path needs a scan of the collection, a merge or a sort.
+    pub fn access(&self) -> Option<state::Access> {
+        let mut paths = self.contenders();
+        paths.sort_by_cached_key(|path| self.command(path).is_none());
+        let small = (paths.len() > 1).then(|| find_small(self.source, &paths)).flatten();
+        self.command(paths.get(small.unwrap_or(0))?)
     }
 
-    fn entries(&self, _: u64, _: &[u8], _: Option<&[u8]>, _: Order) -> Items<Entry> {
-        Box::new(std::iter::empty())
-    }
-}
-
-/// Where the first document that passes `filter` in the order of `sort` is, or any such document if there is no `sort`.
-/// `None` if finding it needs a scan of the collection or a sort.
-pub fn locate<'a>(
-    indexes: impl Iterator<Item = &'a state::Index>,
-    filter: &Filter,
-    sort: Option<&Sort>,
-) -> Option<state::Access> {
-    let indexes = Definitions { indexes: indexes.map(Index::from).collect(), model: filter.model() };
-    let plan = access::plan(&indexes, filter, sort.unwrap_or(&Sort::by_id(filter.model())), true, None).ok()?;
-    match plan.access {
-        Access::Documents { ids, .. } => match &ids[..] {
-            [(Bound::Included(id), Bound::Included(same))] if id == same => Some(state::Access::Id(id.clone())),
+    fn command(&self, path: &Access) -> Option<state::Access> {
+        match path {
+            Access::Documents { ids, .. } if ids.len() == 1 => single_id(&ids[0]).cloned().map(state::Access::Id),
+            Access::Index(access) if access.ranges.len() <= MAX_RANGES => {
+                (self.scan.goal.is_none() || is_order_of_apply(access)).then(|| state::Access::Index {
+                    index: access.index.id,
+                    ranges: access.ranges.iter().map(|(from, to)| (to_hex(from), to.as_deref().map(to_hex))).collect(),
+                    is_descending: access.direction() == Order::Descending,
+                    is_multikey: access.index.is_multikey,
+                })
+            }
             _ => None,
-        },
-        Access::Index(access) if (plan.is_in_order || sort.is_none()) && access.ranges.len() <= MAX_RANGES => {
-            Some(state::Access::Index {
-                index: access.index.id,
-                ranges: access.ranges.iter().map(|(from, to)| (to_hex(from), to.as_deref().map(to_hex))).collect(),
-                is_descending: access.order == Order::Descending,
-                is_multikey: access.index.is_multikey,
-            })
         }
-        Access::Index(_) | Access::Union(_) => None,
     }
+}
+
+/// `apply` reads one range after the other, and equal keys by ascending id in either direction.
+fn is_order_of_apply(access: &IndexAccess) -> bool {
+    access.order.as_ref().filter(|order| order.streams.len() == 1).is_some_and(|order| match order.ties {
+        Ties::InOrder => order.direction == Order::Ascending || order.sorted.end < access.keys().len(),
+        Ties::Reversed => order.direction == Order::Descending,
+        Ties::SortIds(_) | Ties::SortDocuments => false,
+    })
 }

@@ -1,22 +1,32 @@
 //! Chooses how a plan runs. No choice changes a result or its order.
 //!
-//! - `top_k`, `push_down`, `prune`: rewrite rules
-//! - `access`: the index that serves a scan; `bounds`: the key ranges of a condition
+//! - `filter_first`, `page_first`, `top_k`, `push_down`, `prune`, `demand`: rewrite rules
+//! - `implied`, `range`, `bounds`: from conditions to ranges of keys
+//! - `access`, `id_path`, `index_path`: the ways to find documents; `candidates`: those of one scan
 //! - `locate`: the access path of an update that `apply` evaluates
 
 pub(super) mod access;
-pub(super) mod bounds;
+mod bounds;
+pub(super) mod candidates;
+mod demand;
+mod filter_first;
+mod id_path;
+pub(super) mod implied;
+mod index_path;
 mod locate;
+mod page_first;
 mod prune;
 mod push_down;
+pub(super) mod range;
 mod top_k;
 
-pub use locate::locate;
+pub use locate::Search;
 
 use super::logical::Plan;
 
 /// The rewrite rules, in the order in which they run.
-const RULES: [fn(&mut Plan); 3] = [top_k::rewrite, push_down::rewrite, prune::rewrite];
+pub(super) const RULES: [fn(&mut Plan); 6] =
+    [filter_first::rewrite, page_first::rewrite, top_k::rewrite, push_down::rewrite, prune::rewrite, demand::rewrite];
 
 /// Rewrites a plan. The plans inside it are rewritten when they start.
 pub(super) fn optimize(plan: &mut Plan) {

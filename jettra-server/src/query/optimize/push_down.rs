@@ -1,4 +1,4 @@
-//! Leading filters and a sort after them move into the scan, where indexes can serve them.
+//! Leading filters, and a sort, an offset and a limit after them, move into the scan, where indexes can serve them.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::query::logical::{Input, Operator, Plan, SortKey};
 
 pub(super) fn rewrite(plan: &mut Plan) {
     let (Input::Scan(scan), stages) = (&mut plan.input, &mut plan.pipeline.stages) else { return };
-    if stages.is_empty() || scan.offset > 0 || scan.limit.is_some() || scan.after.is_some() {
+    if stages.is_empty() || scan.is_paged() {
         return;
     }
     let leading = stages
@@ -25,6 +25,17 @@ pub(super) fn rewrite(plan: &mut Plan) {
     };
     if let Some(Operator::Sort { key: SortKey::Paths(sort), limit }) = stages.get(moved).map(|stage| &stage.operator) {
         (scan.sort, scan.limit) = (sort.clone(), *limit);
+        moved += 1;
+    }
+    for stage in &stages[moved..] {
+        match stage.operator {
+            Operator::Limit(count) => scan.limit = Some(scan.limit.map_or(count, |limit| limit.min(count))),
+            Operator::Skip(count) => {
+                scan.offset = scan.offset.saturating_add(count);
+                scan.limit = scan.limit.map(|limit| limit.saturating_sub(count));
+            }
+            _ => break,
+        }
         moved += 1;
     }
     stages.drain(..moved);

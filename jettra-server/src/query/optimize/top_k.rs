@@ -12,7 +12,7 @@ pub(super) fn rewrite(plan: &mut Plan) {
             Operator::Sort { limit, .. } | Operator::SortNullRuns { limit, .. } => {
                 *limit = limit.take().into_iter().chain(needed.take()).min();
             }
-            Operator::Shape(_) | Operator::Replace(_) | Operator::Project(..) | Operator::Output(..) => {}
+            operator if operator.is_one_to_one() => {}
             _ => needed = None,
         }
     }

@@ -92,9 +92,11 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
     Ok(match operation {
         Operation::Explain(select) => value(move |view| {
             let (scan, joins) = select.explained(&view.executor)?;
-            with_joins(view.explain(&scan)?, &joins, &view.executor)
+            with_joins(view.explain(Plan::scan(scan))?, &joins, &view.executor)
         }),
-        Operation::Find(find) if find.is_explained => value(move |view| view.explain(&find.scan)),
+        Operation::Find(find) if find.is_explained => {
+            value(move |view| view.explain(Plan::find(find.scan, find.fields)))
+        }
         Operation::Find(find) if find.is_one => value(move |view| {
             exec::run(Plan::find(find.scan, find.fields), &view.executor)?
                 .next()

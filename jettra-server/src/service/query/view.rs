@@ -16,7 +16,7 @@ use crate::limits;
 use crate::query::exec::Executor;
 use crate::query::logical::{Plan, Scan};
 use crate::query::source::{Items, Source};
-use crate::query::{self, Budget, Database, Find, Held};
+use crate::query::{self, Budget, Database, Held};
 use crate::service::access::{self, Grant};
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
@@ -76,16 +76,13 @@ impl View {
 
     /// Counts the documents of a scan.
     pub fn count(&self, scan: &Scan) -> Result<u64> {
-        let source = self.database.source(&scan.collection);
-        query::count(source.clone(), &scan.filter, Find::of_scan(scan, &*source)?.hint, &self.executor.budget)
+        query::count(&self.database.source(&scan.collection), scan, &self.executor.budget)
     }
 
-    /// Runs a scan, and returns its access path and statistics as JSON.
-    pub fn explain(&self, scan: &Scan) -> Result<Vec<u8>> {
-        let (source, started) = (self.database.source(&scan.collection), Instant::now());
-        let find = Find::of_scan(scan, &*source)?;
-        query::explain(query::find(source.clone(), &find, &self.executor.budget)?, &find, self.pin.rev(), || {
-            started.elapsed()
+    /// Runs a plan, and returns its access paths and statistics as JSON.
+    pub fn explain(&self, plan: Plan) -> Result<Vec<u8>> {
+        query::explain(&self.database, &self.executor.budget, self.pin.rev(), |executor| {
+            query::exec::run(plan, executor)?.try_fold(0, |rows, row| row.map(|_| rows + 1))
         })
     }
 

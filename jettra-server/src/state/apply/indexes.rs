@@ -9,6 +9,7 @@ use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::{rules, size_limits};
 use crate::document::extended::id::for_client;
 use crate::document::index::duplicate_key;
+use crate::document::index_contents::Contents;
 use crate::document::names::{shown, shown_in};
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
@@ -84,7 +85,9 @@ pub(super) fn create(
         0 => IndexState::Ready,
         _ => IndexState::Building { after: String::new(), looked_at: 0 },
     };
-    let index = Index { id, collection, definition: Arc::new(definition.clone()), state, is_multikey: false, due };
+    let contents = (stage.core.feature_level >= feature::INDEX_CONTENTS).then_some(Contents::NONE);
+    let index =
+        Index { id, collection, contents, definition: Arc::new(definition.clone()), state, is_multikey: false, due };
     set(stage, index)?;
     Ok(CHANGED)
 }
@@ -191,7 +194,7 @@ pub(super) fn keep(
         };
         // What could not be in the index before is not there.
         let (before, after) = (keys(old).unwrap_or_default(), keys(new)?);
-        note_multikey(stage, index, after.len())?;
+        new.map_or(Ok(()), |document| record_document(stage, index, document, after.len()))?;
         for key in before.iter().filter(|key| after.binary_search(key).is_err()) {
             claims.entry_bytes += ENTRY_BYTES + key.len() + id.len();
             stage.budget.charge(ENTRY_STEPS)?;
@@ -260,13 +263,17 @@ pub(super) fn reprieve(
     Ok(Some(body.len()))
 }
 
-fn note_multikey(stage: &mut Stage<'_>, index: &Arc<Index>, keys: usize) -> Result<()> {
-    let known = stage.core.catalog.index(index.collection, index.id).is_none_or(|known| known.is_multikey);
-    if keys < 2 || known {
+/// Records what the planner must know about a document that has `keys` keys in an index.
+fn record_document(stage: &mut Stage<'_>, index: &Index, document: &[u8], keys: usize) -> Result<()> {
+    let Some(known) = stage.core.catalog.index(index.collection, index.id) else { return Ok(()) };
+    let document = known.definition.model.value(document);
+    let contents = known.contents.map(|contents| contents.with(&known.definition.keys, document));
+    let is_multikey = known.is_multikey || keys > 1;
+    if (is_multikey, contents) == (known.is_multikey, known.contents) {
         return Ok(());
     }
-    let now = stage.core.catalog.index(index.collection, index.id).map(|now| (**now).clone());
-    now.map_or(Ok(()), |now| set(stage, Index { is_multikey: true, ..now }))
+    let changed = Index { is_multikey, contents, ..Index::clone(known) };
+    set(stage, changed)
 }
 
 impl Claims {
@@ -355,7 +362,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
         }
     }
     let mut clashes: Vec<String> = Vec::new();
-    let (mut most, mut indexed, mut entry_bytes) = (0, 0, 0);
+    let (mut most, mut indexed, mut entry_bytes, mut contents) = (0, 0, 0, index.contents);
     for (id, envelope) in &documents {
         indexed += 1;
         let Some(body) = envelope.body() else { continue };
@@ -369,6 +376,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
             }
         };
         most = most.max(keys.len());
+        contents = contents.map(|contents| contents.with(&index.definition.keys, model.value(body)));
         // What was written since the index was made is in it already.
         let is_new = envelope.rev < index.made_at();
         for key in &keys {
@@ -404,7 +412,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
         None => IndexState::Ready,
     };
     let is_multikey = index.is_multikey || most > 1;
-    set(stage, Index { state, is_multikey, ..(*index).clone() })?;
+    set(stage, Index { state, is_multikey, contents, ..(*index).clone() })?;
     Ok(CHANGED)
 }
 

@@ -13,6 +13,7 @@ use super::halt::Halt;
 use super::index::{Index, IndexState};
 use super::{staging_name, system};
 use crate::document::ValueModel;
+use crate::document::index_contents::Contents;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
 use crate::feature;
@@ -68,6 +69,8 @@ pub enum CatalogDoc {
         progress: IndexState,
         multikey: bool,
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        contents: Option<Contents>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
         due: Option<String>,
     },
 }
@@ -103,9 +106,17 @@ impl Catalog {
                     names.insert(id, name);
                 }
                 CatalogDoc::Collection { database, name } => collections.push((CollectionId(id), database, name)),
-                CatalogDoc::Index { collection, definition, progress, multikey, due } => {
+                CatalogDoc::Index { collection, definition, progress, multikey, contents, due } => {
                     let id = CollectionId(id);
-                    catalog.set_index(Index::of_doc(id, &collection, &definition, progress, multikey, due.as_deref())?);
+                    catalog.set_index(Index::of_doc(
+                        id,
+                        &collection,
+                        &definition,
+                        progress,
+                        multikey,
+                        contents,
+                        due.as_deref(),
+                    )?);
                 }
             }
         }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{CatalogDoc, Halt, id_text, made_at, parse_id};
 use crate::document::IndexDefinition;
+use crate::document::index_contents::Contents;
 use crate::storage::keys::CollectionId;
 
 /// An index.
@@ -26,6 +27,8 @@ pub struct Index {
     pub state: IndexState,
     /// Whether a document has had several keys in it.
     pub is_multikey: bool,
+    /// The values that any document has had at its paths; `None` if it predates [`crate::feature::INDEX_CONTENTS`].
+    pub contents: Option<Contents>,
     /// Where its documents deletion is due: the number under which they stand by that moment.
     pub due: Option<CollectionId>,
 }
@@ -76,6 +79,7 @@ impl Index {
             definition: String::from_utf8_lossy(&self.definition.to_json()).into_owned(),
             progress: self.state.clone(),
             multikey: self.is_multikey,
+            contents: self.contents,
             due: self.due.map(|due| id_text(due.0)),
         }
     }
@@ -87,13 +91,22 @@ impl Index {
         definition: &str,
         state: IndexState,
         is_multikey: bool,
+        contents: Option<Contents>,
         due: Option<&str>,
     ) -> Result<Index, Halt> {
         let broken = |what: &str| Halt::damage(format!("the catalog's index {}: {what}", id_text(id.0)));
         let number = |text: &str| parse_id(text).map(CollectionId).ok_or_else(|| broken("an id is invalid"));
         let definition = IndexDefinition::parse(definition.as_bytes()).map_err(|error| broken(error.message()))?;
         let due = due.map(number).transpose()?;
-        Ok(Index { id, collection: number(collection)?, definition: Arc::new(definition), state, is_multikey, due })
+        Ok(Index {
+            id,
+            collection: number(collection)?,
+            definition: Arc::new(definition),
+            state,
+            is_multikey,
+            contents,
+            due,
+        })
     }
 }
 

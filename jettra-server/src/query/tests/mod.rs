@@ -1,19 +1,23 @@
 //! Queries over documents in memory, beside a model that looks at every document.
 
+mod costs;
+mod plans;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use proptest::prelude::*;
 use serde_json::Value;
 
+use super::logical::{IndexChoice, Scan};
 use super::source::{Entry, Found, Index, Items, Source};
 use super::*;
 use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
+use crate::document::index_contents::Contents;
 use crate::document::sort::Sort;
 use crate::error::Result;
 use crate::storage::Order;
@@ -29,32 +33,56 @@ struct Memory {
 
 impl Memory {
     fn new(documents: &[String], indexes: &[&str]) -> Memory {
-        let mut memory = Memory::default();
-        let definitions: Vec<_> =
-            indexes.iter().map(|index| IndexDefinition::parse(index.as_bytes()).unwrap()).collect();
-        // What an index does not take is not written.
+        Memory::in_model(ValueModel::Json, documents, indexes)
+    }
+
+    fn in_model(model: ValueModel, documents: &[String], indexes: &[&str]) -> Memory {
+        let mut memory = Memory { model, ..Memory::default() };
+        let definitions: Vec<_> = indexes
+            .iter()
+            .map(|index| IndexDefinition::asked(model.value(index.as_bytes())).unwrap().unwrap())
+            .collect();
+        // A document that an index rejects is not written.
         let is_taken = |document: &&String| definitions.iter().all(|index| index.keys_of(document.as_bytes()).is_ok());
         for (n, document) in documents.iter().filter(is_taken).enumerate() {
-            memory.documents.insert(format!("{n:03}"), with_id(n, document));
+            let body = crate::document::json::compact(&with_id(n, document), model).unwrap().into_owned();
+            let id = crate::document::DocumentId::of_text(
+                &if model.is_bson() { format!("\"{n:03}\"") } else { format!("{n:03}") },
+                model,
+            );
+            memory.documents.insert(id.unwrap().into(), body.into());
         }
-        for (id, index) in indexes.iter().enumerate() {
-            let id = id as u64;
-            let definition = Arc::new(IndexDefinition::parse(index.as_bytes()).unwrap());
-            let mut is_multikey = false;
-            let entries = memory.entries.entry(id).or_default();
+        for (id, definition) in (0..).zip(definitions) {
+            let (mut is_multikey, mut contents, entries) =
+                (false, Contents::NONE, memory.entries.entry(id).or_default());
             for (name, body) in &memory.documents {
                 let keys = definition.keys_of(body).unwrap();
                 is_multikey |= keys.len() > 1;
+                contents = contents.with(&definition.keys, model.value(body));
                 entries.extend(keys.into_iter().map(|key| (key, name.clone())));
             }
-            memory.indexes.push(Index { id, definition, is_ready: true, is_multikey });
+            memory.indexes.push(Index { id, definition: definition.into(), is_ready: true, is_multikey, contents });
         }
         memory
+    }
+
+    fn source(self: &Arc<Self>) -> Arc<dyn Source> {
+        self.clone()
+    }
+
+    /// A database in which every collection is this one.
+    fn database(self: &Arc<Self>) -> Arc<Database> {
+        let source = self.source();
+        Arc::new(Database::new(self.model, move |_| source.clone()))
     }
 
     fn ids(&self, found: impl Iterator<Item = Result<Found>>) -> Vec<String> {
         found.map(|found| found.unwrap().id).collect()
     }
+}
+
+fn scan_of(filter: &Filter, sort: &Sort, hint: Option<&str>) -> Scan {
+    Scan { sort: sort.clone(), hint: hint.map(|name| IndexChoice::Name(name.into())), ..Scan::new("c", filter.clone()) }
 }
 
 fn with_id(n: usize, document: &str) -> Bytes {
@@ -225,22 +253,22 @@ proptest! {
         let budget = Budget::standalone(|| Ok(()));
         let hints = std::iter::once(None).chain(memory.indexes.iter().map(|index| Some(index.definition.name.as_str()))).chain([Some("_id")]);
         for hint in hints {
-            let query = Find { filter: &filter, sort: &sort, offset: 0, limit: None, after: None, hint };
-            let Ok(results) = find(memory.clone(), &query, &budget) else {
+            let query = scan_of(&filter, &sort, hint);
+            let Ok(results) = find(&memory.source(), &query, &budget) else {
                 prop_assert!(hint.is_some());
                 continue;
             };
             prop_assert_eq!(memory.ids(results), want.clone(), "{} hint {:?}", text, hint);
             // What only gives the order has nothing for a count.
-            if let Ok(counted) = count(memory.clone(), &filter, hint, &budget) {
+            if let Ok(counted) = count(&memory.source(), &scan_of(&filter, &sort, hint), &budget) {
                 prop_assert_eq!(counted, want.len() as u64, "{} hint {:?}", text, hint);
             }
             // A page, and the next ones after it.
             let page: Vec<String> = want.iter().skip(offset).take(limit.unwrap_or(usize::MAX)).cloned().collect();
-            prop_assert_eq!(memory.ids(find(memory.clone(), &Find { offset, limit, ..query }, &budget).unwrap()), page, "{} hint {:?}", text, hint);
+            prop_assert_eq!(memory.ids(find(&memory.source(), &Scan { offset, limit, ..query.clone() }, &budget).unwrap()), page, "{} hint {:?}", text, hint);
             let (mut all, mut after) = (Vec::new(), None);
             loop {
-                let found: Vec<Found> = find(memory.clone(), &Find { limit: Some(3), after: after.as_ref(), ..query }, &budget).unwrap().map(Result::unwrap).collect();
+                let found: Vec<Found> = find(&memory.source(), &Scan { limit: Some(3), after: after.clone(), ..query.clone() }, &budget).unwrap().map(Result::unwrap).collect();
                 let Some(last) = found.last() else { break };
                 let token = Cursor::of(last, &sort).token(&filter, &sort);
                 after = Some(Cursor::parse(&token, &filter, &sort).unwrap());
@@ -277,12 +305,12 @@ proptest! {
         let (filter, sort) = (Filter::parse(asked.to_string().as_bytes(), ValueModel::Json).unwrap(), Sort::parse(&by.to_string(), ValueModel::Json).unwrap());
         let budget = Budget::standalone(|| Ok(()));
         for hint in ["_id", memory.indexes[0].definition.name.as_str()] {
-            match find(memory.clone(), &Find { hint: Some(hint), ..Find::of(&filter, &sort) }, &budget) {
+            match find(&memory.source(), &scan_of(&filter, &sort, Some(hint)), &budget) {
                 Ok(found) => prop_assert_eq!(&memory.ids(found), &want, "{} by {}, hint {}: {:?}", asked, by, hint, memory.documents),
                 Err(error) => prop_assert!(hint != "_id", "{}", error),
             }
         }
-        prop_assert_eq!(count(memory.clone(), &filter, None, &budget).unwrap(), want.len() as u64, "{}", asked);
+        prop_assert_eq!(count(&memory.source(), &scan_of(&filter, &sort, None), &budget).unwrap(), want.len() as u64, "{}", asked);
     }
 }
 
@@ -294,9 +322,9 @@ fn a_negative_number_is_found_where_an_index_descends() {
         for (n, t) in ["-12", "-12.5", "-1200", "-1200.05"].into_iter().enumerate() {
             let filter = Filter::parse(format!(r#"{{"t":{t},"b":5}}"#).as_bytes(), ValueModel::Json).unwrap();
             let (sort, budget) = (Sort::by_id(ValueModel::Json), Budget::standalone(|| Ok(())));
-            let found = find(memory.clone(), &Find::of(&filter, &sort), &budget).unwrap();
+            let found = find(&memory.source(), &scan_of(&filter, &sort, None), &budget).unwrap();
             assert_eq!(memory.ids(found), [format!("{n:03}")], "{t} by {index}");
-            assert_eq!(count(memory.clone(), &filter, None, &budget).unwrap(), 1);
+            assert_eq!(count(&memory.source(), &scan_of(&filter, &sort, None), &budget).unwrap(), 1);
         }
     }
 }
@@ -307,10 +335,10 @@ fn an_index_does_not_hide_elem_match_results_in_nested_arrays() {
     let documents = [r#"{"a":[[1,7]]}"#, r#"{"a":[{"1":7}]}"#, r#"{"a":[[7,1]]}"#].map(str::to_owned);
     let filter = Filter::parse(br#"{"a":{"$elemMatch":{"1":7}}}"#, model).unwrap();
     for indexes in [&[][..], &[r#"{"field":"a.1","model":"bson"}"#]] {
-        let memory = Arc::new(Memory { model, ..Memory::new(&documents, indexes) });
+        let memory = Arc::new(Memory::in_model(model, &documents, indexes));
         let (sort, budget) = (Sort::by_id(model), Budget::standalone(|| Ok(())));
-        let found = find(memory.clone(), &Find::of(&filter, &sort), &budget).unwrap();
-        assert_eq!(memory.ids(found), ["000", "001"], "{indexes:?}");
+        let found = find(&memory.source(), &scan_of(&filter, &sort, None), &budget).unwrap();
+        assert_eq!(memory.ids(found), ["\u{5}000", "\u{5}001"], "{indexes:?}");
     }
 }
 
@@ -319,15 +347,15 @@ fn what_fails_before_the_offset_is_told() {
     let memory = Arc::new(Memory::new(&vec!["{}".to_owned(); 30], &[]));
     let (filter, sort) = (Filter::all(ValueModel::Json), Sort::by_id(ValueModel::Json));
     let late = Budget::standalone(|| Err(crate::error::Error::timeout("too late")));
-    let query = Find { offset: 25, limit: Some(1), ..Find::of(&filter, &sort) };
-    assert!(find(memory, &query, &late).unwrap().next().unwrap().is_err());
+    let query = Scan { offset: 25, limit: Some(1), ..scan_of(&filter, &sort, None) };
+    assert!(find(&memory.source(), &query, &late).unwrap().next().unwrap().is_err());
 }
 
 fn explained(memory: &Arc<Memory>, filter: &str, sort: &str, hint: Option<&str>) -> Result<Value> {
     let (filter, sort) = (Filter::parse(filter.as_bytes(), ValueModel::Json)?, Sort::parse(sort, ValueModel::Json)?);
     let budget = Budget::standalone(|| Ok(()));
-    let query = Find { filter: &filter, sort: &sort, offset: 0, limit: Some(100), after: None, hint };
-    let told = explain(find(memory.clone(), &query, &budget)?, &query, 812, || Duration::from_micros(1_700))?;
+    let query = Scan { limit: Some(100), ..scan_of(&filter, &sort, hint) };
+    let told = explain(&memory.database(), &budget, 812, |executor| Ok(executor.scan(&query)?.count() as u64))?;
     Ok(serde_json::from_slice(&told).unwrap())
 }
 
@@ -346,7 +374,7 @@ fn a_plan_says_what_it_does_and_why() {
             {"index": "x,total", "taken": false, "why": "not_first_path"},
             {"index": "_id", "taken": false, "why": "no_condition"},
         ],
-        "keysExamined": 110, "documentsExamined": 110, "returned": 1, "sortInMemory": false, "ms": 1.7, "revision": 812,
+        "keysExamined": 110, "documentsExamined": 110, "returned": 1, "sortInMemory": false, "ms": told["ms"], "revision": 812,
         "advice": "an index on (\"lines.sku\", total) would examine 1 documents instead of 110",
     });
     assert_eq!(told, want);
@@ -368,7 +396,7 @@ fn a_sort_that_spills_returns_the_same_documents() {
     let (stored, pool) = (Arc::new(Memory::new(&documents, &[])), super::memory::tests::small_pool());
     let (filter, sort) = (Filter::all(ValueModel::Json), Sort::parse("a:desc", ValueModel::Json).unwrap());
     let [spilled, in_memory] = [Budget::new(&pool, || Ok(())), Budget::standalone(|| Ok(()))]
-        .map(|budget| find(stored.clone(), &Find::of(&filter, &sort), &budget).unwrap());
+        .map(|budget| find(&stored.source(), &scan_of(&filter, &sort, None), &budget).unwrap());
     assert!(pool.spill().unwrap().used_bytes() > 0);
     assert!(spilled.eq(in_memory));
 }
@@ -391,9 +419,9 @@ fn what_indexes_say_of_what_is_missing_is_what_documents_say() {
         let budget = Budget::standalone(|| Ok(()));
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let query = Find { limit: Some(1_000), after: after.as_ref(), ..Find::of(&filter, &sort) };
-            let query = if documents.len() < 10 { Find { limit: Some(1), ..query } } else { query };
-            let found: Vec<Found> = find(memory.clone(), &query, &budget).unwrap().map(Result::unwrap).collect();
+            let query = Scan { limit: Some(1_000), after: after.clone(), ..scan_of(&filter, &sort, None) };
+            let query = if documents.len() < 10 { Scan { limit: Some(1), ..query } } else { query };
+            let found: Vec<Found> = find(&memory.source(), &query, &budget).unwrap().map(Result::unwrap).collect();
             let Some(last) = found.last() else { break };
             after = Some(Cursor::parse(&Cursor::of(last, &sort).token(&filter, &sort), &filter, &sort).unwrap());
             all.extend(found.into_iter().map(|found| found.id));

@@ -1,0 +1,178 @@
+//! The scan: chooses an access path, and returns the matching documents of a collection in order.
+//!
+//! - `reader`: documents, and the count of the work; `entries`: a cursor over an index
+//! - `ordered`, `unordered`: paths that give the order, and paths that need a sort
+//! - `race`: the choice between paths
+//! - `covered`: scans that read no documents
+
+mod covered;
+mod entries;
+mod ordered;
+mod race;
+mod reader;
+mod unordered;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use self::covered::Runs;
+use self::entries::Entries;
+use self::race::{Outcome, Progress};
+pub use self::reader::Work;
+use self::reader::{FETCH_COST, Hit, Reader, items};
+use self::unordered::Collector;
+use super::sort::next_random;
+use crate::document::Sort;
+use crate::document::index::PRIMARY;
+use crate::error::Result;
+use crate::query::logical::{Demand, Scan};
+use crate::query::memory::Budget;
+use crate::query::optimize::access::Access;
+use crate::query::optimize::candidates::Planner;
+use crate::query::source::{Found, Items, Source};
+
+/// A larger sample is taken from a scan.
+const MAX_SAMPLE: u64 = 10_000;
+
+/// How a scan runs.
+pub struct Choice {
+    pub path: Access,
+    /// The work so far.
+    pub work: Arc<Work>,
+    /// The paths that lost a race, each with the keys and documents that its trials examined.
+    pub losers: Vec<(Access, (u64, u64))>,
+}
+
+/// The documents of a scan.
+///
+/// # Errors
+/// `bad_request` for a hint that cannot serve; `storage_full` if a sort has no room to spill.
+pub fn find(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<Items<Found>> {
+    Ok(start(source, scan, budget)?.0)
+}
+
+/// Counts the documents of a scan.
+///
+/// # Errors
+/// As [`find`].
+pub fn count(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<u64> {
+    if scan.filter.is_all() && scan.hint.is_none() && !scan.is_paged() {
+        return Ok(source.count());
+    }
+    let scan = Scan { demand: Demand::Count, sort: Sort::by_id(source.model()), ..scan.clone() };
+    find(source, &scan, budget)?.try_fold(0, |count, found| found.map(|_| count + 1))
+}
+
+/// Like [`find`], and reports the chosen path.
+pub(in crate::query) fn start(
+    source: &Arc<dyn Source>,
+    scan: &Scan,
+    budget: &Budget,
+) -> Result<(Items<Found>, Choice)> {
+    let (planner, reader) = (Planner::new(&**source, scan), Reader::new(source, scan, budget)?);
+    if let Some(hits) = without_scan(&reader, &planner)? {
+        return Ok(page(reader, hits, Access::all(&scan.sort), Vec::new()));
+    }
+    if let Some(runs) = Runs::plan(&reader, &planner) {
+        let path = Access::Index(runs.access.clone());
+        return Ok(page(reader.clone(), runs.hits(&reader)?, path, Vec::new()));
+    }
+    let mut paths = planner.contenders()?;
+    let Outcome { winner, progress, trials } = match paths.len() {
+        1 => Outcome { winner: 0, progress: None, trials: Vec::new() },
+        _ => race::run(&reader, &paths)?,
+    };
+    let examined = |n| {
+        let own = trials.iter().filter(|(path, _)| *path == n).map(|(_, work)| work.examined());
+        own.fold((0, 0), |sum, work| (sum.0 + work.0, sum.1 + work.1))
+    };
+    let losers = (0..paths.len()).filter(|n| *n != winner).map(|n| (paths[n].clone(), examined(n))).collect();
+    let path = paths.swap_remove(winner);
+    if source.unrecorded().is_some() {
+        planner.declare_assumptions(&path);
+    }
+    let (reader, hits) = match progress {
+        Some(Progress::Rows(reader, hits)) => (reader, hits),
+        Some(Progress::Ids(collector)) => (collector.reader.clone(), collector.finish()?),
+        None => (reader.clone(), hits(reader, &path)?),
+    };
+    Ok(page(reader, hits, path, losers))
+}
+
+/// Runs a scan on a given path.
+#[cfg(test)]
+pub(in crate::query) fn force(
+    source: &Arc<dyn Source>,
+    scan: &Scan,
+    budget: &Budget,
+    path: &Access,
+) -> Result<Items<Found>> {
+    let reader = Reader::new(source, scan, budget)?;
+    Ok(page(reader.clone(), hits(reader, path)?, path.clone(), Vec::new()).0)
+}
+
+fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
+    let is_any_order = reader.scan.demand == Demand::Count && (path.is_covered() || reader.scan.limit.is_some());
+    match path {
+        Access::Index(access) if is_any_order && !access.index.is_multikey => {
+            let mut entries = Entries::all(&reader, access);
+            Ok(reader.verified(items(move || entries.next_hit()), path))
+        }
+        _ if path.is_ordered() => Ok(ordered::hits(&reader, path)),
+        _ => Collector::new(reader, path).finish(),
+    }
+}
+
+/// The hits for a count or a sample of the whole collection.
+fn without_scan(reader: &Reader, planner: &Planner<'_>) -> Result<Option<Items<Hit>>> {
+    let Reader { source, scan, budget, .. } = reader;
+    if !scan.filter.is_all() || scan.is_paged() || !matches!(planner.hint(), Ok(None | Some(PRIMARY))) {
+        return Ok(None);
+    }
+    Ok(match scan.demand {
+        Demand::Count => {
+            let budget = budget.clone();
+            Some(Box::new((0..source.count()).map(move |_| budget.step().map(|()| Hit::default()))))
+        }
+        Demand::Sample { size, seed } if size as u64 <= (source.about() / (2 * FETCH_COST)).min(MAX_SAMPLE) => {
+            // The stage that shuffles the sample starts from `seed` itself.
+            let (mut positions, mut state) = (BTreeSet::new(), !seed);
+            while positions.len() < size {
+                positions.insert(next_random(&mut state) % source.about());
+            }
+            let ids = source.at_positions(&Vec::from_iter(positions), budget)?;
+            ids.map(|ids| Box::new(ids.into_iter().map(|id| Ok(Hit { id, ..Hit::default() }))) as Items<Hit>)
+        }
+        _ => None,
+    })
+}
+
+/// Applies the offset and the limit, and reads the documents that remain.
+fn page(
+    reader: Arc<Reader>,
+    mut hits: Items<Hit>,
+    path: Access,
+    losers: Vec<(Access, (u64, u64))>,
+) -> (Items<Found>, Choice) {
+    path.branches().iter().filter_map(Access::as_index).for_each(|access| reader.budget.used_index(access.index.id));
+    let choice = Choice { path: path.clone(), work: reader.work.clone(), losers };
+    let mut positions = 0..reader.scan.end().unwrap_or(usize::MAX);
+    let found = items(move || {
+        for position in &mut positions {
+            let Some(mut hit) = hits.next().transpose()? else { break };
+            if position < reader.scan.offset {
+                continue;
+            }
+            if hit.body.is_none() {
+                hit.body = covered::stand_in(&reader, &path, &hit);
+                reader.fetch(&mut hit)?;
+            }
+            if let Some(body) = hit.body {
+                reader.work.count_returned();
+                return Ok(Some(Found { id: hit.id, body }));
+            }
+        }
+        Ok(None)
+    });
+    (found, choice)
+}

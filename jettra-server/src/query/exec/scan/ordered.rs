@@ -1,0 +1,247 @@
+//! Hits in the order of the query, from a path that gives that order or a prefix of it.
+//!
+//! Each run of entries with an equal prefix is sorted as it arrives, as in PostgreSQL's incremental sort. The ranges of
+//! an `$in` and the branches of an `$or` are merged.
+
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, HashMap};
+use std::sync::Arc;
+
+use super::entries::Entries;
+use super::reader::{Hit, Pending, Reader, items, push_id};
+use crate::document::index_key::KEPT;
+use crate::document::{key_parts, order_key};
+use crate::error::Result;
+use crate::query::memory::{Reservation, Sorter};
+use crate::query::optimize::access::{Access, IndexAccess, IndexOrder, KeyRange, Ties, direction};
+use crate::query::source::Items;
+use crate::storage::Order;
+use crate::storage::keys::after_prefix;
+
+/// A shorter run is sorted in a buffer.
+const SHORT_RUN: usize = 14;
+/// A document with more entries than this in the scanned part of an index is remembered instead of read for each.
+const MAX_REREADS: usize = 8;
+/// Memory for remembering such documents, and that of one beyond its id and key.
+const MAX_REMEMBERED_BYTES: usize = 16 << 20;
+const REMEMBERED_BYTES: usize = 128;
+
+/// The matching documents of an [ordered](Access::is_ordered) path.
+pub fn hits(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
+    let mut streams = Vec::new();
+    for branch in path.branches() {
+        if let Access::Documents { ids, .. } = branch {
+            streams.push(reader.documents(ids.clone()));
+        } else if let Access::Index(access) = branch
+            && let Some(order) = &access.order
+        {
+            let each = order.streams.iter().map(|stream| Stream::new(reader, access, order, stream));
+            streams.extend(each.map(|mut stream| items(move || stream.next_hit())));
+        }
+    }
+    reader.verified(if streams.len() == 1 { streams.remove(0) } else { merge(reader.clone(), streams) }, path)
+}
+
+/// Merges ordered streams. A document that is in several of them is returned once.
+fn merge(reader: Arc<Reader>, mut streams: Vec<Items<Hit>>) -> Items<Hit> {
+    let (mut heads, mut keys) = (vec![None; streams.len()], BinaryHeap::new());
+    let (mut without_head, mut last, mut memory) = (Vec::from_iter(0..streams.len()), None, reader.memory());
+    let size = |hit: &Hit| hit.body.as_ref().map_or(0, |body| body.len());
+    items(move || {
+        loop {
+            while let Some(n) = without_head.pop() {
+                let (Some(mut hit), mut key) = (streams[n].next().transpose()?, Vec::new()) else { continue };
+                if !reader.push_sort_key(&mut key, &mut hit)? {
+                    without_head.push(n);
+                    continue;
+                }
+                if !memory.try_grow(size(&hit))? {
+                    hit.body = None;
+                }
+                keys.push(Reverse((key, n)));
+                heads[n] = Some(hit);
+            }
+            let Some(Reverse((key, n))) = keys.pop() else { return Ok(None) };
+            without_head.push(n);
+            let hit = heads[n].take().inspect(|hit| memory.shrink(size(hit)));
+            if last.replace(key) != last {
+                return Ok(hit);
+            }
+        }
+    })
+}
+
+/// One ordered part of an index.
+pub struct Stream {
+    pub entries: Entries,
+    ties: Ties,
+    /// The position of the last path that the order depends on.
+    last_sorted: usize,
+    /// The rest of the current run.
+    run: Option<Items<Hit>>,
+    /// `None` if each document has at most one entry in the stream.
+    repeats: Option<Repeats>,
+}
+
+impl Stream {
+    pub fn new(
+        reader: &Arc<Reader>,
+        access: &Arc<IndexAccess>,
+        order: &IndexOrder,
+        (prefix, ranges): &(Vec<u8>, Vec<KeyRange>),
+    ) -> Stream {
+        let mut entries = Entries::new(reader, access, ranges, order.direction);
+        if let Some(values) = last_page_values(reader, access, order) {
+            let key = [prefix.as_slice(), &values].concat();
+            entries.seek_to(&key[..key.len().min(KEPT)]);
+        }
+        let has_repeats =
+            access.index.is_multikey && (order.sorted.start < access.keys().len() || prefix.len() >= KEPT);
+        let repeats = has_repeats.then(|| Repeats {
+            ranges: ranges.clone(),
+            first_keys: HashMap::new(),
+            memory: reader.memory(),
+        });
+        Stream { entries, ties: order.ties, last_sorted: order.sorted.end - 1, run: None, repeats }
+    }
+
+    pub fn next_hit(&mut self) -> Result<Option<Hit>> {
+        loop {
+            let hit = match &mut self.run {
+                Some(run) => run.next().transpose()?,
+                None => {
+                    let Some(first) = self.entries.next_hit()? else { return Ok(None) };
+                    if self.ties != Ties::InOrder || first.key.len() >= KEPT {
+                        self.run = Some(self.sorted_run(first)?);
+                        continue;
+                    }
+                    Some(first)
+                }
+            };
+            let Some(mut hit) = hit else {
+                self.run = None;
+                continue;
+            };
+            if self.is_first(&mut hit)? {
+                return Ok(Some(hit));
+            }
+        }
+    }
+
+    /// Drops the hits whose keys begin with `prefix`, like that of the last one. It must end within the sorted paths.
+    pub fn skip_run(&mut self, prefix: &[u8]) -> Result<()> {
+        self.run = None;
+        self.entries.skip_run(prefix)
+    }
+
+    /// Whether this is the first entry of its document. A hit without a key has been checked before it was sorted.
+    fn is_first(&mut self, hit: &mut Hit) -> Result<bool> {
+        self.repeats
+            .as_mut()
+            .filter(|_| !hit.key.is_empty())
+            .map_or(Ok(true), |repeats| repeats.is_first(&self.entries, hit))
+    }
+
+    fn sorted_run(&mut self, first: Hit) -> Result<Items<Hit>> {
+        let (reader, access) = (self.entries.reader.clone(), self.entries.access.clone());
+        let end = self
+            .entries
+            .part(&first.key, self.last_sorted)
+            .filter(|_| self.ties != Ties::InOrder)
+            .map(|part| part.end());
+        // Keys that share their kept part are in no order.
+        let prefix = first.key.slice(..end.unwrap_or(KEPT.min(first.key.len())));
+        let order = match self.ties {
+            Ties::Reversed if end.is_some() => direction(access.direction() == Order::Ascending),
+            Ties::SortIds(order) if end.is_some() => order,
+            _ => {
+                let run = self.whole_run(vec![first], &prefix);
+                return reader.sorted(run.filter_map(|hit| hit.and_then(|hit| reader.verify(hit, None)).transpose()));
+            }
+        };
+        let mut run = vec![first];
+        while run.len() < SHORT_RUN {
+            let Some(hit) = self.entries.next_under(&prefix)? else {
+                run.sort_by(|a, b| if order == Order::Ascending { a.id.cmp(&b.id) } else { b.id.cmp(&a.id) });
+                return Ok(Box::new(run.into_iter().map(Ok)));
+            };
+            run.push(hit);
+        }
+        if self.ties != Ties::Reversed {
+            return sort_ids(&reader, self.whole_run(run, &prefix), order);
+        }
+        self.entries.seek_past(&prefix);
+        let mut reversed = Entries::new(&reader, &access, &[(prefix.to_vec(), after_prefix(&prefix))], order);
+        Ok(items(move || reversed.next_hit()))
+    }
+
+    /// The hits that were `read`, and the following ones under `prefix`, without repeated documents.
+    fn whole_run<'a>(&'a mut self, mut read: Vec<Hit>, prefix: &'a [u8]) -> impl Iterator<Item = Result<Hit>> + 'a {
+        let mut next = move || {
+            while let Some(mut hit) = read.pop().map_or_else(|| self.entries.next_under(prefix), |hit| Ok(Some(hit)))? {
+                if self.is_first(&mut hit)? {
+                    return Ok(Some(hit));
+                }
+            }
+            Ok(None)
+        };
+        std::iter::from_fn(move || next().transpose())
+    }
+}
+
+fn sort_ids(reader: &Reader, hits: impl Iterator<Item = Result<Hit>>, order: Order) -> Result<Items<Hit>> {
+    let (mut sorter, mut key, mut pending) = (Sorter::new(reader.memory(), None), Vec::new(), Pending::Nothing);
+    for hit in hits {
+        let hit = hit?;
+        pending = pending.max(hit.pending);
+        key.clear();
+        push_id(&mut key, &hit.id, order);
+        sorter.push(&key, hit.id.as_bytes())?;
+    }
+    Ok(Box::new(sorter.finish()?.map(move |record| {
+        Ok(Hit { id: String::from_utf8_lossy(record?.payload()).into_owned(), pending, ..Hit::default() })
+    })))
+}
+
+/// The values of the previous page's last document at the sorted paths, in the encoding of the index.
+fn last_page_values(reader: &Reader, access: &IndexAccess, order: &IndexOrder) -> Option<Vec<u8>> {
+    let ((values, _), sort) = (reader.after.as_ref()?, &reader.scan.sort);
+    let keys = access.keys()[order.sorted.clone()].iter();
+    let common = keys.zip(&sort.parts).take_while(|(key, part)| key.path == part.path).count();
+    let values = &values[..values.len().min(KEPT)];
+    let end = key_parts::last_of(values, &sort.parts[..common], sort.model()).map_or(values.len(), |part| part.end());
+    let mut values = values[..end].to_vec();
+    if order.direction == Order::Descending {
+        order_key::complement(&mut values);
+    }
+    (common > 0).then_some(values)
+}
+
+/// Recognizes the later entries of a document in a multikey index.
+struct Repeats {
+    ranges: Vec<KeyRange>,
+    /// The first key of documents with many entries, by id.
+    first_keys: HashMap<String, Vec<u8>>,
+    memory: Reservation,
+}
+
+impl Repeats {
+    fn is_first(&mut self, Entries { reader, access, .. }: &Entries, hit: &mut Hit) -> Result<bool> {
+        if let Some(first) = self.first_keys.get(&hit.id) {
+            return Ok(hit.key == *first);
+        }
+        let Some(body) = reader.fetch(hit)? else { return Ok(false) };
+        let mut keys = access.index.definition.keys_of(body)?;
+        keys.retain(|key| self.ranges.iter().any(|(from, to)| key >= from && to.as_ref().is_none_or(|to| key < to)));
+        let first = if access.direction() == Order::Ascending { keys.first() } else { keys.last() };
+        let Some(first) = first else { return Ok(false) };
+        let bytes = hit.id.len() + first.len() + REMEMBERED_BYTES;
+        if keys.len() > MAX_REREADS
+            && self.memory.bytes() + bytes <= MAX_REMEMBERED_BYTES
+            && self.memory.try_grow(bytes)?
+        {
+            self.first_keys.insert(hit.id.clone(), first.clone());
+        }
+        Ok(hit.key == *first)
+    }
+}

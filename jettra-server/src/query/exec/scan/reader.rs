@@ -1,0 +1,280 @@
+//! Reads documents for one access path, and counts the work.
+
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use bytes::Bytes;
+
+use crate::document::Filter;
+use crate::error::{Error, Result};
+use crate::query::logical::Scan;
+use crate::query::memory::{Budget, Consumer, Reservation, Sorter, pack, unpack};
+use crate::query::optimize::access::{Access, IdRange, id_order, single_id};
+use crate::query::source::{Found, Items, Source};
+use crate::storage::Order;
+
+/// Costs, in units of reading one index entry: a document by id, the next document of a scan, and a seek.
+pub const FETCH_COST: u64 = 12;
+pub const SCAN_COST: u64 = 3;
+pub const SEEK_COST: u64 = 16;
+/// A sort carries documents up to this size with their keys, unless the disk is low. Others are read again by id.
+const MAX_CARRIED_BYTES: usize = 4 << 10;
+/// A sort checks the free disk space after this many documents.
+const DISK_CHECK_INTERVAL: usize = 1_024;
+
+/// A document that an access path has reached.
+#[derive(Clone, Default)]
+pub struct Hit {
+    pub id: String,
+    /// The index key, if it is known.
+    pub key: Bytes,
+    /// `None` until the document is read.
+    pub body: Option<Bytes>,
+    pub pending: Pending,
+}
+
+/// The part of the filter that remains to be evaluated for a hit.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Pending {
+    #[default]
+    Nothing,
+    Residual,
+    Filter,
+}
+
+/// The work of one access path. One thread at a time changes it.
+#[derive(Debug, Default)]
+pub struct Work {
+    keys: AtomicU64,
+    documents: AtomicU64,
+    returned: AtomicU64,
+    cost: AtomicU64,
+    /// The cost at which a trial ends, or 0.
+    limit: AtomicU64,
+}
+
+fn add(counter: &AtomicU64, amount: u64) {
+    counter.store(counter.load(Relaxed) + amount, Relaxed);
+}
+
+impl Work {
+    /// The numbers of keys and of documents.
+    pub fn examined(&self) -> (u64, u64) {
+        (self.keys.load(Relaxed), self.documents.load(Relaxed))
+    }
+
+    pub fn returned(&self) -> u64 {
+        self.returned.load(Relaxed)
+    }
+
+    pub fn count_returned(&self) {
+        add(&self.returned, 1);
+    }
+
+    pub fn cost(&self) -> u64 {
+        self.cost.load(Relaxed)
+    }
+
+    pub fn set_limit(&self, limit: Option<u64>) {
+        self.limit.store(limit.unwrap_or(0), Relaxed);
+    }
+
+    pub fn is_over_limit(&self) -> bool {
+        (1..self.cost()).contains(&self.limit.load(Relaxed))
+    }
+}
+
+pub struct Reader {
+    pub source: Arc<dyn Source>,
+    pub scan: Scan,
+    /// The sort values and the id of the last document of the previous page.
+    pub after: Option<(Vec<u8>, String)>,
+    pub budget: Budget,
+    pub work: Arc<Work>,
+}
+
+impl Reader {
+    pub fn new(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<Arc<Reader>> {
+        let after = match &scan.after {
+            Some(after) => Some((after.values(&scan.sort, |id| source.document(id))?, after.id.clone())),
+            None => None,
+        };
+        Ok(Arc::new(Reader {
+            source: source.clone(),
+            scan: scan.clone(),
+            after,
+            budget: budget.clone(),
+            work: Arc::default(),
+        }))
+    }
+
+    /// A reader for another path of the same scan.
+    pub fn fork(&self, source: &Arc<dyn Source>) -> Arc<Reader> {
+        let (scan, after, budget) = (self.scan.clone(), self.after.clone(), self.budget.clone());
+        Arc::new(Reader { source: source.clone(), scan, after, budget, work: Arc::default() })
+    }
+
+    pub fn memory(&self) -> Reservation {
+        self.budget.reservation(Consumer::Named("sorting without an index"))
+    }
+
+    /// The direction of the scan's order, if that is by `_id`.
+    pub fn id_order(&self) -> Option<Order> {
+        id_order(&self.scan.sort.parts)
+    }
+
+    pub fn charge(&self, cost: u64) -> Result<()> {
+        add(&self.work.cost, cost);
+        if self.work.is_over_limit() {
+            Err(Error::internal("the trial of a plan has ended"))
+        } else {
+            self.budget.step()
+        }
+    }
+
+    pub fn count_key(&self) -> Result<()> {
+        add(&self.work.keys, 1);
+        self.charge(1)
+    }
+
+    fn count_document(&self, body: &[u8]) {
+        add(&self.work.documents, 1);
+        self.budget.examined(body.len());
+    }
+
+    /// The document of a hit, which keeps it. `None` if there is no such document.
+    pub fn fetch<'h>(&self, hit: &'h mut Hit) -> Result<Option<&'h Bytes>> {
+        if hit.body.is_none() {
+            self.charge(FETCH_COST)?;
+            hit.body = self.source.document(&hit.id)?.inspect(|body| self.count_document(body));
+        }
+        Ok(hit.body.as_ref())
+    }
+
+    /// Whether an id alone shows that its document belongs to an earlier page.
+    pub fn is_passed(&self, id: &str) -> bool {
+        self.after.as_ref().is_some_and(|(_, last)| match self.id_order() {
+            Some(Order::Ascending) => id <= last.as_str(),
+            Some(Order::Descending) => id >= last.as_str(),
+            None => false,
+        })
+    }
+
+    /// The hit, if its document matches and follows the previous page. The document is read only if that is needed.
+    pub fn verify(&self, mut hit: Hit, residual: Option<&Filter>) -> Result<Option<Hit>> {
+        let filter = match std::mem::take(&mut hit.pending) {
+            _ if self.is_passed(&hit.id) => return Ok(None),
+            Pending::Nothing => None,
+            Pending::Residual if residual.is_some() => residual,
+            Pending::Residual | Pending::Filter => Some(&*self.scan.filter),
+        };
+        if let Some(filter) = filter
+            && !self.fetch(&mut hit)?.map_or(Ok(false), |body| filter.matches(body))?
+        {
+            return Ok(None);
+        }
+        let Some((values, id)) = self.after.as_ref().filter(|_| self.id_order().is_none()) else {
+            return Ok(Some(hit));
+        };
+        let own = self.fetch(&mut hit)?.map(|body| self.scan.sort.values(body));
+        Ok(own.is_some_and(|own| (&own, &hit.id) > (values, id)).then_some(hit))
+    }
+
+    /// The hits of `path` that [`Reader::verify`] accepts.
+    pub fn verified(self: &Arc<Self>, hits: Items<Hit>, path: &Access) -> Items<Hit> {
+        let (reader, index) = (self.clone(), path.as_index().cloned());
+        Box::new(hits.filter_map(move |hit| {
+            hit.and_then(|hit| reader.verify(hit, index.as_ref().map(|access| &access.residual))).transpose()
+        }))
+    }
+
+    /// The documents in ranges of ids. They come in the order of the scan if that is by `_id`.
+    pub fn documents(self: &Arc<Self>, ids: Arc<[IdRange]>) -> Items<Hit> {
+        let (reader, order) = (self.clone(), self.id_order().unwrap_or(Order::Ascending));
+        Box::new((0..ids.len()).flat_map(move |n| {
+            reader.range(&ids[if order == Order::Ascending { n } else { ids.len() - 1 - n }], order)
+        }))
+    }
+
+    fn range(self: &Arc<Self>, range: &IdRange, order: Order) -> Items<Hit> {
+        let hit = |id, body| Hit { id, key: Bytes::new(), body, pending: Pending::Filter };
+        if let Some(id) = single_id(range) {
+            return Box::new(std::iter::once(Ok(hit(id.clone(), None))));
+        }
+        let (mut from, mut to) = (range.0.as_ref().map(String::as_str), range.1.as_ref().map(String::as_str));
+        if let Some((_, last)) = self.after.as_ref().filter(|_| self.id_order().is_some()) {
+            let start = if order == Order::Ascending { &mut from } else { &mut to };
+            if !matches!(*start, Bound::Included(id) | Bound::Excluded(id) if !self.is_passed(id)) {
+                *start = Bound::Excluded(last);
+            }
+        }
+        let reader = self.clone();
+        Box::new(self.source.documents(from, to, order).map(move |found| {
+            let Found { id, body } = found?;
+            reader.count_document(&body);
+            reader.charge(SCAN_COST).map(|()| hit(id, Some(body)))
+        }))
+    }
+
+    /// Appends bytes that sort as the documents do. Returns false if the document does not exist.
+    pub fn push_sort_key(&self, key: &mut Vec<u8>, hit: &mut Hit) -> Result<bool> {
+        if self.id_order().is_none() {
+            let Some(body) = self.fetch(hit)? else { return Ok(false) };
+            self.scan.sort.push_values(key, body);
+        }
+        push_id(key, &hit.id, self.id_order().unwrap_or(Order::Ascending));
+        Ok(true)
+    }
+
+    /// Sorts verified hits, and keeps only as many as are needed.
+    pub fn sorted(self: &Arc<Self>, hits: impl Iterator<Item = Result<Hit>>) -> Result<Items<Hit>> {
+        let mut sorter = Sorter::new(self.memory(), self.scan.end());
+        let (mut key, mut payload, mut has_disk) = (Vec::new(), Vec::new(), true);
+        for (n, hit) in (1_usize..).zip(hits) {
+            let mut hit = hit?;
+            if n.is_multiple_of(DISK_CHECK_INTERVAL) {
+                has_disk = self.budget.can_spill();
+            }
+            key.clear();
+            if self.push_sort_key(&mut key, &mut hit)? && sorter.wants(&key) {
+                payload.clear();
+                pack(&mut payload, hit.id.as_bytes());
+                hit.body
+                    .iter()
+                    .filter(|body| has_disk && body.len() <= MAX_CARRIED_BYTES)
+                    .for_each(|body| pack(&mut payload, body));
+                sorter.push(&key, &payload)?;
+            }
+        }
+        let source = self.source.clone();
+        Ok(Box::new(sorter.finish()?.map(move |record| {
+            let payload = record?.into_payload();
+            let mut fields = unpack(&payload);
+            let id = String::from_utf8_lossy(fields.next().unwrap_or_default()).into_owned();
+            let body = fields.next().map_or_else(|| source.document(&id), |body| Ok(Some(payload.slice_ref(body))))?;
+            Ok(Hit { id, body, ..Hit::default() })
+        })))
+    }
+}
+
+/// Appends an id as the last part of a sort key.
+pub fn push_id(key: &mut Vec<u8>, id: &str, order: Order) {
+    match order {
+        Order::Ascending => key.extend_from_slice(id.as_bytes()),
+        // UTF-8 has no byte 0xFF, so the terminator sorts a prefix after its extensions.
+        Order::Descending => key.extend(id.bytes().map(|byte| 0xFE - byte).chain([0xFF])),
+    }
+}
+
+/// Items from a function that returns the next one. They end after an error.
+pub fn items<T>(next: impl FnMut() -> Result<Option<T>> + Send + 'static) -> Items<T> {
+    let mut next = Some(next);
+    Box::new(std::iter::from_fn(move || {
+        let item = next.as_mut()?().transpose();
+        if !matches!(item, Some(Ok(_))) {
+            next = None;
+        }
+        item
+    }))
+}

@@ -1,0 +1,144 @@
+//! Collects the ids of a path that does not give the order, and reads their documents in the order of the store.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::entries::{Entries, Step};
+use super::reader::{FETCH_COST, Hit, Pending, Reader, SCAN_COST};
+use crate::error::Result;
+use crate::query::logical::Demand;
+use crate::query::memory::Reservation;
+use crate::query::optimize::access::{ALL_IDS, Access};
+use crate::query::source::Items;
+use crate::storage::Order;
+
+/// A path with fewer documents is never given up for a scan of the collection.
+const MIN_IDS: u64 = 1_000;
+
+/// The number of documents from which a scan of the whole collection is cheaper than reading them by id.
+pub fn max_ids(reader: &Reader) -> u64 {
+    (reader.source.about() * SCAN_COST / FETCH_COST).max(MIN_IDS)
+}
+
+enum Branch {
+    Index(Box<Entries>),
+    Documents(Items<Hit>),
+}
+
+/// The hits of a path so far. Collecting can pause, so that paths can be compared.
+pub struct Collector {
+    pub reader: Arc<Reader>,
+    path: Access,
+    /// The current branch, and the number of those that have been started.
+    branch: Option<Branch>,
+    started: usize,
+    /// `None` once there are too many.
+    hits: Option<Vec<Hit>>,
+    max_hits: u64,
+    /// The number of lowest or highest ids that suffice, while every hit is known to match.
+    needed: Option<usize>,
+    memory: Reservation,
+}
+
+fn size(hit: &Hit) -> usize {
+    size_of::<Hit>() + hit.id.len() + hit.key.len()
+}
+
+impl Collector {
+    pub fn new(reader: Arc<Reader>, path: &Access) -> Collector {
+        let needed = reader.scan.end().filter(|_| reader.id_order().is_some());
+        let (memory, max_hits) = (reader.memory(), max_ids(&reader));
+        Collector {
+            reader,
+            path: path.clone(),
+            branch: None,
+            started: 0,
+            hits: Some(Vec::new()),
+            max_hits,
+            needed,
+            memory,
+        }
+    }
+
+    /// The cost so far, with that of reading the collected documents.
+    pub fn cost(&self) -> u64 {
+        let Some(hits) = &self.hits else { return u64::MAX };
+        let fetches = match self.reader.scan.demand {
+            Demand::Count if self.path.is_covered() => 0,
+            _ => hits.len().min(self.needed.unwrap_or(usize::MAX)),
+        };
+        self.reader.work.cost() + FETCH_COST * fetches as u64
+    }
+
+    /// Continues until the [cost](Self::cost) reaches `limit`. Returns whether the path has ended before that.
+    pub fn advance(&mut self, limit: u64) -> Result<bool> {
+        while self.cost() < limit {
+            let step = match &mut self.branch {
+                Some(Branch::Index(entries)) => entries.step()?,
+                Some(Branch::Documents(hits)) => hits.next().transpose()?.map_or(Step::End, Step::Hit),
+                None => Step::End,
+            };
+            match step {
+                Step::Hit(hit) if !self.reader.is_passed(&hit.id) => self.add(hit)?,
+                Step::Hit(_) | Step::Rejected => {}
+                Step::End => {
+                    self.branch = Some(match self.path.branches().get(self.started) {
+                        Some(Access::Index(access)) => Branch::Index(Entries::all(&self.reader, access).into()),
+                        Some(Access::Documents { ids, .. }) => Branch::Documents(self.reader.documents(ids.clone())),
+                        Some(Access::Union(_)) | None => return Ok(true),
+                    });
+                    self.started += 1;
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    fn add(&mut self, hit: Hit) -> Result<()> {
+        // A key would keep its whole block in memory.
+        let is_key_read = matches!(self.reader.scan.demand, Demand::Fields { field: Some(_), .. });
+        let hit =
+            Hit { key: if is_key_read { Bytes::copy_from_slice(&hit.key) } else { Bytes::new() }, body: None, ..hit };
+        let Some(hits) = &mut self.hits else { return Ok(()) };
+        if hits.len() as u64 >= self.max_hits || !self.memory.try_grow(size(&hit))? {
+            self.hits = None;
+            self.memory.clear();
+            return Ok(());
+        }
+        self.needed = self.needed.filter(|_| hit.pending == Pending::Nothing);
+        hits.push(hit);
+        if let Some(needed) = self.needed.filter(|needed| hits.len() / 4 > *needed) {
+            sort(hits, &self.reader);
+            hits.truncate(needed);
+            self.memory.shrink(self.memory.bytes().saturating_sub(hits.iter().map(size).sum()));
+        }
+        Ok(())
+    }
+
+    /// The matching documents, in the order of the scan.
+    pub fn finish(mut self) -> Result<Items<Hit>> {
+        let (reader, path) = (self.reader.clone(), self.path.clone());
+        let hits = match &path {
+            Access::Documents { ids, .. } => reader.documents(ids.clone()),
+            _ if self.advance(u64::MAX)? => {
+                let (mut hits, mut memory) = (self.hits.unwrap_or_default(), self.memory);
+                sort(&mut hits, &reader);
+                reader.source.announce(hits.len().min(self.needed.unwrap_or(usize::MAX)));
+                Box::new(hits.into_iter().inspect(move |hit| memory.shrink(hit.id.len())).map(Ok))
+            }
+            _ => reader.documents([ALL_IDS].into()),
+        };
+        let hits = reader.verified(hits, &path);
+        if reader.id_order().is_some() { Ok(hits) } else { reader.sorted(hits) }
+    }
+}
+
+/// Sorts by id, and removes duplicates.
+fn sort(hits: &mut Vec<Hit>, reader: &Reader) {
+    hits.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+    hits.dedup_by(|a, b| a.id == b.id);
+    if reader.id_order() == Some(Order::Descending) {
+        hits.reverse();
+    }
+}

@@ -1,0 +1,268 @@
+//! What one index can do for a query: its key ranges, the conditions that remain, and the order that it gives.
+
+use super::access::{IndexAccess, IndexOrder, KeyFilter, KeyRange, KeyTest, MAX_MERGED, Sortedness, Ties, direction};
+use super::bounds::{Bounds, KeyPath, MAX_CONDITIONS};
+use super::range::Range;
+use crate::document::filter::{Condition, Filter, Test, implies, needs_one_of};
+use crate::document::index_contents::Contents;
+use crate::document::index_key::KEPT;
+use crate::document::order_key;
+use crate::document::sort::{Sort, SortPart};
+use crate::query::source::Index;
+use crate::storage::keys::after_prefix;
+
+/// The most combinations of values at several paths that are looked up one by one.
+const MAX_COMBINATIONS: usize = 1_000;
+/// The most streams that are merged if all rows are wanted.
+const MAX_STREAMS: usize = 4;
+/// A longer list of values is looked up only at the first path of an index.
+const MAX_LATER_VALUES: usize = 1_000;
+
+/// The part of a scan that decides its access paths.
+#[derive(Clone, Copy)]
+pub(super) struct Request<'a> {
+    /// Tests that all hold. Those from position `required` on follow from the others.
+    pub conjuncts: &'a [&'a Test],
+    pub required: usize,
+    pub sort: &'a Sort,
+    /// Whether only the first documents are wanted.
+    pub is_limited: bool,
+    /// The longest list of values that becomes key ranges.
+    pub max_values: usize,
+}
+
+/// The ranges of the first paths, before they are combined.
+struct Seek {
+    /// The encoded values at each path that has single values.
+    points: Vec<Vec<Vec<u8>>>,
+    /// The encoded ranges at the next path.
+    ranges: Option<Vec<Range>>,
+}
+
+impl Request<'_> {
+    /// The reason that an index lacks documents that may match, if it does.
+    pub fn obstacle(&self, index: &Index) -> Option<&'static str> {
+        let definition = &index.definition;
+        if !index.is_ready || definition.model != self.sort.model() {
+            Some("not_ready")
+        } else if definition.filter.as_ref().is_some_and(|partial| !implies(self.conjuncts, partial)) {
+            Some("filter_not_implied")
+        } else if definition.sparse && !needs_one_of(self.conjuncts, &definition.keys, definition.model) {
+            Some("sparse_would_miss")
+        } else {
+            None
+        }
+    }
+
+    fn key_path<'i>(&self, index: &'i Index, position: usize) -> KeyPath<'i> {
+        KeyPath {
+            path: &index.definition.keys[position].path,
+            model: self.sort.model(),
+            is_multikey: index.is_multikey,
+            is_scalar: !index.contents.has(Contents::ARRAYS),
+            max_values: if position == 0 { self.max_values } else { self.max_values.min(MAX_LATER_VALUES) },
+        }
+    }
+
+    /// Whether the query has a condition on a path of an index.
+    pub fn constrains(&self, index: &Index, position: usize) -> bool {
+        let path = self.key_path(index, position);
+        self.conjuncts.iter().any(|test| path.occurs_in(test))
+    }
+
+    /// The wanted values at a path, and the conjuncts that say nothing else. With several keys for each document,
+    /// each condition may be met by another key, so only one of them counts: number `variant`.
+    fn bounds(&self, index: &Index, position: usize, variant: usize) -> Option<(Bounds, Vec<usize>)> {
+        let (path, mut found, mut covered) = (self.key_path(index, position), Vec::new(), Vec::new());
+        for (n, test) in self.conjuncts.iter().enumerate() {
+            let before = found.len();
+            let is_exact = path.collect(test, &mut |bounds| found.push((bounds, n)));
+            if found.len() > MAX_CONDITIONS {
+                found.truncate(MAX_CONDITIONS);
+                break;
+            }
+            if is_exact && (found.len() == before + 1 || !index.is_multikey) {
+                covered.push(n);
+            }
+        }
+        let mut bounds = if index.is_multikey {
+            found.sort_by_key(|(bounds, _)| bounds.breadth());
+            let (bounds, n) = found.into_iter().take(variant + 1).next_back()?;
+            covered.retain(|covered| *covered == n);
+            bounds
+        } else {
+            found.into_iter().map(|(bounds, _)| bounds).reduce(|all, next| all.intersection(&next))?
+        };
+        if index.definition.unique && path.model.is_json() {
+            bounds = bounds.with_missing_as_null();
+            covered.retain(|_| bounds.are_exact);
+        }
+        Some((bounds, covered))
+    }
+
+    /// The access path of an index that has no [obstacle](Self::obstacle). It may have neither bounds nor an order.
+    pub fn path(&self, index: &Index, variant: usize) -> IndexAccess {
+        let (mut seek, mut bounds, mut key_filters) =
+            (Seek { points: Vec::new(), ranges: None }, Vec::new(), Vec::new());
+        let (mut is_covered, mut has_order) = (vec![false; self.conjuncts.len()], true);
+        // The null key of a unique `json` index also stands for a missing field, which a sort puts first.
+        let merges_nulls = index.definition.unique && self.sort.model().is_json();
+        for (position, part) in index.definition.keys.iter().enumerate() {
+            let Some((found, covered)) = self.bounds(index, position, variant) else { continue };
+            if seek.points.len() == position && seek.extend(&found, part) {
+                has_order &= !merges_nulls || found.are_exact || !found.are_points || !self.sorts_by(part);
+                bounds.push(found.ranges);
+            } else if index.is_multikey {
+                break;
+            } else {
+                key_filters.push(KeyFilter { position, test: KeyTest::Within(encoded(&found.ranges, part)) });
+            }
+            covered.into_iter().for_each(|n| is_covered[n] = true);
+        }
+        key_filters.extend(self.patterns(index));
+        let equalities = seek.points.len();
+        has_order &= !merges_nulls || index.definition.keys.len() <= equalities + 1;
+        let (ranges, are_exact) = seek.key_ranges(&seek.prefixes(equalities));
+        let residual = self.conjuncts[..self.required].iter().zip(is_covered);
+        let residual =
+            residual.filter(|(_, is_covered)| !(are_exact && *is_covered)).map(|(test, _)| Test::clone(test));
+        IndexAccess {
+            index: index.clone(),
+            order: has_order.then(|| self.order(index, &seek, &ranges)).flatten(),
+            residual: Filter::new(Test::All(residual.collect()), self.sort.model()),
+            bounds,
+            equalities,
+            ranges,
+            key_filters,
+        }
+    }
+
+    pub fn sorts_by(&self, key: &SortPart) -> bool {
+        self.sort.parts.iter().any(|part| part.path == key.path)
+    }
+
+    /// The regular expressions that can reject an entry without its document.
+    fn patterns(&self, index: &Index) -> impl Iterator<Item = KeyFilter> {
+        self.conjuncts.iter().filter(|_| !index.is_multikey).filter_map(|test| {
+            let Test::At(path, Condition::Regex(pattern)) = test else { return None };
+            let position = index.definition.keys.iter().position(|part| part.path == *path)?;
+            Some(KeyFilter { position, test: KeyTest::Matches(pattern.clone()) })
+        })
+    }
+
+    /// The better of two ways to get the order: to read the ranges one after the other, or to merge one stream for
+    /// each combination of values.
+    fn order(&self, index: &Index, seek: &Seek, ranges: &[KeyRange]) -> Option<IndexOrder> {
+        let (equalities, has_range) = (seek.points.len(), seek.ranges.is_some());
+        let constant = seek.points.iter().take_while(|points| points.len() == 1).count();
+        let single = self.order_after(index, constant, has_range || constant < equalities);
+        let sortedness = single.as_ref().map_or(Sortedness::Unsorted, |order| order.ties.sortedness());
+        if seek.combinations() <= if self.is_limited { MAX_MERGED } else { MAX_STREAMS }
+            && let Some(merged) = self.order_after(index, equalities, has_range)
+            && merged.ties.sortedness() > sortedness
+        {
+            let stream = |prefix: Vec<u8>| (prefix.clone(), seek.key_ranges(&[prefix]).0);
+            return Some(IndexOrder { streams: seek.prefixes(equalities).into_iter().map(stream).collect(), ..merged });
+        }
+        single.map(|order| IndexOrder { streams: vec![(seek.prefixes(constant).concat(), ranges.to_vec())], ..order })
+    }
+
+    /// The order of entries whose first `constant` values are equal. `is_bounded` is true if only some are read.
+    fn order_after(&self, index: &Index, constant: usize, is_bounded: bool) -> Option<IndexOrder> {
+        // The element by which an array sorts may lie outside the bounds.
+        if index.is_multikey && is_bounded {
+            return None;
+        }
+        let (fixed, keys) = index.definition.keys.split_at(constant);
+        let is_fixed = |part: &&SortPart| !index.is_multikey && fixed.iter().any(|key| key.path == part.path);
+        // No path after `_id` matters.
+        let wanted = self.sort.parts.iter().take_while(|part| !part.path.is_id()).filter(|part| !is_fixed(part));
+        let ids_descend = self.sort.parts.iter().any(|part| part.path.is_id() && part.is_descending);
+        let is_backward = wanted.clone().next().map_or(ids_descend, |part| part.is_descending)
+            != keys.first().is_some_and(|key| key.is_descending);
+        let descends = |key: &SortPart| key.is_descending != is_backward;
+        let pairs = keys.iter().zip(wanted.clone());
+        let sorted =
+            pairs.take_while(|(key, part)| key.path == part.path && descends(key) == part.is_descending).count();
+        let ties = match keys.get(sorted) {
+            _ if sorted < wanted.count() => self.is_limited.then_some(Ties::SortDocuments)?,
+            None if is_backward == ids_descend => Ties::InOrder,
+            None => Ties::Reversed,
+            Some(key) if key.path.is_id() && descends(key) == ids_descend => Ties::InOrder,
+            Some(_) => Ties::SortIds(direction(ids_descend)),
+        };
+        let is_useful = sorted > 0 || (constant > 0 && ties == Ties::InOrder);
+        let sorted = constant..constant + sorted;
+        is_useful.then_some(IndexOrder { direction: direction(is_backward), sorted, ties, streams: Vec::new() })
+    }
+}
+
+impl Seek {
+    fn combinations(&self) -> usize {
+        self.points.iter().map(Vec::len).product()
+    }
+
+    /// Adds the bounds of the next path, unless they would multiply the ranges too much.
+    fn extend(&mut self, bounds: &Bounds, part: &SortPart) -> bool {
+        let count = bounds.ranges.len();
+        if count > 1 && !self.points.is_empty() && self.combinations() * count > MAX_COMBINATIONS {
+            return false;
+        }
+        if !bounds.are_points {
+            self.ranges = Some(encoded(&bounds.ranges, part));
+            return true;
+        }
+        let mut points: Vec<_> = bounds.ranges.iter().map(|range| range.from.clone()).collect();
+        points.iter_mut().filter(|_| part.is_descending).for_each(|point| order_key::complement(point));
+        self.points.push(points);
+        true
+    }
+
+    /// Each combination of the values at the first `paths` paths.
+    fn prefixes(&self, paths: usize) -> Vec<Vec<u8>> {
+        self.points[..paths].iter().fold(vec![Vec::new()], |prefixes, points| {
+            prefixes.iter().flat_map(|prefix| points.iter().map(|point| concat(prefix, point))).collect()
+        })
+    }
+
+    /// The ranges under `prefixes`, and whether none had to be widened because long keys are truncated.
+    fn key_ranges(&self, prefixes: &[Vec<u8>]) -> (Vec<KeyRange>, bool) {
+        let end = |prefix: &[u8]| after_prefix(prefix).filter(|_| !prefix.is_empty());
+        let (mut ranges, mut are_exact) = (Vec::with_capacity(prefixes.len()), true);
+        for prefix in prefixes {
+            match &self.ranges {
+                None => ranges.push((prefix.clone(), end(prefix))),
+                Some(parts) => ranges.extend(parts.iter().map(|Range { from, to, .. }| {
+                    (concat(prefix, from), to.as_ref().map(|to| concat(prefix, to)).or_else(|| end(prefix)))
+                })),
+            }
+        }
+        for (from, to) in &mut ranges {
+            are_exact &= from.len().max(to.as_ref().map_or(0, Vec::len)) <= KEPT;
+            from.truncate(KEPT);
+            if let Some(long) = to.take_if(|to| to.len() > KEPT) {
+                *to = after_prefix(&long[..KEPT]);
+            }
+        }
+        ranges.sort();
+        // Widened ranges may overlap.
+        ranges.dedup_by(|(from, to), (_, end)| {
+            let overlaps = end.as_ref().is_none_or(|end| *from < *end);
+            if overlaps {
+                *end = end.take().zip(to.take()).map(|(end, to)| end.max(to));
+            }
+            overlaps
+        });
+        (ranges, are_exact)
+    }
+}
+
+/// Stops one byte after the part that an index keeps of a long key.
+fn concat(prefix: &[u8], value: &[u8]) -> Vec<u8> {
+    [prefix, &value[..value.len().min(KEPT + 1 - prefix.len())]].concat()
+}
+
+/// Ranges of values in the encoding and order of an index.
+fn encoded(ranges: &[Range], part: &SortPart) -> Vec<Range> {
+    if part.is_descending { ranges.iter().rev().map(Range::reversed).collect() } else { ranges.to_vec() }
+}
