@@ -70,10 +70,13 @@ struct Recorder {
     /// The first scan of each collection.
     scans: Mutex<Vec<(Scan, Choice)>>,
     /// The work of the scans that may still run, and the keys and documents of the others.
-    work: Mutex<(Vec<Arc<Work>>, (u64, u64))>,
+    work: Mutex<(Vec<Arc<Work>>, Examined)>,
 }
 
-fn plus(sum: (u64, u64), work: Arc<Work>) -> (u64, u64) {
+/// Numbers of keys and of documents.
+type Examined = (u64, u64);
+
+fn plus(sum: Examined, work: Arc<Work>) -> Examined {
     (sum.0 + work.examined().0, sum.1 + work.examined().1)
 }
 

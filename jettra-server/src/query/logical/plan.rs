@@ -30,6 +30,7 @@ pub struct Plan {
 
 /// The source of a plan's rows.
 #[derive(Debug, Clone)]
+#[allow(clippy::large_enum_variant, reason = "nearly every plan has a scan")]
 pub enum Input {
     Scan(Scan),
     /// Documents that are not stored, such as change events.
