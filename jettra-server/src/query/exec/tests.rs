@@ -268,7 +268,7 @@ fn what_a_pipeline_starts_with_is_asked_of_the_collection() {
             r#"[{"$match":{"a":1}},{"$match":{"b":2}},{"$sort":{"c":-1}},{"$limit":3}]"#,
             r#"orders {"a":1,"b":2} {"c":-1}"#,
         ),
-        (r#"[{"$sort":{"c":1}},{"$match":{"a":1}}]"#, r#"orders {} {"c":1}"#),
+        (r#"[{"$sort":{"c":1}},{"$match":{"a":1}}]"#, r#"orders {"a":1} {"c":1}"#),
         (r#"[{"$limit":1},{"$match":{"a":1}}]"#, "orders {} {}"),
     ] {
         let store = shop();
