@@ -12,6 +12,7 @@ mod import_export;
 mod indexes;
 mod language;
 mod openapi;
+mod planner;
 mod queries;
 mod query_semantics;
 mod relay;

@@ -40,7 +40,20 @@ fn documents(sorter: Sorter) -> Result<Rows> {
 /// The sort key of `ORDER BY` for a row.
 pub(super) fn sql_key(order: &[OrderKey], row: &Row, model: ValueModel) -> Result<Vec<u8>> {
     let mut key = Vec::new();
-    order.iter().try_for_each(|term| term.push(&mut key, row.columns(), model).map(drop))?;
+    let mut has_null = false;
+    for term in order {
+        has_null |= term.push(&mut key, row.columns(), model)?;
+    }
+    if has_null && model.is_json() {
+        // Ties have the order that an index gives them.
+        key.extend(
+            order
+                .iter()
+                .map(|term| term.presence(row.document(), model))
+                .collect::<Option<Vec<_>>>()
+                .unwrap_or_default(),
+        );
+    }
     Ok(key)
 }
 

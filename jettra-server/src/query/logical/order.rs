@@ -36,6 +36,13 @@ pub enum OrderBy {
 }
 
 impl OrderKey {
+    /// A byte that puts a missing field before null, as a `json` index does. `None` if no index could serve the term.
+    pub(in crate::query) fn presence(&self, document: &[u8], model: ValueModel) -> Option<u8> {
+        let OrderBy::Field(0, path) = &self.by else { return None };
+        let is_present = path.any(model.value(document), &mut |_| true);
+        (self.has_nulls_first != self.is_descending).then_some(u8::from(is_present != self.is_descending))
+    }
+
     /// Appends the key for a row, and returns whether its value is NULL.
     pub(in crate::query) fn push(&self, key: &mut Vec<u8>, row: &[Bytes], model: ValueModel) -> Result<bool> {
         let value: Evaluated<'_> = match &self.by {

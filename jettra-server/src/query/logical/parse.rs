@@ -37,7 +37,11 @@ const MAX_STAGES: usize = 1_000;
 type Definition = (fn(Value<'_>, &Place) -> Result<Vec<Operator>>, fn(Value<'_>) -> bool);
 
 static STAGES: &[Entry<Definition>] = &[
-    entry("$match", "A [filter](#filters). At the start of a pipeline it uses indexes", (filter, always)),
+    entry(
+        "$match",
+        "A [filter](#filters). It uses indexes if the earlier stages do not affect its fields",
+        (filter, always),
+    ),
     entry("$project", "Includes (`1`), excludes (`0`) or computes fields", (project, projects_id)),
     entry("$addFields", "Adds or replaces fields", (add_fields, omits_id)),
     entry("$set", "The same as `$addFields`", (add_fields, omits_id)),

@@ -1,0 +1,104 @@
+//! The planner on stored data: SQL, changing contents of an index, and the read sets of transactions.
+
+use serde_json::{Value, json};
+
+use super::statements::{check, node_with, run};
+use crate::common::Node;
+
+/// The same 2,700 orders in `plain` and in `orders`, which has indexes. Both have been updated and deleted from.
+async fn shop(model: &str) -> Node {
+    let node = node_with(&[]).await;
+    node.post("/api/dbs", json!({ "name": "t", "model": model })).await.ok();
+    run(&node, "db.orders.createIndexes([{status: 1}, {user: 1, at: 1}, {at: 1}, {tenant: 1, status: 1, at: 1}])")
+        .await
+        .ok();
+    let order = |n: u32| json!({ "_id": format!("o{n}"), "tenant": n % 4, "status": "done", "user": n % 300, "at": n });
+    for name in ["orders", "plain"] {
+        node.post(&format!("/api/docs?db=t&col={name}"), (0..3_000).map(order).collect::<Value>()).await.ok();
+        run(&node, &format!("UPDATE {name} SET status = 'new' WHERE at % 7 = 0")).await.ok();
+        run(&node, &format!("DELETE FROM {name} WHERE at % 10 = 9")).await.ok();
+    }
+    node
+}
+
+/// Statements, each with the most documents that it may examine.
+const QUERIES: [(&str, u64); 10] = [
+    ("SELECT * FROM orders WHERE tenant = 1 AND status = 'done' AND `user` = 5", 10),
+    ("SELECT at FROM orders WHERE status = 'done' ORDER BY at DESC LIMIT 20", 30),
+    ("SELECT at FROM orders WHERE tenant = 2 AND status IN ('new', 'done') ORDER BY at LIMIT 20", 22),
+    ("SELECT at FROM orders ORDER BY at LIMIT 5 OFFSET 2000", 5),
+    ("SELECT COUNT(*) FROM orders WHERE tenant = 1 AND status = 'done'", 0),
+    ("SELECT tenant, status, COUNT(*) FROM orders GROUP BY tenant, status", 0),
+    ("SELECT DISTINCT status FROM orders", 0),
+    ("db.orders.distinct('tenant')", 0),
+    ("db.orders.find({user: 5}, {_id: 0, at: 1})", 0),
+    ("db.orders.find({$expr: {$gt: ['$at', 2990]}})", 8),
+];
+
+async fn compare_with_scans(node: &Node) {
+    for (query, _) in QUERIES {
+        let (indexed, scanned) = (run(node, query).await, run(node, &query.replace("orders", "plain")).await);
+        assert_eq!((indexed.ok(), &indexed.body), (scanned.ok(), &scanned.body), "{query}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_answers_alone_until_its_keys_become_ambiguous() {
+    for model in ["json", "bson"] {
+        let node = shop(model).await;
+        for (query, documents) in QUERIES {
+            let explain =
+                if query.starts_with("db.") { format!("{query}.explain()") } else { format!("EXPLAIN {query}") };
+            let report = run(&node, &explain).await.ok();
+            assert!(report["documentsExamined"].as_u64().unwrap() <= documents, "{model}: {query}: {report}");
+        }
+        compare_with_scans(&node).await;
+        // Each of these has the keys of a document with plain values.
+        for document in [
+            json!({ "_id": "c", "tenant": 1.0, "status": "done", "user": 5, "at": 7.0 }),
+            json!({ "_id": "b", "tenant": null, "at": 8 }),
+            json!({ "_id": "a", "tenant": [1], "status": ["done"], "user": 5, "at": [9] }),
+        ] {
+            for name in ["orders", "plain"] {
+                node.post(&format!("/api/docs?db=t&col={name}"), json!([document])).await.ok();
+            }
+            compare_with_scans(&node).await;
+        }
+        // A build finds the same values.
+        run(&node, "db.orders.dropIndex({at: 1})").await.ok();
+        run(&node, "db.orders.createIndex({at: 1})").await.ok();
+        compare_with_scans(&node).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_conflicts_only_over_the_plan_that_won() {
+    for model in ["json", "bson"] {
+        let node = shop(model).await;
+        let mut open = Vec::new();
+        for (user, id) in [(1, "o1"), (5, "o5"), (13, "o13"), (1, "o2")] {
+            let tx = node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
+            for command in [
+                format!("db.orders.find({{tenant: 1, status: 'done', user: {user}}})"),
+                format!("db.orders.updateMany({{$expr: {{$eq: ['$_id', '{id}']}}}}, {{$set: {{seen: true}}}})"),
+            ] {
+                node.post(&format!("/api/command?db=t&tx={tx}"), json!({ "command": command })).await.ok();
+            }
+            open.push(format!("/api/tx/commit?txID={tx}"));
+        }
+        for commit in &open[..3] {
+            node.post(commit, "").await.ok();
+        }
+        node.post(&open[3], "").await.error("conflict");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_does_not_change_the_order_of_nulls() {
+    let node =
+        node_with(&[("c", r#"[{"_id":"1","a":null},{"_id":"2"},{"_id":"3","a":0},{"_id":"4","a":null}]"#)]).await;
+    let rows = "SELECT _id FROM c ORDER BY a → ids: 2 1 4 3\nSELECT _id FROM c ORDER BY a DESC → ids: 3 1 4 2";
+    check(&node, rows).await;
+    run(&node, "CREATE INDEX ON c (a)").await.ok();
+    check(&node, rows).await;
+}
