@@ -5,8 +5,10 @@ use std::ops::{Bound, Deref};
 
 use super::{ChunkLimit, Order, Pair, Result, Store};
 
-/// Pairs in the first chunk; each further one is eight times as large, up to [`LAST_CHUNK`].
-const FIRST_CHUNK: usize = 16;
+/// Pairs in the first chunk, which holds a page of 20. Two chunks hold a page of 100.
+const FIRST_CHUNK: usize = 24;
+/// Each further chunk is this many times as large, up to [`LAST_CHUNK`].
+const GROWTH: usize = 4;
 const LAST_CHUNK: usize = 1_024;
 const CHUNK_BYTES: usize = 1 << 20;
 
@@ -37,7 +39,7 @@ impl<S: Deref<Target = Store>> Scan<S> {
 
     fn fetch(&mut self) -> Result<Vec<Pair>> {
         let limit = ChunkLimit { pairs: self.chunk_pairs, bytes: CHUNK_BYTES };
-        self.chunk_pairs = (self.chunk_pairs * 8).min(LAST_CHUNK);
+        self.chunk_pairs = (self.chunk_pairs * GROWTH).min(LAST_CHUNK);
         let chunk = self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)?;
         match chunk.last().filter(|_| limit.is_reached_by(&chunk)) {
             None => self.ended = true,
@@ -68,7 +70,7 @@ impl<S: Deref<Target = Store>> Iterator for Scan<S> {
 pub fn read_ahead_bytes(pairs: usize, bytes: usize) -> usize {
     let (mut chunk, mut fetched) = (FIRST_CHUNK, FIRST_CHUNK);
     while fetched < pairs && chunk < LAST_CHUNK {
-        chunk *= 8;
+        chunk = (chunk * GROWTH).min(LAST_CHUNK);
         fetched += chunk;
     }
     (chunk * (bytes / pairs.max(1) + size_of::<Pair>())).min(CHUNK_BYTES)

@@ -57,7 +57,12 @@ impl Near {
     /// What `store` holds of a document, now or when its neighbours were read.
     pub fn get(&mut self, store: &Store, collection: CollectionId, id: &str) -> Result<Option<Bytes>> {
         self.announced = self.announced.saturating_sub(1);
-        let next = self.read.get(self.used + 1).filter(|(key, _)| keys::is_current(key, collection, id));
+        // The next document in either direction.
+        let places = [self.used + 1, self.read.len().wrapping_sub(self.used + 2)];
+        let next = places
+            .iter()
+            .filter_map(|place| self.read.get(*place))
+            .find(|(key, _)| keys::is_current(key, collection, id));
         if let Some((_, value)) = next {
             self.used += 1;
             return Ok(Some(value.clone()));
