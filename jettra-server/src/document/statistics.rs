@@ -32,6 +32,11 @@ impl Sum {
 
     pub fn add(&mut self, value: &[u8]) -> Result<()> {
         self.count += 1;
+        // Counts, such as `{"$sum":1}`.
+        if let (Numeric::Int(sum @ ..2_000_000_000), [digit @ b'0'..=b'9']) = (&mut self.others, value) {
+            *sum += i32::from(digit - b'0');
+            return Ok(());
+        }
         match number::short(value).filter(|_| self.model.is_json()).and_then(|value| self.whole.checked_add(value)) {
             Some(whole) => self.whole = whole,
             None => {
@@ -96,5 +101,21 @@ impl Deviation {
         let Some(count) = self.count.checked_sub(is_sample.into()).filter(|count| *count > 0) else { return Ok(None) };
         let overflow = || Error::bad_request("the standard deviation is out of the range of a 64-bit float");
         Numeric::of_f64((self.squares / count as f64).sqrt(), model).ok_or_else(overflow).map(Some)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn digits_are_summed_like_other_integers(start in prop_oneof![any::<i32>(), i32::MAX - 9..], digit in 0..10) {
+            let mut sum = Sum::new(ValueModel::Bson);
+            [start, digit].iter().for_each(|value| sum.add(value.to_string().as_bytes()).unwrap());
+            prop_assert_eq!(sum.total().unwrap().to_json(), Numeric::Int(start).add(Numeric::Int(digit)).unwrap().to_json());
+        }
     }
 }

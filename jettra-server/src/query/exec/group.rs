@@ -69,19 +69,25 @@ struct Key {
     /// Equal for equal values, and never a prefix of another key.
     bytes: Vec<u8>,
     values: Vec<u8>,
+    previous_values: Vec<u8>,
 }
 
 impl Key {
-    fn evaluate(&mut self, spec: &Group, row: &Row) -> Result<()> {
-        self.bytes.clear();
+    /// Returns false if the values are those of the previous row, as is common in the order of an index.
+    fn evaluate(&mut self, spec: &Group, row: &Row) -> Result<bool> {
+        std::mem::swap(&mut self.values, &mut self.previous_values);
         self.values.clear();
         for key in &spec.keys {
-            let value = spec.key_value(key, row.columns())?;
-            let value = value.as_deref().unwrap_or(b"null");
-            order_key::push(&mut self.bytes, Some(value), false, key.model());
-            pack(&mut self.values, value);
+            pack(&mut self.values, spec.key_value(key, row.columns())?.as_deref().unwrap_or(b"null"));
         }
-        Ok(())
+        if self.values == self.previous_values {
+            return Ok(false);
+        }
+        self.bytes.clear();
+        for (key, value) in spec.keys.iter().zip(unpack(&self.values)) {
+            order_key::push(&mut self.bytes, Some(value), false, key.model());
+        }
+        Ok(true)
     }
 }
 
@@ -91,15 +97,17 @@ pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) ->
         input = Box::new(input.map(move |row| Ok(row?.narrowed(&fields))));
     }
     let (mut positions, mut groups, mut key) = (HashMap::<Box<[u8]>, usize>::new(), Vec::new(), Key::default());
+    let mut previous = None;
     while let Some(row) = input.next().transpose()? {
-        key.evaluate(&spec, &row)?;
+        let known = if key.evaluate(&spec, &row)? { positions.get(&*key.bytes).copied() } else { previous };
         let mut growth = 0;
-        let position = positions.get(&*key.bytes).copied().unwrap_or_else(|| {
+        let position = known.unwrap_or_else(|| {
             growth = key.bytes.len() + key.values.len() + GROUP_BYTES + spec.accumulators.len() * size_of::<State>();
             positions.insert(key.bytes.as_slice().into(), groups.len());
             groups.push(Partial::new(&spec, &key.values));
             groups.len() - 1
         });
+        previous = Some(position);
         // The memory beyond the table's limit is required until the row is complete.
         let mut overflow = None::<Reservation>;
         let mut reserve = |bytes: usize| match bytes == 0 || memory.try_grow(bytes)? {

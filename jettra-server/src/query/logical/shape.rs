@@ -204,13 +204,17 @@ impl Shape {
     fn write_object(&self, object: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
         let mut writer = ObjectWriter::new(out);
         let mut is_present = vec![false; if self.sets { self.parts.len() } else { 0 }];
-        for field in Fields::of_object(object).into_iter().flatten().map_while(Result::ok) {
+        let (mut fields, mut found) = (Fields::of_object(object).into_iter().flatten(), 0);
+        while (self.others_stay || found < self.parts.len())
+            && let Some(Ok(field)) = fields.next()
+        {
             let Some(n) = self.position(&field.key()) else {
                 if self.others_stay {
                     writer.raw_key(field.raw_key()).extend_from_slice(field.value);
                 }
                 continue;
             };
+            found += 1;
             if self.sets {
                 is_present[n] = true;
             }
