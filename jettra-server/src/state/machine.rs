@@ -11,6 +11,7 @@ use super::apply;
 use super::command::Op;
 use super::model::{Applied, DigestCheck, Halt, Horizon, LogEntry, META_FORMAT, Outcome, STATE_FORMAT, Scrub, Swept};
 use super::pins::{Pin, Pins};
+use super::positions::DirectoryCache;
 use super::stage::Gaps;
 use super::stage::Stage;
 use super::view::View;
@@ -38,6 +39,7 @@ struct Inner {
     /// Held by `apply`, `reclaim` and `pin`: these never overlap.
     writer: Mutex<()>,
     pins: Arc<Pins>,
+    directories: DirectoryCache,
     /// The digests that the last `digest_check`s asked for, oldest first.
     checks: Mutex<VecDeque<DigestCheck>>,
     /// How far the scrub is; taken after `writer`.
@@ -69,6 +71,7 @@ impl State {
             view: RwLock::new(Arc::new(view)),
             writer: Mutex::new(()),
             pins: Arc::default(),
+            directories: DirectoryCache::default(),
             checks: Mutex::default(),
             scrub: Mutex::default(),
             fronts: Mutex::default(),
@@ -266,6 +269,10 @@ impl State {
     /// Whether somebody has pinned a view; under [`State::writer`] none comes.
     pub(super) fn is_pinned(&self) -> bool {
         self.0.pins.oldest().is_some()
+    }
+
+    pub(super) fn directories(&self) -> &DirectoryCache {
+        &self.0.directories
     }
 
     pub(super) fn owed(&self) -> &Mutex<Owed> {

@@ -23,6 +23,7 @@
 //! - `model`: what is stored, as types and bytes
 //! - `command`: what the log may ask for, and its bytes
 //! - `view`, `pins`: what of the state is in memory, swapped whole after each apply; and what is held readable
+//! - `positions`: a cache that maps the rank of a document to its id
 //! - `stage`: where a run of entries is applied before any of it is written
 //! - `apply`: how a command is carried out: one file a family
 //! - `machine`: [`State`]: opening, applying, durable points, pins
@@ -49,6 +50,7 @@ mod command;
 mod machine;
 mod model;
 mod pins;
+mod positions;
 mod read;
 mod stage;
 #[cfg(test)]

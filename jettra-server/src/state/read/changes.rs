@@ -74,13 +74,38 @@ impl State {
         self.changes_of(after, upto, wanted, limit, |_, _| true)
     }
 
+    /// Visits the ids that the next changes wrote or deleted in a collection, whatever its name was. Returns the position
+    /// that was reached, or `None` if the changes are no longer retained.
+    pub(super) fn written_ids(
+        &self,
+        collection: CollectionId,
+        after: Position,
+        upto: u64,
+        limit: ChangesLimit,
+        mut visit: impl FnMut(&str),
+    ) -> Result<Option<Position>, Halt> {
+        let inspect = |of: CollectionId, changed: &Changed| {
+            if of == collection
+                && let Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } = &changed.change
+            {
+                visit(id);
+            }
+            // Accepting the change would read its document.
+            false
+        };
+        Ok(match self.changes_of(after, upto, |_, _| true, limit, inspect)? {
+            Changes::Run { through, .. } => Some(through),
+            Changes::Compacted { .. } => None,
+        })
+    }
+
     fn changes_of(
         &self,
         after: Position,
         upto: u64,
         wanted: impl Fn(&str, &str) -> bool,
         limit: ChangesLimit,
-        may: impl Fn(CollectionId, &Changed) -> bool,
+        mut may: impl FnMut(CollectionId, &Changed) -> bool,
     ) -> Result<Changes, Halt> {
         // What an apply is writing now may be seen in part; up to the view's revision everything is there.
         let upto = self.view().rev().min(upto);

@@ -8,16 +8,18 @@ use parking_lot::Mutex;
 
 use super::documents::{Doc, DocScan, state_at};
 use super::near::Near;
+use super::positions::PositionReader;
 use crate::document::{CollectionName, DatabaseName};
+use crate::error::Error;
 use crate::state::machine::State;
 use crate::state::model::{Envelope, Halt, Index, Lives};
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{Order, Scan, Store};
+use crate::storage::{Order, Scan};
 
 /// A collection at one revision; without documents where it is not there.
 pub struct CollectionView {
-    store: Arc<Store>,
+    state: State,
     collection: Option<CollectionId>,
     indexes: Arc<[Arc<Index>]>,
     pin: Pin,
@@ -30,7 +32,7 @@ impl State {
         let catalog = &at.view().core.catalog;
         let collection = catalog.collection(db.as_str(), col);
         let indexes = collection.map_or_else(|| Arc::from([]), |collection| catalog.indexes(collection));
-        CollectionView { store: Arc::clone(self.store()), collection, indexes, pin: at.clone(), near: Mutex::default() }
+        CollectionView { state: self.clone(), collection, indexes, pin: at.clone(), near: Mutex::default() }
     }
 
     /// The indexes of a collection, with how many entries each has.
@@ -101,15 +103,22 @@ impl CollectionView {
     /// A document as it was, and the revision that wrote it.
     pub fn document_with_rev(&self, id: &str) -> Result<Option<(u64, Bytes)>, Halt> {
         let Some(collection) = self.collection else { return Ok(None) };
-        let Some(bytes) = self.near.lock().get(&self.store, collection, id)? else { return Ok(None) };
+        let Some(bytes) = self.near.lock().get(self.state.store(), collection, id)? else { return Ok(None) };
         let newest = Envelope::decode_owned(bytes)?;
         let state = if newest.rev <= self.pin.rev() {
             Some(newest)
         } else {
-            let state = state_at(&self.store, collection, id, None, self.pin.rev())?;
+            let state = state_at(self.state.store(), collection, id, None, self.pin.rev())?;
             state.map(|bytes| Envelope::decode(&bytes)).transpose()?
         };
         Ok(state.and_then(|state| Some((state.rev, state.into_body()?))))
+    }
+
+    /// The ids at strictly ascending positions in id order, or `None` if the caller must scan. `step` is called for each
+    /// unit of work, and its error cancels the search.
+    pub fn ids_at(&self, positions: &[u64], step: &dyn Fn() -> Result<(), Error>) -> Result<Option<Vec<String>>, Error> {
+        let Some(collection) = self.collection else { return Ok(None) };
+        PositionReader { state: &self.state, collection, pin: &self.pin, step }.ids_at(positions)
     }
 
     /// The documents whose ids lie between the bounds.
@@ -119,7 +128,7 @@ impl CollectionView {
         to: Bound<&str>,
         order: Order,
     ) -> impl Iterator<Item = Result<Doc, Halt>> + use<> {
-        DocScan::new(Arc::clone(&self.store), self.collection, (from, to), order, self.pin.clone())
+        DocScan::new(Arc::clone(self.state.store()), self.collection, (from, to), order, self.pin.clone())
     }
 
     /// The entries of an index from the key `from` on and before `to`, with the ids of their documents.
@@ -136,7 +145,7 @@ impl CollectionView {
         };
         let bounds = (Bound::Included(keys::entry(index, from, "")), Bound::Excluded(end));
         let rev = self.pin.rev();
-        Scan::new(Arc::clone(&self.store), bounds.0, bounds.1, order).filter_map(move |pair| {
+        Scan::new(Arc::clone(self.state.store()), bounds.0, bounds.1, order).filter_map(move |pair| {
             let read = || -> Result<Option<(Bytes, String)>, Halt> {
                 let (mut key, value) = pair?;
                 let Some(id_length) = Lives::id_length_at(&value, rev)? else { return Ok(None) };

@@ -4,7 +4,7 @@
 //! revision. Nothing here writes to a store that a node uses.
 //!
 //! - `documents`: one document, its versions, or all of a collection; `collection`: with its indexes, for queries;
-//!   `near`: documents by ids that lie near each other
+//!   `near`: documents by ids that lie near each other; `positions`: documents by their rank
 //! - `system`: catalog, members, users, settings; `logins`: who is logged in; `journal`: what happened to the cluster
 //! - `changes`: what changed, in log order, for those who watch
 //! - `backup`: what is kept outside of the cluster; `past`: how that was at an earlier moment
@@ -18,6 +18,7 @@ mod journal;
 mod logins;
 mod near;
 mod past;
+mod positions;
 mod snapshot;
 mod system;
 

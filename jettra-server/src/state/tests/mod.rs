@@ -8,6 +8,7 @@ mod indexes;
 mod journal;
 mod model;
 mod modify;
+mod positions;
 mod properties;
 mod restore;
 mod rules;
