@@ -18,7 +18,7 @@
 //! | 6 | a new key for tokens ([`TOKEN_KEY`]) |
 //! | 7 | documents that come in bulk name their collection once, in the log and among the changes ([`BULK`]); what indexes, references and schemas make of one command is bounded in memory ([`FAN_OUT`]) |
 //! | 8 | commit validation over multikey indexes ([`MULTIKEY_CONFLICTS`]); verified restores ([`VERIFIED_RESTORES`]); a work budget for each command ([`APPLY_BUDGET`]); indexes for rules stored earlier ([`RULE_INDEXES`]); eviction of idle sessions first ([`SESSION_EVICTION`]); the count of replaced documents in a load ([`LOAD_COUNTS`]); date literals and plausible TTL dates ([`DATES`]); updates that `apply` evaluates ([`MODIFY`]); `bson` databases ([`BSON`]); SCRAM verifiers ([`SCRAM`]); batches of forwarded writes ([`FORWARD_BATCHES`]) |
-//! | 9 | session numbers at every step ([`SESSION_STEPS`]); value models in commands ([`CARRIED_MODELS`]); size limits in `apply` ([`SIZE_LIMITS`]); documents measured as BSON ([`BSON_SIZES`]); complete change events ([`BSON_EVENTS`]); DBRefs in updates ([`DBREF_UPDATES`]); distinct timestamps ([`DISTINCT_TIMESTAMPS`]); records of drops ([`DROP_RECORDS`]); SQL assignments in `modify` ([`SQL_MODIFY`]); the contents of indexes ([`INDEX_CONTENTS`]); updates that share an entry ([`SEQUENCES`]); relayed claims ([`CLAIM_RELAY`]); operations and slow queries of other nodes ([`ACTIVITY`]) |
+//! | 9 | session numbers at every step ([`SESSION_STEPS`]); value models in commands ([`CARRIED_MODELS`]); size limits in `apply` ([`SIZE_LIMITS`]); documents measured as BSON ([`BSON_SIZES`]); complete change events ([`BSON_EVENTS`]); DBRefs in updates ([`DBREF_UPDATES`]); distinct timestamps ([`DISTINCT_TIMESTAMPS`]); records of drops ([`DROP_RECORDS`]); SQL assignments in `modify` ([`SQL_MODIFY`]); the contents of indexes ([`INDEX_CONTENTS`]); updates that share an entry ([`SEQUENCES`]); relayed plans of counts and pipelines ([`EXPLAIN_RELAY`]); relayed claims ([`CLAIM_RELAY`]); operations and slow queries of other nodes ([`ACTIVITY`]) |
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -94,6 +94,8 @@ pub const FAN_OUT: u64 = 7;
 pub const LOAD_COUNTS: u64 = 8;
 /// The level from which every member accepts the `transaction` call, which relays an operation to a transaction's owner.
 pub const TRANSACTION_RELAY: u64 = 8;
+/// From this level on, the `transaction` call can explain a count or a pipeline.
+pub const EXPLAIN_RELAY: u64 = 9;
 /// The level from which on there are indexes.
 pub const INDEXES: u64 = 3;
 /// The level from which on a member may be a read replica.

@@ -97,12 +97,17 @@ async fn indexes_are_made_explained_and_dropped() {
         "explain users {born: 1815}",
         "find users {born: 1815} --explain",
         "explain SELECT * FROM users WHERE born = 1815",
+        "explain db.users.deleteMany({born: 1815}) // slow?",
+        "db.users.explain().findOneAndDelete({born: 1815})",
+        "explain DELETE FROM users WHERE born = 1815",
         "explain db.users.find({born: 1815})",
     ] {
         let out = printed(&node, explain).await;
         assert!(out.contains("index age ") && out.contains("= 1815\n") && out.contains("│ age   ┆ yes  ┆ "), "{out}");
         assert!(out.lines().all(|line| line.chars().count() <= 80), "{out}");
     }
+    let out = printed(&node, "explain users {born: 1815, _id: 'nobody'}").await;
+    assert!(out.contains("\nRejected "), "{out}");
     let (code, _, err) = run(&node, "create index orders of --unique --name owner").await;
     assert!(code == 1 && err.contains("\"o1\", \"o2\"") && err.contains("(conflict)"), "{err}");
     let out =

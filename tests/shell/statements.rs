@@ -69,7 +69,7 @@ async fn a_query_runs_whole_or_not_at_all() {
         ("SELECT n FROM c JOIN c ADN n > 1\naudit -- an alias\nON TRUE", "ADN"),
         ("WITH old AS (SELECT 1)\nDELETE FROM c WHERE TRUE", "WITH is not"),
         ("EXPLAIN ANALYZE\nDELETE FROM c WHERE TRUE", "EXPLAIN"),
-        ("explain db.c.deleteMany({}) // slow?", "explain is not"),
+        ("explain db.c.drop() // slow?", "explain is not"),
         ("db.c.deleteMany({})\nlimit(1)", "found \"limit\""),
     ] {
         let (run, documents) = outcome(&node, script);

@@ -153,7 +153,7 @@ fn only_reads(command: &str) -> bool {
     if command.starts_with("db.") || command.starts_with("db[") {
         // What stands before the first bracket is `db.<collection>.<method>`.
         let method = command.split_once('(').and_then(|(path, _)| path.rsplit_once('.')).map(|(_, method)| method);
-        return matches!(method, Some("find" | "findOne" | "countDocuments" | "distinct" | "aggregate"));
+        return matches!(method, Some("find" | "findOne" | "countDocuments" | "distinct" | "aggregate" | "explain"));
     }
     let first = command.split_whitespace().next().unwrap_or_default();
     ["select", "explain", "find", "aggregate"].iter().any(|word| first.eq_ignore_ascii_case(word))

@@ -12,6 +12,7 @@ mod command;
 mod database;
 mod databases;
 mod documents;
+mod explain;
 mod find;
 mod find_and_modify;
 mod health;

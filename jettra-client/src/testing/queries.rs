@@ -83,28 +83,46 @@ pub(super) fn query(store: &Store, call: &Call) -> Answered {
     let behind = &found[(after + number("offset").unwrap_or(0)).min(found.len())..];
     let page = &behind[..limit.min(behind.len())];
     if asked["explain"] == true || text("explain") == "true" {
-        let all = store.documents(text("db"), text("col")).count();
-        let plan = json!({"stage": "fetch", "filter": asked["filter"], "input": {"stage": "scan", "index": "_id", "direction": "forward"}});
-        return Ok(Reply::json(&json!({
-            "plan": plan, "candidates": [{"index": "_id", "taken": true, "why": "no_condition"}],
-            "keysExamined": 0, "documentsExamined": all, "returned": page.len(),
-            "sortInMemory": !text("sort").is_empty(), "ms": 0.1, "revision": store.index,
-        })));
+        return Ok(explanation(
+            store,
+            (text("db"), text("col")),
+            &asked["filter"],
+            page.len(),
+            !text("sort").is_empty(),
+        ));
     }
     let next = page.last().filter(|_| page.len() < behind.len()).map(token);
     Ok(Reply { next, ..Reply::text(array(page.iter().map(|found| found.0)), None) })
+}
+
+/// The report on a scan of the whole collection.
+fn explanation(store: &Store, (db, col): (&str, &str), filter: &Value, returned: usize, sorts: bool) -> Reply {
+    let plan =
+        json!({"stage": "fetch", "filter": filter, "input": {"stage": "scan", "index": "_id", "direction": "forward"}});
+    Reply::json(&json!({
+        "plan": plan, "candidates": [{"index": "_id", "taken": true, "why": "no_condition"}],
+        "keysExamined": 0, "documentsExamined": store.documents(db, col).count(), "returned": returned,
+        "sortInMemory": sorts, "ms": 0.1, "revision": store.index,
+    }))
 }
 
 /// `GET /api/count`.
 pub(super) fn count(store: &Store, call: &Call) -> Answered {
     let (db, col, _) = call.place();
     let filter = serde_json::from_str(call.param("filter")).unwrap_or_default();
-    Ok(Reply::json(&json!({"count": passing(store, db, col, &filter)?.len()})))
+    let count = passing(store, db, col, &filter)?.len();
+    if call.param("explain") == "true" {
+        return Ok(explanation(store, (db, col), &filter, count, false));
+    }
+    Ok(Reply::json(&json!({"count": count})))
 }
 
 /// `POST /api/aggregate`, of `$match` and then `$count`, both of which may be left out.
 pub(super) fn aggregate(store: &Store, call: &Call) -> Answered {
     let (db, col, _) = call.place();
+    if call.param("explain") == "true" {
+        return Err(refused("does not explain pipelines"));
+    }
     pipeline(store, db, col, &call.json())
 }
 

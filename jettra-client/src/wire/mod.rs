@@ -32,7 +32,7 @@ pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
 pub use import::{ImportError, Imported};
 pub use index::{IndexReport, IndexState, IndexView, TtlReport};
-pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation};
+pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation, PlanReport, RejectedPlan, ScanPlan};
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
 pub use user::{UserInfo, WhoAmI};

@@ -32,6 +32,51 @@ pub struct Explanation {
     pub advice: Option<String>,
 }
 
+/// The plan and the cost of an operation, with the alternatives. It is also the result of an `EXPLAIN` statement.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "Explanation"))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct PlanReport {
+    /// The plan for the first collection, and the cost of the whole operation.
+    #[serde(flatten)]
+    pub explanation: Explanation,
+    /// The other plans that were considered for the first collection.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rejected_plans: Vec<RejectedPlan>,
+    /// The first plan for each further collection.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scans: Vec<ScanPlan>,
+}
+
+/// A plan that the planner did not choose.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RejectedPlan {
+    /// The plan as a tree.
+    pub plan: Value,
+    /// The number of index entries that its trial read.
+    pub keys_examined: u64,
+    /// The number of documents that its trial read.
+    pub documents_examined: u64,
+    /// Whether it would sort in memory.
+    pub sort_in_memory: bool,
+}
+
+/// The plan for a collection that a join or a union reads.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ScanPlan {
+    /// The name of the collection.
+    pub collection: String,
+    /// The plan as a tree.
+    pub plan: Value,
+}
+
 /// An index that the planner considered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "IndexCandidate"))]

@@ -39,7 +39,7 @@ pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: 
         Kind::Array,
         "a list of stages in brackets",
     )?;
-    Ok(Statement::Aggregate { collection, pipeline: Pipeline::parse(&pipeline, model)? })
+    Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, model)?))
 }
 
 /// The name of a collection, in quotes or up to the next blank; `keyword` follows it.

@@ -15,11 +15,11 @@ use crate::document::index::IndexDefinition;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::query::exec::Executor;
 pub use crate::query::logical::IndexChoice;
-use crate::query::logical::{FindProjection, Output, Pipeline, Scan};
+use crate::query::logical::{FindProjection, Input, Output, Pipeline, Plan, Scan};
 use crate::state::Image;
 
 /// A query or a write, checked as far as it can be without the documents. JSON in it is compact and checked.
@@ -27,21 +27,20 @@ use crate::state::Image;
 pub enum Operation<'a> {
     /// Rows: SQL's `SELECT` and `FIND`.
     Select(Box<Select>),
-    /// How those rows would be found.
-    Explain(Box<Select>),
+    /// The plan and the work of a query, or of the search of a write. Nothing is written.
+    Explain(Box<Statement>),
     /// Documents: `db.c.find()` and `findOne()`.
     Find(Box<Find>),
     /// How many documents pass.
     Count(Scan),
     /// The different values at a path, those of arrays one by one.
     Distinct {
-        collection: CollectionName,
+        scan: Scan,
         path: Path,
-        filter: Filter,
     },
     /// The results of a pipeline.
     Aggregate {
-        collection: CollectionName,
+        scan: Scan,
         pipeline: Pipeline,
     },
     /// New documents, with or without `_id`; one at least.
@@ -114,6 +113,39 @@ impl Operation<'_> {
         Operation::Modify { collection, modification }
     }
 
+    /// A pipeline on a whole collection.
+    pub fn aggregate(collection: &CollectionName, pipeline: Pipeline) -> Self {
+        Operation::Aggregate { scan: Scan::new(collection.as_str(), Filter::all(pipeline.model)), pipeline }
+    }
+
+    /// The plan of a find, a distinct or a pipeline, which does not depend on the data.
+    ///
+    /// # Errors
+    /// `internal` for another operation.
+    pub fn into_plan(self) -> Result<Plan> {
+        match self {
+            Operation::Find(find) => Ok(Plan::find(find.scan, find.fields)),
+            Operation::Distinct { scan, path } => Ok(Plan::distinct(scan, path)),
+            Operation::Aggregate { scan, pipeline } => Ok(Plan { input: Input::Scan(scan), pipeline }),
+            _ => Err(Error::internal("the operation has no plan")),
+        }
+    }
+
+    /// Whether it searches a collection, and so may be the operand of [`Operation::Explain`].
+    pub(super) fn is_explainable(&self) -> bool {
+        match self {
+            Operation::Select(_)
+            | Operation::Find(_)
+            | Operation::Count(_)
+            | Operation::Distinct { .. }
+            | Operation::Aggregate { .. }
+            | Operation::Modify { .. }
+            | Operation::FindAndModify { .. } => true,
+            Operation::Returning(operation, _) => operation.is_explainable(),
+            _ => false,
+        }
+    }
+
     /// Whether it needs the right to write.
     pub fn writes(&self) -> bool {
         match self {
@@ -138,15 +170,13 @@ impl Operation<'_> {
     }
 }
 
-/// `db.c.find(filter, fields).sort().skip().limit().explain()`
+/// `db.c.find(filter, fields).sort().skip().limit()`
 #[derive(Debug, Clone)]
 pub struct Find {
     pub scan: Scan,
     pub fields: FindProjection,
     /// `findOne()`: the answer is a document or null.
     pub is_one: bool,
-    /// The answer is the plan.
-    pub is_explained: bool,
 }
 
 /// An update, replacement, upsert or delete.
@@ -159,6 +189,21 @@ pub struct Modification {
     pub is_upsert: bool,
     /// Decides which document is the first.
     pub sort: Sort,
+}
+
+impl Modification {
+    /// The scan that finds the documents. `condition` is this one's, with its subqueries resolved.
+    pub fn scan(&self, collection: &CollectionName, condition: &Condition) -> Scan {
+        Scan {
+            sort: self.sort.clone(),
+            // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
+            limit: (!self.sort.parts.is_empty() && !self.is_many && condition.is_plain()).then_some(1),
+            goal: (!self.is_many).then_some(1),
+            hint: self.condition.hint.clone().map(IndexChoice::Name),
+            is_hint_optional: true,
+            ..Scan::new(collection.as_str(), condition.filter.clone())
+        }
+    }
 }
 
 /// The measures of a request that determine the cost of parsing it.
@@ -210,12 +255,14 @@ pub struct Condition {
     lowered: Option<Box<Expression>>,
     pub(super) ambiguities: Vec<Ambiguity>,
     pub(super) subqueries: Subqueries,
+    /// The name of the index to search, if it can serve the filter.
+    pub hint: Option<String>,
 }
 
 impl Condition {
     pub(super) fn exact(filter: Filter, exact: Scalar) -> Condition {
         let lowered = Some(Box::new(exact.lower(filter.model())));
-        Condition { filter, exact: Some(exact), lowered, ambiguities: Vec::new(), subqueries: Subqueries::default() }
+        Condition { exact: Some(exact), lowered, ..Condition::from(filter) }
     }
 
     /// Whether the condition reads collections itself, and therefore needs [`Condition::resolved`].
@@ -281,7 +328,14 @@ impl Condition {
 
 impl From<Filter> for Condition {
     fn from(filter: Filter) -> Self {
-        Condition { filter, exact: None, lowered: None, ambiguities: Vec::new(), subqueries: Subqueries::default() }
+        Condition {
+            filter,
+            exact: None,
+            lowered: None,
+            ambiguities: Vec::new(),
+            subqueries: Subqueries::default(),
+            hint: None,
+        }
     }
 }
 

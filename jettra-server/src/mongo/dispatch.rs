@@ -121,9 +121,7 @@ async fn run(
     let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
     // The other fields of `currentOp` are a filter.
     if command.kind != Kind::Public && command.name != "currentOp" {
-        fields.check_known(command.name, |field| {
-            field == name || GENERIC.contains(&field) || command.options.contains(&field)
-        })?;
+        check_options(command, fields)?;
     }
     if let Some((name, _)) =
         message.sequences.iter().find(|(name, _)| command.options.first() != Some(name) || command.kind != Kind::Write)
@@ -155,6 +153,22 @@ async fn run(
     }
     let is_late = |error: &_| request.context.has_timeout && Cause::of(error) == Cause::TIMEOUT;
     result.map_err(|error| if is_late(&error) { recast(&error, Cause::MAX_TIME_EXPIRED) } else { error })
+}
+
+/// Rejects the unknown arguments of a command, and of the command that it explains.
+fn check_options(command: &Command, fields: &Fields<'_>) -> Result<()> {
+    let Some((name, target)) = fields.first() else { return Ok(()) };
+    fields.check_known(command.name, |field| {
+        field == name || GENERIC.contains(&field) || command.options.contains(&field)
+    })?;
+    let Some(explained) = target.as_document().filter(|_| command.name == "explain") else { return Ok(()) };
+    let explained = Fields::of(explained)?;
+    match explained.first().and_then(|(name, _)| commands::find(name)) {
+        Some(inner) if inner.name != "explain" && !commands::is_explained_leniently(inner.name) => {
+            check_options(inner, &explained)
+        }
+        _ => Ok(()),
+    }
 }
 
 fn context(

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use super::advice::{Advice, is_wasteful};
 use super::exec::scan::{self, Choice, Work};
 use super::exec::{self, Collections, Executor, is_indexed};
-use super::logical::{Join, Scan};
+use super::logical::{Join, Operator, Plan, Scan};
 use super::memory::Budget;
 use super::optimize::access::{Access, IndexAccess, Sortedness, id_order};
 use super::optimize::candidates::Planner;
@@ -45,6 +45,14 @@ struct Report {
     rejected_plans: Vec<RejectedPlan>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     scans: Vec<OtherScan>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    joins: Vec<Value>,
+}
+
+impl Report {
+    fn to_json(&self) -> Result<Vec<u8>> {
+        serde_json::to_vec(self).map_err(|error| Error::internal(error.to_string()))
+    }
 }
 
 /// The counts are those of the plan's trials.
@@ -112,6 +120,15 @@ pub fn explain(
     revision: u64,
     run: impl FnOnce(&Executor) -> Result<u64>,
 ) -> Result<Vec<u8>> {
+    record(database, budget, revision, run)?.to_json()
+}
+
+fn record(
+    database: &Arc<Database>,
+    budget: &Budget,
+    revision: u64,
+    run: impl FnOnce(&Executor) -> Result<u64>,
+) -> Result<Report> {
     let (plain, started) = (database.executor(budget.clone()).collections, Instant::now());
     let recorder =
         Arc::new(Recorder { database: database.clone(), plain, scans: Mutex::default(), work: Mutex::default() });
@@ -139,7 +156,7 @@ pub fn explain(
     let others = others.iter().map(|(scan, choice)| {
         Ok(OtherScan { collection: scan.collection.to_string(), plan: plan(&choice.path, scan)? })
     });
-    let report = Report {
+    Ok(Report {
         plan: plan(&choice.path, scan)?,
         candidates: candidates(&*source, scan, choice, &paths),
         keys_examined,
@@ -148,29 +165,46 @@ pub fn explain(
         sort_in_memory: sorts(&choice.path),
         ms,
         revision,
-        advice: advice(&*source, scan, &choice.work),
+        advice: advice(&*source, scan, choice.work.examined().1, choice.work.returned()),
         rejected_plans: rejected.collect::<Result<_>>()?,
         scans: others.collect::<Result<_>>()?,
-    };
-    serde_json::to_vec(&report).map_err(|error| Error::internal(error.to_string()))
+        joins: Vec::new(),
+    })
 }
 
-/// Adds to a report how each join finds its documents: by an `index`, or by one `scan` of the collection.
+/// Like [`explain`] for the plan of a `SELECT`, which joins and sorts after its scan. `sorted` is the scan that would
+/// satisfy `ORDER BY`, given an index.
 ///
 /// # Errors
-/// Those of planning a scan.
-pub fn with_joins(mut report: Vec<u8>, joins: &[Join], executor: &Executor) -> Result<Vec<u8>> {
-    let describe = |join: &Join| {
-        let access = if is_indexed(join, executor)? { "index" } else { "scan" };
-        Ok(serde_json::json!({ "collection": join.collection.as_str(), "field": join.field.text(), "access": access }))
-    };
-    if !joins.is_empty() {
-        report.pop();
-        report.extend(
-            format!(",\"joins\":{}}}", joins.iter().map(describe).collect::<Result<serde_json::Value>>()?).bytes(),
-        );
+/// As [`explain`].
+pub fn explain_select(
+    database: &Arc<Database>,
+    budget: &Budget,
+    revision: u64,
+    plan: Plan,
+    sorted: Option<Scan>,
+) -> Result<Vec<u8>> {
+    let stages = plan.pipeline.stages.clone();
+    let run = |executor: &Executor| exec::run(plan, executor)?.try_fold(0, |rows, row| row.map(|_| rows + 1));
+    let mut report = record(database, budget, revision, run)?;
+    for stage in stages {
+        match stage.operator {
+            Operator::Join(join) => report.joins.push(join_access(&join, &database.executor(budget.clone()))?),
+            Operator::Sort { .. } => report.sort_in_memory = true,
+            _ => {}
+        }
     }
-    Ok(report)
+    if let Some(scan) = sorted.filter(|scan| !scan.sort.parts.is_empty() && report.joins.is_empty()) {
+        let source = database.source(&scan.collection);
+        report.advice = advice(&*source, &scan, report.documents_examined, report.returned).or(report.advice);
+    }
+    report.to_json()
+}
+
+/// How a join finds its documents: by an `index`, or by one `scan` of the collection.
+fn join_access(join: &Join, executor: &Executor) -> Result<Value> {
+    let access = if is_indexed(join, executor)? { "index" } else { "scan" };
+    Ok(json!({ "collection": join.collection.as_str(), "field": join.field.text(), "access": access }))
 }
 
 /// The filter stays text, so that its numbers keep their digits.
@@ -275,8 +309,7 @@ fn advantages(path: &Access, scan: &Scan, is_hinted: bool) -> String {
     all.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-fn advice(source: &dyn Source, scan: &Scan, work: &Work) -> Option<String> {
-    let (documents, returned) = (work.examined().1, work.returned());
+fn advice(source: &dyn Source, scan: &Scan, documents: u64, returned: u64) -> Option<String> {
     let advised = Advice::for_scan(scan).filter(|_| is_wasteful(documents, returned))?.index;
     if source.indexes().iter().any(|index| advised.is_covered_by(&index.definition)) {
         return None;

@@ -29,7 +29,7 @@ mod view;
 
 pub use cursor::Cursor;
 pub use exec::scan::{count, find};
-pub use explain::{explain, with_joins};
+pub use explain::{explain, explain_select};
 pub use memory::Budget;
 pub use optimize::Search;
 pub use source::Held;

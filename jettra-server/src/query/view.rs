@@ -66,6 +66,10 @@ impl Source for Pinned {
         self.view.announce(documents);
     }
 
+    fn at_positions(&self, positions: &[u64], budget: &Budget) -> Result<Option<Vec<String>>> {
+        self.view.ids_at(positions, &|| budget.step())
+    }
+
     fn document(&self, id: &str) -> Result<Option<Bytes>> {
         self.view.document(id).map_err(failed)
     }

@@ -8,9 +8,10 @@ use super::query::spec::{CountSpec, FindSpec, parse_filter};
 use super::shared::Service;
 use super::stream::Output;
 use super::{access, relay};
-use crate::dialect::{Find, Operation};
+use crate::dialect::{Find, Operation, Statement};
 use crate::document::{DatabaseName, ValueModel};
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::feature;
 use crate::query::logical::{IndexChoice, Pipeline, Scan};
 
 /// Returns one page of the documents that match a query, or its plan and statistics if `is_explained`.
@@ -33,7 +34,7 @@ pub async fn find(
     let (cost, at) = (spec.cost(), spec.at);
     let parse = |model| {
         let (scan, fields) = spec.parse(&col, model)?;
-        Ok(Operation::Find(Box::new(Find { scan, fields, is_one: false, is_explained })))
+        Ok(explain_if(is_explained, Operation::Find(Box::new(Find { scan, fields, is_one: false }))))
     };
     parse_and_execute(service, context, db, cost, parse, Delivery::Page { at }).await?.into_output()
 }
@@ -49,37 +50,80 @@ pub async fn count(
         let operation = relay::Operation::Count { db: db.to_string(), col: col.to_string(), spec };
         return owner.call(service, context, operation).await;
     }
-    let CountSpec { filter, hint, at } = spec;
-    if filter.is_none() && hint.is_none() && at.is_none() && context.transaction.is_none() {
+    if spec.filter.is_none() && spec.hint.is_none() && spec.at.is_none() && context.transaction.is_none() {
         access::check_read(&context.principal, &db)?;
         let position = Some(ReadPosition { index: service.wait_until_readable(context).await?, rev: None });
         return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
     }
-    let parse = |model| {
-        let scan = Scan::new(col.as_str(), parse_filter(filter.as_deref(), model)?);
-        Ok(Operation::Count(Scan { hint: hint.map(IndexChoice::Name), ..scan }))
-    };
-    parse_and_execute(service, context, db, ParseCost::of_json(&filter), parse, Delivery::Page { at })
-        .await?
-        .into_count()
+    execute_count(service, context, (db, col), spec, false).await?.into_count()
 }
 
-/// Runs an aggregation pipeline, given as a JSON array, on a collection.
+/// Returns the plan and the statistics of a count.
+pub async fn explain_count(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    spec: CountSpec,
+) -> Result<QueryResult<Output>> {
+    if let Some(owner) = relay::owner(service, context) {
+        check_explain_relay(service)?;
+        let operation = relay::Operation::ExplainCount { db: db.to_string(), col: col.to_string(), spec };
+        return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
+    }
+    execute_count(service, context, (db, col), spec, true).await?.into_output()
+}
+
+async fn execute_count(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    CountSpec { filter, hint, at }: CountSpec,
+    is_explained: bool,
+) -> Result<Outcome> {
+    let parse = |model| {
+        let scan = Scan::new(col.as_str(), parse_filter(filter.as_deref(), model)?);
+        Ok(explain_if(is_explained, Operation::Count(Scan { hint: hint.map(IndexChoice::Name), ..scan })))
+    };
+    parse_and_execute(service, context, db, ParseCost::of_json(&filter), parse, Delivery::Page { at }).await
+}
+
+/// Runs an aggregation pipeline, given as a JSON array. Returns its rows, or its plan and statistics if `is_explained`.
 pub async fn aggregate(
     service: &Service,
     context: &Context,
     (db, collection): Namespace,
     json: &[u8],
+    is_explained: bool,
 ) -> Result<QueryResult<Output>> {
     // Invalid UTF-8 cannot be relayed, and fails when it is parsed.
     if let Some(owner) = relay::owner(service, context)
         && let Ok(pipeline) = String::from_utf8(json.to_vec())
     {
-        let operation = relay::Operation::Aggregate { db: db.to_string(), col: collection.to_string(), pipeline };
+        let (db, col) = (db.to_string(), collection.to_string());
+        let operation = if is_explained {
+            check_explain_relay(service)?;
+            relay::Operation::ExplainAggregate { db, col, pipeline }
+        } else {
+            relay::Operation::Aggregate { db, col, pipeline }
+        };
         return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
     }
-    let parse = |model| Ok(Operation::Aggregate { collection, pipeline: Pipeline::parse(json, model)? });
+    let parse = |model| Ok(explain_if(is_explained, Operation::aggregate(&collection, Pipeline::parse(json, model)?)));
     parse_and_execute(service, context, db, ParseCost::of_json([json]), parse, Delivery::Whole).await?.into_output()
+}
+
+fn explain_if(is_explained: bool, statement: Statement) -> Statement {
+    if is_explained { Operation::Explain(Box::new(statement)) } else { statement }
+}
+
+fn check_explain_relay(service: &Service) -> Result<()> {
+    if service.cluster.state()?.feature_level() >= feature::EXPLAIN_RELAY {
+        return Ok(());
+    }
+    Err(Error::bad_request(format!(
+        "explain: below feature level {}, send this request to the node that began the transaction",
+        feature::EXPLAIN_RELAY
+    )))
 }
 
 /// Parses an operation in the value model of its database, within the memory for parsed requests, and executes it.

@@ -343,15 +343,7 @@ impl UpdateSpec {
         let condition = resolved.as_ref().unwrap_or(&self.modification.condition);
         condition.check_names(col, &|filter, sample| executor.exists(col.as_str(), filter, sample))?;
         let sort = &self.modification.sort;
-        // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
-        let limit = (!sort.parts.is_empty() && !self.modification.is_many && condition.is_plain()).then_some(1);
-        let scan = Scan {
-            sort: sort.clone(),
-            limit,
-            after: self.after.clone(),
-            goal: (!self.modification.is_many).then_some(1),
-            ..Scan::new(col.as_str(), condition.filter().clone())
-        };
+        let scan = Scan { after: self.after.clone(), ..self.modification.scan(col, condition) };
         // The previous match, if the update may be split after it.
         let mut last: Option<Found> = None;
         for found in executor.scan(&scan)? {

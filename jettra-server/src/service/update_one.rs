@@ -89,7 +89,7 @@ fn command(
         _ => {
             // Without a sort, a `json` database changes the matching document with the least id.
             let is_ordered = spec.model.is_json() || !modification.sort.parts.is_empty();
-            let scan = Scan { sort: modification.sort.clone(), ..Scan::new(col.as_str(), filter.clone()) };
+            let scan = Scan { limit: None, ..modification.scan(col, &modification.condition) };
             let source = query::Pinned::new(state.collection_at(db, col.as_str(), &state.pin()), spec.model);
             let search = query::Search::new(&source, scan, is_ordered);
             if modification.is_many {

@@ -60,6 +60,9 @@ async fn assert_relayed_like_local(owner: &Node, other: &Node) {
         assert_eq!(relayed, local);
     }
     assert!(other.get(&format!("/api/explain?db=relay&col=c&tx={tx}")).await.ok().is_object());
+    let target = format!("db=relay&col=large&tx={tx}&explain=true");
+    assert_eq!(other.get(&format!("/api/count?{target}")).await.ok()["returned"], 30);
+    assert_eq!(other.post(&format!("/api/aggregate?{target}"), r#"[{"$limit":2}]"#).await.ok()["documentsExamined"], 2);
 
     // A retry with the same key is applied once.
     let increment = json!({ "command": "db.c.updateOne({_id: 'b'}, {$inc: {n: 1}})" }).to_string();

@@ -112,6 +112,13 @@ async fn indexes_are_made_used_and_dropped() {
     assert_eq!((after.documents_examined, after.plan["index"].as_str()), (10, Some("age")));
     let hinted = users.find(json!({"born": 1950})).hint("_id").explain().await.unwrap();
     assert_eq!(hinted.documents_examined, 1_000);
+    let read = jettra_client::ReadOptions::new();
+    let count = client(&node).explain_count("shop", "users", Some(r#"{"born":1950}"#), &read).await.unwrap();
+    assert_eq!((count.explanation.keys_examined, count.explanation.documents_examined), (10, 0));
+    let pipeline = json!([{"$match": {"born": 1950, "_id": {"$gt": ""}}}, {"$unionWith": "guests"}]);
+    let report = client(&node).explain_aggregate("shop", "users", pipeline, &read).await.unwrap();
+    assert_eq!((report.explanation.returned, report.rejected_plans.len()), (10, 1));
+    assert_eq!(report.scans[0].collection, "guests");
     let none = QueryOptions::new().hint("none");
     assert!(users.find(json!({})).hint("none").all().await.is_err());
     assert!(client(&node).query_documents("shop", "users", &none).await.is_err());

@@ -8,6 +8,7 @@
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `bulk_writes`: statements that share log entries
+//! - `explain`: plans and hints
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
 //! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
 
@@ -19,6 +20,7 @@ mod activity;
 mod arguments;
 mod bulk_writes;
 mod cursors;
+mod explain;
 mod framing;
 mod late_copies;
 mod login;

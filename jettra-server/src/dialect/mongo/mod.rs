@@ -35,7 +35,7 @@ static METHODS: &[Entry<Method>] = &[
     entry("distinct", "`(path, filter?)`: the distinct values, with array elements one by one", distinct),
     entry("aggregate", "`(pipeline)`: the results of the [stages](#pipeline-stages)", |call, collection| {
         let (_, json) = call.value(&[Kind::Array], "a list of stages")?;
-        Ok(Statement::Aggregate { collection, pipeline: Pipeline::parse(&json, call.model)? })
+        Ok(Statement::aggregate(&collection, Pipeline::parse(&json, call.model)?))
     }),
     entry("insertOne", "`(document)`", insert),
     entry("insertMany", "`([document, …])`: inserts all of them or none", insert),
@@ -95,15 +95,12 @@ static CURSOR_METHODS: &[Entry<CursorMethod>] = &[
         find.scan.hint = Some(call.index_choice()?);
         Ok(None)
     }),
-    entry("explain", "`()`: runs the query and returns its plan", |_, find| {
-        find.is_explained = true;
-        Ok(None)
-    }),
     entry(
-        "count",
-        "`()`: the number of matching documents. Not allowed with `skip`, `limit` or `explain`",
-        count_found,
+        "explain",
+        "`(verbosity?)`: runs the query and returns its [plan](../guide/queries.md#explain). Also before or after other methods that search",
+        |call, _| verbosity(call).map(|()| None),
     ),
+    entry("count", "`()`: the number of matching documents. Not allowed with `skip` or `limit`", count_found),
     entry("toArray", "`()`: has no effect, since the result is an array. Also after `aggregate`", |_, _| Ok(None)),
     entry("pretty", "`()`: has no effect. Also after `aggregate`", |_, _| Ok(None)),
 ];
@@ -122,16 +119,27 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: Valu
     let mut reader = Reader::new(text, parameters, model);
     reader.keyword("db")?;
     let (collection, mut call) = target(&mut reader, now_ms)?;
+    let mut seen = Vec::new();
+    if call.method == "explain" {
+        verbosity(&mut call)?;
+        call.end()?;
+        reader.expect('.')?;
+        seen.push(call.method);
+        call = next_call(&mut reader, now_ms)?;
+    }
     let method = table::find(METHODS, &call.method).ok_or_else(|| call.unknown(&table::names(METHODS)))?;
     let mut statement = (method.value)(&mut call, collection)?;
     call.end()?;
-    let mut seen = Vec::new();
+    if !seen.is_empty() && !statement.is_explainable() {
+        return Err(call.place.error(format!("{} is not supported after explain()", call.method)));
+    }
     while reader.take('.') {
-        reader.skip_blank();
-        let (place, name) = (reader.place(), reader.word());
-        let mut next = Call::read(&mut reader, name, place, now_ms)?;
+        let mut next = next_call(&mut reader, now_ms)?;
+        let (place, name) = (next.place, &*next.method.clone());
         match &mut statement {
-            Statement::Find(_) if seen.contains(&name) => return Err(place.error(format!("{name}() is called twice"))),
+            Statement::Find(_) if seen.contains(&next.method) => {
+                return Err(place.error(format!("{name}() is called twice")));
+            }
             Statement::Find(find) if !find.is_one => {
                 let method =
                     table::find(CURSOR_METHODS, name).ok_or_else(|| next.unknown(&table::names(CURSOR_METHODS)))?;
@@ -140,14 +148,38 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: Valu
                 }
             }
             Statement::Aggregate { .. } if matches!(name, "toArray" | "pretty") => {}
+            other if name == "explain" && other.is_explainable() => verbosity(&mut next)?,
             _ => return Err(place.error(format!("{name} is not supported after {}()", call.method))),
         }
         next.end()?;
-        seen.push(name);
+        seen.push(name.to_owned());
         call = next;
     }
     reader.end()?;
-    Ok(statement)
+    Ok(if seen.iter().any(|name| name == "explain") { Statement::Explain(Box::new(statement)) } else { statement })
+}
+
+/// The call after a dot.
+fn next_call(reader: &mut Reader<'_>, now_ms: u64) -> Result<Call> {
+    reader.skip_blank();
+    let (place, name) = (reader.place(), reader.word());
+    Call::read(reader, name, place, now_ms)
+}
+
+/// Checks the argument of `explain`. Every verbosity gives the full report.
+fn verbosity(call: &mut Call) -> Result<()> {
+    const WANTED: &str = r#""queryPlanner", "executionStats" or "allPlansExecution""#;
+    if call.end().is_ok() {
+        return Ok(());
+    }
+    let (place, json) = call.value(&[Kind::String, Kind::True, Kind::False], WANTED)?;
+    let value = call.model.value(&json);
+    if value.kind() == Kind::String
+        && !matches!(&*value.text(), "queryPlanner" | "executionStats" | "allPlansExecution")
+    {
+        return Err(place.error(format!("explain takes {WANTED}")));
+    }
+    Ok(())
 }
 
 /// `.users.find(…)`, `["users"].find(…)` or `.getCollection("users").find(…)`: the collection and the call.
@@ -193,7 +225,6 @@ fn find(call: &mut Call, collection: CollectionName) -> Result<Statement> {
         scan: Scan { limit: (call.method == "findOne").then_some(1), ..Scan::new(collection.as_str(), call.filter()?) },
         fields: call.parsed(FindProjection::of_json)?.unwrap_or_else(|| FindProjection::whole(call.model)),
         is_one: call.method == "findOne",
-        is_explained: false,
     })))
 }
 
@@ -204,7 +235,7 @@ fn count(call: &mut Call, collection: CollectionName) -> Result<Statement> {
 fn distinct(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     let (place, name) = call.text("a path")?;
     let path = Path::parse(&name, call.model).map_err(|error| place.named_in(error))?;
-    Ok(Statement::Distinct { collection, path, filter: call.filter()? })
+    Ok(Statement::Distinct { scan: Scan::new(collection.as_str(), call.filter()?), path })
 }
 
 fn insert(call: &mut Call, collection: CollectionName) -> Result<Statement> {
@@ -225,9 +256,9 @@ fn sort(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {
 
 /// MongoDB's shells disagree on whether `count()` applies `skip` and `limit`, so that combination is rejected.
 fn count_found(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {
-    if find.scan.offset > 0 || find.scan.limit.is_some() || find.is_explained {
+    if find.scan.offset > 0 || find.scan.limit.is_some() {
         let instead = "remove them, or use aggregate with $limit and $count";
-        return Err(call.place.error(format!("count() cannot follow skip(), limit() or explain(): {instead}")));
+        return Err(call.place.error(format!("count() cannot follow skip() or limit(): {instead}")));
     }
     Ok(Some(Statement::Count(Scan { sort: Sort::by_id(call.model), ..find.scan.clone() })))
 }

@@ -8,7 +8,7 @@ use super::{Aggregate, Groups, Order, Select};
 use crate::dialect::scalar::Scalar;
 use crate::document::path::Path;
 use crate::document::sort::{self, Sort, SortPart};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::query::exec::Executor;
 use crate::query::logical::{
     Accumulator, Group, Input, Join, Operator, OrderBy, OrderKey, Pipeline, Plan, Scan, SortKey,
@@ -47,20 +47,6 @@ impl Select {
         Ok(plan)
     }
 
-    /// The scan and the joins that `EXPLAIN` reports.
-    ///
-    /// # Errors
-    /// Those of the subqueries; `bad_request` without `FROM`.
-    pub fn explained(&self, executor: &Executor) -> Result<(Scan, Vec<Join>)> {
-        let select = self.resolved(executor)?;
-        let nothing = || Error::bad_request("there is nothing to explain: the statement reads no collection");
-        let mut scan = select.scan().ok_or_else(nothing)?;
-        if self.sources.len() == 1 && !self.is_distinct && select.index_order().is_some() {
-            (scan.offset, scan.limit) = (self.offset, self.limit);
-        }
-        Ok((scan, select.joins().collect()))
-    }
-
     /// Appends the stages. `given_order` is the order of the input, if that satisfies `ORDER BY`.
     fn lower(&self, mut plan: Plan, given_order: Option<&[SortPart]>) -> Plan {
         let lower = |scalar: &Scalar| scalar.lower(self.model);
@@ -90,7 +76,7 @@ impl Select {
     }
 
     /// The scan of the first collection. Its filter may match more documents than `WHERE`.
-    pub(in crate::dialect) fn scan(&self) -> Option<Scan> {
+    pub fn scan(&self) -> Option<Scan> {
         let (first, sort) = (self.sources.first()?, Sort::new(self.index_order().unwrap_or_default(), self.model));
         Some(Scan { sort, ..Scan::new(first.collection.as_str(), first.filter.clone()) })
     }

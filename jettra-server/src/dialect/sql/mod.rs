@@ -40,10 +40,12 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, way: Way, m
                 && format.is_none()
                 && options.is_none();
             binder.refuse(&[(!is_plain, "this form of EXPLAIN", "use EXPLAIN SELECT …, which runs the query")])?;
-            let Tree::Query(query) = &**statement else {
-                return Err(binder.unsupported("EXPLAIN of a write", "use EXPLAIN SELECT"));
-            };
-            Statement::Explain(Box::new(binder.select(query, way)?))
+            Statement::Explain(Box::new(match &**statement {
+                Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
+                Tree::Update(update) => binder.update(update)?,
+                Tree::Delete(delete) => binder.delete(delete)?,
+                _ => return Err(binder.unsupported("EXPLAIN of this statement", "explain a SELECT, UPDATE or DELETE")),
+            }))
         }
         Tree::Insert(insert) => binder.insert(insert)?,
         Tree::Update(update) => binder.update(update)?,

@@ -30,8 +30,12 @@ fn documents_are_found() {
         ),
     ] {
         let statement = parsed(text, &[]).unwrap_or_else(|error| panic!("{text}: {error}"));
+        let (statement, is_explained) = match statement {
+            Statement::Explain(statement) => (*statement, true),
+            statement => (statement, false),
+        };
         let Statement::Find(find) = statement else { panic!("{text}") };
-        let Find { scan: Scan { collection, filter, sort, offset: skip, limit, .. }, is_one, is_explained, .. } = *find;
+        let Find { scan: Scan { collection, filter, sort, offset: skip, limit, .. }, is_one, .. } = *find;
         let found = format!(
             "{collection} {} {} {skip} {limit:?} {is_one} {is_explained}",
             shown(&filter.to_json()),
@@ -68,7 +72,9 @@ fn other_methods_are_those_of_the_contract() {
     ) {
         let describe = || match parsed(text, &[]).unwrap_or_else(|error| panic!("{text}: {error}")) {
             Statement::Count(Scan { filter, .. }) => format!("count {}", shown(&filter.to_json())),
-            Statement::Distinct { path, filter, .. } => format!("distinct {path} {}", shown(&filter.to_json())),
+            Statement::Distinct { path, scan: Scan { filter, .. } } => {
+                format!("distinct {path} {}", shown(&filter.to_json()))
+            }
             Statement::Aggregate { pipeline, .. } => format!("aggregate {}", pipeline.stages[0].label.name()),
             Statement::Insert { documents, .. } => {
                 format!("insert {}", documents.iter().map(|document| shown(document)).collect::<Vec<_>>().join(" "))
@@ -114,7 +120,9 @@ fn whatever_is_wrong_is_named() {
         db.c.find().sort({a:1}).sort({b:1}) → sort() is called twice
         db.c.find({}, {}, {}) → find has too many arguments
         db.c.aggregate([], {allowDiskUse: true}) → aggregate has too many arguments
-        db.c.countDocuments({}).explain() → explain is not supported after countDocuments()
+        db.c.insertOne({}).explain() → explain is not supported after insertOne()
+        db.c.explain().drop() → drop is not supported after explain()
+        db.c.explain('all').find() → explain takes "queryPlanner"
         db.c.updateOne({}, {a:1}) → takes operators such as
         db.c.replaceOne({}, [{$set:{a:1}}]) → takes a document
         db.c.replaceOne({}, {$set:{a:1}}) → replaceOne takes a whole document

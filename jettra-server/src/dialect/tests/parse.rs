@@ -82,17 +82,18 @@ fn statements_that_write() {
 
 #[test]
 fn statements_that_read() {
-    let Statement::Explain(select) = parsed("EXPLAIN SELECT * FROM c WHERE a = 1 ORDER BY b", &[]).unwrap() else {
+    let Statement::Explain(explained) = parsed("EXPLAIN SELECT * FROM c WHERE a = 1 ORDER BY b", &[]).unwrap() else {
         panic!()
     };
+    let Statement::Select(select) = *explained else { panic!() };
     let Scan { collection, filter, sort, .. } = select.scan().unwrap();
     assert_eq!(format!("{collection} {} {}", shown(&filter.to_json()), shown(&sort.to_json())), r#"c {"a":1} {"b":1}"#);
-    let Statement::Aggregate { collection, pipeline } =
+    let Statement::Aggregate { scan, pipeline } =
         parsed("AGGREGATE IN orders PIPELINE [ {$match: {a: 1}} ]", &[]).unwrap()
     else {
         panic!()
     };
-    assert_eq!((collection.as_str(), pipeline.stages[0].label.name()), ("orders", "0.$match"));
+    assert_eq!((&*scan.collection, pipeline.stages[0].label.name()), ("orders", "0.$match"));
     for text in [
         "  -- note\n SELECT * FROM c",
         "/* x */ select * from c;",
@@ -192,7 +193,7 @@ fn whatever_is_not_served_is_named() {
         CREATE INDEX i ON c (LOWER(a)) → an index takes fields
         CREATE INDEX IF NOT EXISTS i ON c (a) → IF NOT EXISTS is not supported; creating an existing index succeeds
         EXPLAIN ANALYZE SELECT a FROM c → this form of EXPLAIN
-        EXPLAIN DELETE FROM c WHERE TRUE → EXPLAIN of a write is not supported
+        EXPLAIN INSERT INTO c (a) VALUES (1) → EXPLAIN of this statement is not supported
         HELLO → a command begins with SELECT
         "#,
     ) {

@@ -23,8 +23,8 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], query),
     route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], query_of_body, BodyKind::strict::<Body>()),
     route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], explained),
-    route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "at?", "tx?"], counted),
-    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "tx?"], aggregate, BodyKind::Data),
+    route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "explain?", "at?", "tx?"], counted),
+    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "explain?", "tx?"], aggregate, BodyKind::Data),
     route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], check_rules, BodyKind::Data),
 ];
 
@@ -117,13 +117,18 @@ async fn counted(app: &Arc<App>, request: Request) -> Result<Response> {
     let (parameters, namespace) = (&request.query, request.query.namespace()?);
     let (filter, hint) = (parameters.non_empty("filter"), parameters.non_empty("hint"));
     let spec = CountSpec { filter, hint, at: snapshot(parameters)? };
+    if parameters.flag("explain")? {
+        return Response::query_output(queries::explain_count(&app.service, &request.context, namespace, spec).await?);
+    }
     let count = queries::count(&app.service, &request.context, namespace, spec).await?;
     Response::query(count, |count| Response::json(&CountAnswer { count }))
 }
 
 async fn aggregate(app: &Arc<App>, request: Request) -> Result<Response> {
-    let namespace = request.query.namespace()?;
-    Response::query_output(queries::aggregate(&app.service, &request.context, namespace, &request.body).await?)
+    let (namespace, explains) = (request.query.namespace()?, request.query.flag("explain")?);
+    Response::query_output(
+        queries::aggregate(&app.service, &request.context, namespace, &request.body, explains).await?,
+    )
 }
 
 async fn check_rules(app: &Arc<App>, request: Request) -> Result<Response> {

@@ -3,13 +3,13 @@
 use bson::{RawBsonRef, RawDocument};
 
 use crate::document::json::MAX_DEPTH;
-use crate::document::{Filter, Sort, ValueModel};
+use crate::document::{CollectionName, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
 use crate::mongo::failure::unsupported;
 use crate::mongo::fields::Fields;
 use crate::mongo::request::Request;
-use crate::query::logical::Variables;
+use crate::query::logical::{IndexChoice, Scan, Variables};
 use crate::service::parsing::{ParseCost, off_runtime};
 use crate::service::response_budget::BudgetPermit;
 use crate::service::{Namespace, indexes};
@@ -52,13 +52,13 @@ impl Parser {
     }
 }
 
-/// Checks the field `hint`. The planner still chooses the index, so a hint that would omit documents is rejected.
-pub async fn check_hint(request: &Request<'_>, namespace: &Namespace, fields: &Fields<'_>) -> Result<()> {
-    let Some(hint) = fields.json("hint", Target::Bson)? else { return Ok(()) };
+/// The name of the index in the field `hint`. A plan never changes a result, so a hint that would omit documents is rejected.
+pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: &Fields<'_>) -> Result<Option<String>> {
+    let Some(hint) = fields.json("hint", Target::Bson)?.filter(|hint| hint != b"{}") else { return Ok(None) };
     let hint = ValueModel::Bson.value(&hint);
     let keys = Sort::of_json(hint).ok();
     if hint == br#""_id_""# || hint.member("$natural").is_some() || keys.as_ref().is_some_and(Sort::is_by_id) {
-        return Ok(());
+        return Ok(Some("_id".to_owned()));
     }
     let list = indexes::list(request.service, &request.context, namespace).await?;
     let mut definitions = list.indexes.iter().map(|(index, _)| &index.definition);
@@ -69,8 +69,13 @@ pub async fn check_hint(request: &Request<'_>, namespace: &Namespace, fields: &F
             Err(unsupported("a hint that names a sparse or partial index"))
         }
         None if list.documents > 0 => Err(Error::bad_request("hint provided does not correspond to an existing index")),
-        _ => Ok(()),
+        index => Ok(index.map(|index| index.name.clone())),
     }
+}
+
+/// A scan that uses the hinted index if that can serve it.
+pub fn hinted_scan(collection: &CollectionName, filter: Filter, hint: Option<String>) -> Scan {
+    Scan { hint: hint.map(IndexChoice::Name), is_hint_optional: true, ..Scan::new(collection.as_str(), filter) }
 }
 
 /// The cost of parsing a command, or one statement of a bulk write.

@@ -9,7 +9,7 @@ use crate::mongo::request::{Reply, Request};
 use crate::sys::clock::now_ms;
 
 /// The version of MongoDB whose protocol the node speaks.
-const VERSION: &str = "7.0.0";
+pub const VERSION: &str = "7.0.0";
 const WIRE_VERSION: u32 = 21;
 const SESSION_MINUTES: u32 = 30;
 /// The room that a reply needs for the error or the generated id of one statement.

@@ -4,9 +4,11 @@ mod activity;
 mod arguments;
 mod catalog;
 mod change_stream;
+mod explain;
 mod handshake;
 mod indexes;
 mod login;
+mod plan_stages;
 mod read;
 mod statistics;
 mod transactions;
@@ -14,6 +16,7 @@ mod write;
 
 use futures_util::future::BoxFuture;
 
+pub use self::explain::is_lenient as is_explained_leniently;
 use super::request::{Reply, Request};
 use crate::error::Result;
 
@@ -67,11 +70,13 @@ commands! {
          "bypassDocumentValidation"], "";
     "getMore", Read, read::get_more, ["collection", "batchSize"], "";
     "killCursors", Read, read::kill_cursors, ["cursors"], "";
-    "aggregate", Read, read::aggregate, ["pipeline", "cursor", "hint", "let", "allowDiskUse", "bypassDocumentValidation"],
+    "aggregate", Read, explain::aggregate_or_explain,
+        ["pipeline", "cursor", "explain", "hint", "let", "allowDiskUse", "bypassDocumentValidation"],
         "The first stage may also be `$changeStream`, `$collStats`, `$currentOp` or `$indexStats`";
     "count", Read, read::count, ["query", "skip", "limit", "hint", "fields"], "";
     "distinct", Read, read::distinct, ["key", "query", "hint"], "";
-    "explain", Other, read::explain, ["verbosity"], "For `find` and `count`. The plan has JettraDB's format";
+    "explain", Other, explain::explain, ["verbosity"],
+        "For `find`, `count`, `distinct`, `aggregate`, `findAndModify`, and one statement of `update` or `delete`. It runs the search at every verbosity, and writes nothing";
     "commitTransaction", EndTransaction, transactions::commit, ["recoveryToken"], "Works on any node";
     "abortTransaction", EndTransaction, transactions::abort, ["recoveryToken"], "Works on any node";
     "endSessions", Public, transactions::end_sessions, [], "Aborts the open transactions of the sessions";

@@ -1,23 +1,22 @@
 //! Queries and their cursors.
 
-use bson::RawBsonRef;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 
-use super::arguments::{Parser, admit, check_hint};
+use super::arguments::{Parser, admit, hinted_index, hinted_scan};
 use super::{activity, change_stream, statistics};
-use crate::dialect::{Find, Operation};
+use crate::dialect::{Find, Operation, Statement};
 use crate::document::extended::Typed;
 use crate::document::path::Path;
 use crate::document::size::bson_bytes_over;
-use crate::document::{CollectionName, ValueModel};
+use crate::document::{CollectionName, Filter, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
-use crate::mongo::request::{self, Reply, Request};
+use crate::mongo::request::{Reply, Request};
 use crate::mongo::sessions::session_id;
 use crate::query::logical::{FindProjection, Pipeline, Scan};
 use crate::service::Namespace;
@@ -31,32 +30,30 @@ pub const FIRST_BATCH: usize = 101;
 pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let (namespace, fields) = (request.namespace()?, request.fields);
     let parser = Parser::new(request.model(&namespace.0).await, fields)?;
-    check_hint(request, &namespace, fields).await?;
+    let hint = hinted_index(request, &namespace, fields).await?;
     let (cost, _permit) = admit(request).await?;
-    let operation = cost.run(|| {
-        let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
-        parse_find(&parser, &namespace.1, fields, ("filter", &projection)).map(Operation::Find)
-    })?;
+    let operation = cost.run(|| parse_find(&parser, &namespace.1, fields, hint))?;
     let (is_single_batch, limit) = (fields.is_set("singleBatch")?, fields.count("limit")?.filter(|limit| *limit > 0));
     let size = fields.count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
     open(request, namespace, parser.model, operation, size, is_single_batch).await
 }
 
-fn parse_find(
+pub fn parse_find(
     parser: &Parser,
     collection: &CollectionName,
     fields: &Fields<'_>,
-    (filter, projection): (&str, &[u8]),
-) -> Result<Box<Find>> {
-    let filter = parser.filter(fields, filter)?;
-    let projection = FindProjection::of_json(parser.model.value(projection))?;
+    hint: Option<String>,
+) -> Result<Statement> {
+    let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
+    let filter = parser.filter(fields, "filter")?;
+    let projection = FindProjection::of_json(parser.model.value(&projection))?;
     let scan = Scan {
         sort: parser.sort(fields)?,
         offset: fields.count("skip")?.unwrap_or(0),
         limit: fields.count("limit")?.filter(|limit| *limit > 0),
-        ..Scan::new(collection.as_str(), filter)
+        ..hinted_scan(collection, filter, hint)
     };
-    Ok(Box::new(Find { scan, fields: projection, is_one: false, is_explained: false }))
+    Ok(Operation::Find(Box::new(Find { scan, fields: projection, is_one: false })))
 }
 
 async fn open(
@@ -84,9 +81,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let stages = fields.array("pipeline", 1_000)?.ok_or_else(|| missing("pipeline"))?;
     let parser = Parser::new(request.model(&db).await, fields)?;
     let (cost, _permit) = admit(request).await?;
-    let json = cost.run(|| {
-        parser.variables.bind_pipeline(fields.json("pipeline", Target::query(parser.model))?.unwrap_or_default())
-    })?;
+    let json = cost.run(|| pipeline_json(&parser, fields))?;
     let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
         Some((name @ "$changeStream", stage)) => {
@@ -105,12 +100,25 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         _ => {}
     }
     let namespace = request.namespace()?;
-    check_hint(request, &namespace, fields).await?;
-    let operation = Operation::Aggregate {
-        collection: namespace.1.clone(),
-        pipeline: cost.run(|| Pipeline::parse(&json, parser.model))?,
-    };
+    let hint = hinted_index(request, &namespace, fields).await?;
+    let operation = cost.run(|| parse_aggregate(&parser, &namespace.1, &json, hint))?;
     open(request, namespace, parser.model, operation, size, false).await
+}
+
+pub fn pipeline_json(parser: &Parser, fields: &Fields<'_>) -> Result<Vec<u8>> {
+    parser
+        .variables
+        .bind_pipeline(fields.json("pipeline", Target::query(parser.model))?.ok_or_else(|| missing("pipeline"))?)
+}
+
+pub fn parse_aggregate(
+    parser: &Parser,
+    collection: &CollectionName,
+    pipeline: &[u8],
+    hint: Option<String>,
+) -> Result<Statement> {
+    let scan = hinted_scan(collection, Filter::all(parser.model), hint);
+    Ok(Operation::Aggregate { scan, pipeline: Pipeline::parse(pipeline, parser.model)? })
 }
 
 pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
@@ -154,66 +162,58 @@ pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-/// The namespace of `count` or `distinct`, and a parser for it.
-async fn prepare(request: &Request<'_>) -> Result<(Namespace, Parser)> {
+/// The namespace of `count` or `distinct`, a parser for it, and the hinted index.
+async fn prepare(request: &Request<'_>) -> Result<(Namespace, Parser, Option<String>)> {
     let namespace = request.namespace()?;
-    check_hint(request, &namespace, request.fields).await?;
+    let hint = hinted_index(request, &namespace, request.fields).await?;
     let parser = Parser::new(request.model(&namespace.0).await, request.fields)?;
-    Ok((namespace, parser))
+    Ok((namespace, parser, hint))
 }
 
 pub async fn count(request: &Request<'_>) -> Result<Reply> {
-    let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
-    let (skip, limit) = (fields.count("skip")?.unwrap_or(0), fields.integer("limit")?.filter(|limit| *limit != 0));
+    let ((db, collection), parser, hint) = prepare(request).await?;
     let (cost, _permit) = admit(request).await?;
-    let operation = Operation::Count(Scan::new(collection.as_str(), cost.run(|| parser.filter(fields, "query"))?));
+    let operation = cost.run(|| parse_count(&parser, &collection, request.fields, hint))?;
     let counted = request.execute(db, parser.model, operation).await?.into_count()?;
     let mut reply = Reply::empty();
-    reply.body.count("n", counted.value.saturating_sub(skip as u64).min(limit.map_or(u64::MAX, i64::unsigned_abs)));
+    reply.body.count("n", counted.value);
     Ok(reply)
 }
 
+pub fn parse_count(
+    parser: &Parser,
+    collection: &CollectionName,
+    fields: &Fields<'_>,
+    hint: Option<String>,
+) -> Result<Statement> {
+    let offset = fields.count("skip")?.unwrap_or(0);
+    let limit =
+        fields.integer("limit")?.filter(|limit| *limit != 0).and_then(|limit| limit.unsigned_abs().try_into().ok());
+    Ok(Operation::Count(Scan { offset, limit, ..hinted_scan(collection, parser.filter(fields, "query")?, hint) }))
+}
+
 pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
-    let (((db, collection), parser), fields) = (prepare(request).await?, request.fields);
-    let key = fields.text("key")?.ok_or_else(|| missing("key"))?;
+    let ((db, collection), parser, hint) = prepare(request).await?;
     let (cost, _permit) = admit(request).await?;
-    let operation = Operation::Distinct {
-        collection,
-        path: Path::parse(key, parser.model)?,
-        filter: cost.run(|| parser.filter(fields, "query"))?,
-    };
+    let operation = cost.run(|| parse_distinct(&parser, &collection, request.fields, hint))?;
     let values = collect(request, parser.model, request.execute(db, parser.model, operation).await?).await?;
     let mut reply = Reply::empty();
     reply.body.json("values", &values, parser.model)?;
     Ok(reply)
 }
 
-pub async fn explain(request: &Request<'_>) -> Result<Reply> {
-    let explained = request.fields.first().and_then(|(_, command)| RawBsonRef::as_document(command));
-    let (db, fields) = (
-        request.database()?,
-        Fields::of(explained.ok_or_else(|| fail(Cause::TYPE_MISMATCH, "explain takes a command"))?)?,
-    );
-    let filter = match fields.first() {
-        Some(("find", _)) => "filter",
-        Some(("count", _)) => "query",
-        _ => return Err(unsupported("explain for a command other than find and count")),
-    };
-    let (collection, parser) = (request::collection(&fields)?, Parser::new(request.model(&db).await, &fields)?);
-    let mut reply = Reply::empty();
-    reply.body.document("queryPlanner");
-    reply.body.string("namespace", &format!("{db}.{collection}"));
-    let (cost, _permit) = admit(request).await?;
-    let mut find = cost.run(|| parse_find(&parser, &collection, &fields, (filter, b"{}")))?;
-    find.is_explained = true;
-    let plan = collect(request, parser.model, request.execute(db, parser.model, Operation::Find(find)).await?).await?;
-    reply.body.json("winningPlan", &plan, parser.model)?;
-    reply.body.end();
-    Ok(reply)
+pub fn parse_distinct(
+    parser: &Parser,
+    collection: &CollectionName,
+    fields: &Fields<'_>,
+    hint: Option<String>,
+) -> Result<Statement> {
+    let path = Path::parse(fields.text("key")?.ok_or_else(|| missing("key"))?, parser.model)?;
+    Ok(Operation::Distinct { scan: hinted_scan(collection, parser.filter(fields, "query")?, hint), path })
 }
 
 /// The JSON of a result that must fit into one reply.
-async fn collect(request: &Request<'_>, model: ValueModel, result: Outcome) -> Result<Bytes> {
+pub async fn collect(request: &Request<'_>, model: ValueModel, result: Outcome) -> Result<Bytes> {
     let too_large =
         || Error::too_large("the result does not fit into one reply: use aggregate, which returns a cursor");
     let checked = |json: Bytes| match bson_bytes_over(&json, model, request.server.max_result_bytes()) {

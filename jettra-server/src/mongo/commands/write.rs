@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bson::{RawBsonRef, RawDocument};
 
-use super::arguments::{Parser, admit, check_hint, parse_cost};
+use super::arguments::{Parser, admit, hinted_index, parse_cost};
 use crate::dialect::{BulkOperation, BulkOperations, Change, Modification, Operation};
 use crate::document::ValueModel;
 use crate::document::extended::id;
@@ -23,6 +23,10 @@ use crate::state::Image;
 
 /// Later errors of one reply have no message, so that the reply stays small.
 const MAX_ERROR_MESSAGES: usize = 1_000;
+/// The fields of a statement of `update`.
+pub const UPDATE_FIELDS: &[&str] = &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint"];
+/// The fields of a statement of `delete`.
+pub const DELETE_FIELDS: &[&str] = &["q", "limit", "hint"];
 
 /// Checks the user's rights, and returns the namespace with its value model. `may_insert` creates a missing database.
 async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, Parser)> {
@@ -51,20 +55,11 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn update(request: &Request<'_>) -> Result<Reply> {
-    let statements = statements(request, "updates", &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint"])?;
+    let statements = statements(request, "updates", UPDATE_FIELDS)?;
     let (namespace, parser) =
         target(request, statements.iter().any(|(statement, _)| statement.is_set("upsert") == Ok(true))).await?;
-    let parse = |statement: &Fields<'_>| {
-        let (change, is_many) =
-            (change(&parser, statement, "u")?.ok_or_else(|| missing("u"))?, statement.is_set("multi")?);
-        if is_many && (matches!(change, Change::Replacement(_)) || statement.get("sort").is_some()) {
-            return Err(fail(Cause::FAILED_TO_PARSE, "multi cannot be combined with a replacement or a sort"));
-        }
-        statement.document("q")?.ok_or_else(|| missing("q"))?;
-        let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
-        Ok(Modification { condition, change: Some(change), is_many, is_upsert: statement.is_set("upsert")?, sort })
-    };
-    let (BulkResult { summary, .. }, mut reply) = modify(request, namespace, parser.model, &statements, parse).await?;
+    let (BulkResult { summary, .. }, mut reply) =
+        modify(request, namespace, &parser, &statements, parse_update).await?;
     let out = &mut reply.body;
     out.count("n", summary.matched + summary.upserted.len() as u64);
     out.count("nModified", summary.modified);
@@ -81,43 +76,42 @@ pub async fn update(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
+pub fn parse_update(parser: &Parser, statement: &Fields<'_>) -> Result<Modification> {
+    let (change, is_many) = (change(parser, statement, "u")?.ok_or_else(|| missing("u"))?, statement.is_set("multi")?);
+    if is_many && (matches!(change, Change::Replacement(_)) || statement.get("sort").is_some()) {
+        return Err(fail(Cause::FAILED_TO_PARSE, "multi cannot be combined with a replacement or a sort"));
+    }
+    statement.document("q")?.ok_or_else(|| missing("q"))?;
+    let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
+    Ok(Modification { condition, change: Some(change), is_many, is_upsert: statement.is_set("upsert")?, sort })
+}
+
 pub async fn delete(request: &Request<'_>) -> Result<Reply> {
-    let statements = statements(request, "deletes", &["q", "limit", "hint"])?;
+    let statements = statements(request, "deletes", DELETE_FIELDS)?;
     let (namespace, parser) = target(request, false).await?;
-    let parse = |statement: &Fields<'_>| {
-        let limit = statement
-            .count("limit")?
-            .filter(|limit| *limit <= 1)
-            .ok_or_else(|| fail(Cause::FAILED_TO_PARSE, "limit must be 0 or 1"))?;
-        statement.document("q")?.ok_or_else(|| missing("q"))?;
-        let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
-        Ok(Modification { condition, change: None, is_many: limit == 0, is_upsert: false, sort })
-    };
-    let (result, mut reply) = modify(request, namespace, parser.model, &statements, parse).await?;
+    let (result, mut reply) = modify(request, namespace, &parser, &statements, parse_delete).await?;
     reply.body.count("n", result.summary.deleted);
     Ok(reply)
+}
+
+pub fn parse_delete(parser: &Parser, statement: &Fields<'_>) -> Result<Modification> {
+    let limit = statement
+        .count("limit")?
+        .filter(|limit| *limit <= 1)
+        .ok_or_else(|| fail(Cause::FAILED_TO_PARSE, "limit must be 0 or 1"))?;
+    statement.document("q")?.ok_or_else(|| missing("q"))?;
+    let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
+    Ok(Modification { condition, change: None, is_many: limit == 0, is_upsert: false, sort })
 }
 
 pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     let fields = request.fields;
     let (is_upsert, is_remove, is_new) = (fields.is_set("upsert")?, fields.is_set("remove")?, fields.is_set("new")?);
     let (namespace, parser) = target(request, is_upsert).await?;
-    check_hint(request, &namespace, fields).await?;
+    let hint = hinted_index(request, &namespace, fields).await?;
     let (cost, _permit) = admit(request).await?;
-    let (change, model) = (cost.run(|| change(&parser, fields, "update"))?, parser.model);
-    if change.is_some() == is_remove || (is_remove && (is_upsert || is_new)) {
-        return Err(fail(
-            Cause::FAILED_TO_PARSE,
-            "findAndModify takes either update, or remove without upsert and new",
-        ));
-    }
-    let modification = Modification {
-        condition: cost.run(|| parser.filter(fields, "query"))?.into(),
-        change,
-        is_many: false,
-        is_upsert,
-        sort: parser.sort(fields)?,
-    };
+    let (mut modification, model) = (cost.run(|| parse_find_and_modify(&parser, fields))?, parser.model);
+    modification.condition.hint = hint;
     let projection = parser.variables.bind_projection(fields.object("fields", Target::query(model))?)?;
     let operation = Operation::FindAndModify {
         collection: namespace.1,
@@ -141,6 +135,19 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
+pub fn parse_find_and_modify(parser: &Parser, fields: &Fields<'_>) -> Result<Modification> {
+    let (is_upsert, is_remove) = (fields.is_set("upsert")?, fields.is_set("remove")?);
+    let change = change(parser, fields, "update")?;
+    if change.is_some() == is_remove || (is_remove && (is_upsert || fields.is_set("new")?)) {
+        return Err(fail(
+            Cause::FAILED_TO_PARSE,
+            "findAndModify takes either update, or remove without upsert and new",
+        ));
+    }
+    let condition = parser.filter(fields, "query")?.into();
+    Ok(Modification { condition, change, is_many: false, is_upsert, sort: parser.sort(fields)? })
+}
+
 fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Vec<(Fields<'a>, &'a RawDocument)>> {
     let parse = |statement: &'a RawDocument| {
         let fields = Fields::of(statement)?;
@@ -154,21 +161,22 @@ fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result
 async fn modify(
     request: &Request<'_>,
     namespace: Namespace,
-    model: ValueModel,
+    parser: &Parser,
     statements: &[(Fields<'_>, &RawDocument)],
-    parse: impl Fn(&Fields<'_>) -> Result<Modification> + Sync,
+    parse: fn(&Parser, &Fields<'_>) -> Result<Modification>,
 ) -> Result<(BulkResult, Reply)> {
     let (mut hints, mut costs) = (Vec::new(), Vec::new());
     for (statement, document) in statements {
-        hints.push(check_hint(request, &namespace, statement).await);
+        hints.push(hinted_index(request, &namespace, statement).await);
         costs.push(parse_cost(document));
         tokio::task::coop::consume_budget().await;
     }
     let parse = |n: usize| {
-        hints[n].clone()?;
-        Ok(BulkOperation::Modify(Box::new(parse(&statements[n].0)?)))
+        let (hint, mut modification) = (hints[n].clone()?, parse(parser, &statements[n].0)?);
+        modification.condition.hint = hint;
+        Ok(BulkOperation::Modify(Box::new(modification)))
     };
-    run(request, namespace, model, BulkOperations { costs, parse: Arc::new(parse) }).await
+    run(request, namespace, parser.model, BulkOperations { costs, parse: Arc::new(parse) }).await
 }
 
 /// The operators, the pipeline or the replacement in the field `name`.

@@ -18,7 +18,7 @@ pub enum Subject {
     /// An operation of the named kind that consists of one scan.
     Scan(&'static str, Scan),
     Distinct(Path, Scan),
-    Aggregate(CollectionName, Pipeline),
+    Aggregate(Arc<str>, Pipeline),
     Select(Box<Select>),
     Modify(CollectionName, Arc<dyn AsRef<Modification> + Send + Sync>),
     /// A further batch of the described query.
@@ -43,11 +43,16 @@ impl Subject {
         match operation {
             Operation::Find(find) => Subject::Scan("find", find.scan.clone()),
             Operation::Count(scan) => Subject::Scan("count", scan.clone()),
-            Operation::Distinct { collection, path, filter } => {
-                Subject::Distinct(path.clone(), Scan::new(collection.as_str(), filter.clone()))
+            Operation::Distinct { scan, path } => Subject::Distinct(path.clone(), scan.clone()),
+            Operation::Aggregate { scan, pipeline } => Subject::Aggregate(scan.collection.clone(), pipeline.clone()),
+            Operation::Select(select) => Subject::Select(select.clone()),
+            Operation::Explain(explained) => Subject::of_read(explained),
+            // An explained write only searches.
+            Operation::Returning(write, _) => Subject::of_read(write),
+            Operation::Modify { collection, modification }
+            | Operation::FindAndModify { collection, modification, .. } => {
+                Subject::Scan("find", modification.scan(collection, &modification.condition))
             }
-            Operation::Aggregate { collection, pipeline } => Subject::Aggregate(collection.clone(), pipeline.clone()),
-            Operation::Select(select) | Operation::Explain(select) => Subject::Select(select.clone()),
             _ => Subject::Other("command"),
         }
     }
@@ -59,8 +64,8 @@ impl Subject {
             Subject::Scan(kind, scan) => of_scan(kind, scan, scan.redacted()),
             Subject::Distinct(path, scan) => of_scan("distinct", scan, format!("{} {}", path.text(), scan.redacted())),
             Subject::Aggregate(collection, pipeline) => {
-                let advice = Advice::for_plan(Plan::aggregate(collection.as_str(), pipeline.clone()));
-                Description::new("aggregate", collection.as_str(), pipeline.redacted(), advice)
+                let advice = Advice::for_plan(Plan::aggregate(collection, pipeline.clone()));
+                Description::new("aggregate", collection, pipeline.redacted(), advice)
             }
             Subject::Select(select) => {
                 Description::new("select", select.collection(), select.redacted(), select.advice())

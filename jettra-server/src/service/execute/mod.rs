@@ -1,5 +1,6 @@
 //! Executes an [`Operation`], whichever entry point has parsed it.
 
+mod explain;
 mod outcome;
 mod read;
 mod write;

@@ -2,15 +2,16 @@
 
 use bytes::{Bytes, BytesMut};
 
+use super::explain;
 use super::outcome::Outcome;
 use crate::dialect::Operation;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
 use crate::document::{CollectionName, DatabaseName, Sort, ValueModel};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::query::logical::{FindProjection, Input, Pipeline, Plan, Scan};
 use crate::query::source::Index;
-use crate::query::{Cursor, exec, with_joins};
+use crate::query::{Cursor, exec};
 use crate::service::activity::subject::Subject;
 use crate::service::context::Context;
 use crate::service::cursors::{self, FirstBatch};
@@ -43,7 +44,8 @@ pub(super) async fn execute(
     operation: Operation<'_>,
     delivery: Delivery<'_>,
 ) -> Result<Outcome> {
-    let collection = match &operation {
+    let query = if let Operation::Explain(explained) = &operation { explained } else { &operation };
+    let collection = match query {
         Operation::Find(find) => &*find.scan.collection,
         Operation::Count(scan) => &scan.collection,
         // Other operations may read any collection, and this is the only one with an overlay.
@@ -53,7 +55,7 @@ pub(super) async fn execute(
     if let Delivery::Page { at } = delivery {
         scope.at = at;
         scope.is_full_scan =
-            matches!(&operation, Operation::Find(find) if find.scan.limit.is_none() || find.scan.offset > LARGE_OFFSET);
+            matches!(query, Operation::Find(find) if find.scan.limit.is_none() || find.scan.offset > LARGE_OFFSET);
     }
     let subject = Subject::of_read(&operation);
     let (outcome, produce) = match (operation, delivery) {
@@ -64,7 +66,7 @@ pub(super) async fn execute(
             return count.await.map(Outcome::Count);
         }
         (operation, Delivery::Cursor(batch)) => {
-            return cursors::open(service, context, scope.namespace, plan(operation)?, subject, batch)
+            return cursors::open(service, context, scope.namespace, operation.into_plan()?, subject, batch)
                 .await
                 .map(Outcome::Cursor);
         }
@@ -73,30 +75,12 @@ pub(super) async fn execute(
     view::stream(service, context, scope, subject, produce).await.map(outcome)
 }
 
-/// The plan of an operation that does not depend on the data.
-fn plan(operation: Operation<'_>) -> Result<Plan> {
-    match operation {
-        Operation::Find(find) => Ok(Plan::find(find.scan, find.fields)),
-        Operation::Distinct { collection, path, filter } => {
-            Ok(Plan::distinct(Scan::new(collection.as_str(), filter), path))
-        }
-        Operation::Aggregate { collection, pipeline } => Ok(Plan::aggregate(collection.as_str(), pipeline)),
-        _ => Err(Error::internal("the operation has no plan")),
-    }
-}
-
 /// A producer, and the kind of its result.
 type Response = (fn(QueryResult<Output>) -> Outcome, Producer);
 
 fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
     Ok(match operation {
-        Operation::Explain(select) => value(move |view| {
-            let (scan, joins) = select.explained(&view.executor)?;
-            with_joins(view.explain(Plan::scan(scan))?, &joins, &view.executor)
-        }),
-        Operation::Find(find) if find.is_explained => {
-            value(move |view| view.explain(Plan::find(find.scan, find.fields)))
-        }
+        Operation::Explain(statement) => value(move |view| explain::report(view, *statement)),
         Operation::Find(find) if find.is_one => value(move |view| {
             exec::run(Plan::find(find.scan, find.fields), &view.executor)?
                 .next()
@@ -113,7 +97,7 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
             let indexes = std::iter::once(primary).chain(source.indexes().iter().map(describe));
             Ok(Plan { input: Input::Documents(indexes.collect()), pipeline: Pipeline::empty(source.model()) })
         }),
-        operation => plan(operation).map(|plan| rows(|_| Ok(plan)))?,
+        operation => operation.into_plan().map(|plan| rows(|_| Ok(plan)))?,
     })
 }
 

@@ -143,6 +143,18 @@ pub enum Operation {
         col: String,
         pipeline: String,
     },
+    /// Requires [`EXPLAIN_RELAY`](crate::feature::EXPLAIN_RELAY).
+    ExplainCount {
+        db: String,
+        col: String,
+        spec: CountSpec,
+    },
+    /// Requires [`EXPLAIN_RELAY`](crate::feature::EXPLAIN_RELAY).
+    ExplainAggregate {
+        db: String,
+        col: String,
+        pipeline: String,
+    },
     Statement {
         db: String,
         text: String,

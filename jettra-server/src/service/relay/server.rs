@@ -66,8 +66,16 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         }
         Operation::Aggregate { db, col, pipeline } => {
             let namespace = namespace(&db, &col)?;
-            let rows = queries::aggregate(service, context, namespace, pipeline.as_bytes()).await?;
+            let rows = queries::aggregate(service, context, namespace, pipeline.as_bytes(), false).await?;
             encode(&collect(service, rows, collector).await?)
+        }
+        Operation::ExplainCount { db, col, spec } => {
+            let plan = queries::explain_count(service, context, namespace(&db, &col)?, spec).await?;
+            encode(&collect(service, plan, collector).await?)
+        }
+        Operation::ExplainAggregate { db, col, pipeline } => {
+            let plan = queries::aggregate(service, context, namespace(&db, &col)?, pipeline.as_bytes(), true).await?;
+            encode(&collect(service, plan, collector).await?)
         }
         Operation::Statement { db, text, parameters } => {
             let db = DatabaseName::parse(&db)?;

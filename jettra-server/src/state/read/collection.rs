@@ -116,7 +116,11 @@ impl CollectionView {
 
     /// The ids at strictly ascending positions in id order, or `None` if the caller must scan. `step` is called for each
     /// unit of work, and its error cancels the search.
-    pub fn ids_at(&self, positions: &[u64], step: &dyn Fn() -> Result<(), Error>) -> Result<Option<Vec<String>>, Error> {
+    pub fn ids_at(
+        &self,
+        positions: &[u64],
+        step: &dyn Fn() -> Result<(), Error>,
+    ) -> Result<Option<Vec<String>>, Error> {
         let Some(collection) = self.collection else { return Ok(None) };
         PositionReader { state: &self.state, collection, pin: &self.pin, step }.ids_at(positions)
     }

@@ -100,7 +100,10 @@ impl PositionReader<'_> {
     }
 
     /// `None` if the changes are no longer retained, or if a scan is cheaper than following them.
-    fn written_buckets(&self, CachedDirectory { rev, directory, .. }: &CachedDirectory) -> Result<Option<BTreeSet<usize>>> {
+    fn written_buckets(
+        &self,
+        CachedDirectory { rev, directory, .. }: &CachedDirectory,
+    ) -> Result<Option<BTreeSet<usize>>> {
         let (mut position, upto) = (Position::after(self.pin.rev().min(*rev)), self.pin.rev().max(*rev));
         let mut written = BTreeSet::new();
         for _ in 0..directory.documents().div_ceil(2 * FEED_STEP.records as u64) {

@@ -10,7 +10,9 @@ use crate::storage::Order;
 
 /// Writes the 400 even ids from 100 on.
 fn fill(replica: &mut Replica, col: &str) {
-    replica.run(Op::Batch((50..450).map(|n| write("db", col, save(&format!("{:03}", 2 * n), "{}"))).collect())).unwrap();
+    replica
+        .run(Op::Batch((50..450).map(|n| write("db", col, save(&format!("{:03}", 2 * n), "{}"))).collect()))
+        .unwrap();
 }
 
 /// Compares every `stride`th position with a scan, and returns the number of steps.
@@ -58,7 +60,8 @@ fn a_collection_is_scanned_only_without_a_usable_directory() {
     assert!(!scans(&replica, "c"));
 
     // The count stays the same, and the positions change.
-    let shift = |col, added, removed| Op::Batch(vec![write("db", col, save(added, "{}")), write("db", col, delete(removed))]);
+    let shift =
+        |col, added, removed| Op::Batch(vec![write("db", col, save(added, "{}")), write("db", col, delete(removed))]);
     replica.run(shift("c", "001", "898")).unwrap();
     replica.run(Op::RenameCollection { db: database("db"), from: collection("c"), to: collection("d") }).unwrap();
     assert!(!scans(&replica, "d"));

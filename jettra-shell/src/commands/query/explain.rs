@@ -1,6 +1,6 @@
 //! `explain <col> [filter] […]`, `explain SELECT …`
 
-use jettra_client::wire::{Candidate, Explanation};
+use jettra_client::wire::{Candidate, Explanation, PlanReport};
 use serde_json::{Value, json};
 
 use super::arguments::{OPTIONS, Query};
@@ -32,7 +32,7 @@ pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failur
         _ => {
             let query = Query::read(arguments, COMMAND.usage)?;
             let options = query.options.read(shell.reading());
-            let explained = shell.client.explain(database, query.collection, &options).await;
+            let explained = shell.client.explain_query(database, query.collection, &options).await;
             (explained.map_err(|error| Failure::in_text(error, &query.filter))?, vec![query.collection.to_owned()])
         }
     };
@@ -40,8 +40,9 @@ pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failur
     Ok(report(&explanation))
 }
 
-async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<Explanation, Failure> {
+async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<PlanReport, Failure> {
     let text = match inspect::first_word(query).as_str() {
+        "db" if inspect::methods(query).contains(&"explain") => query.to_owned(),
         // Appended to a comment, `.explain()` would be ignored and the query would run.
         "db" => format!("{}.explain()", inspect::without_trailing_comments(query)),
         _ => format!("EXPLAIN {query}"),
@@ -51,9 +52,14 @@ async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<Explanati
 }
 
 /// An explanation for people: the plan as a tree, figures, the indexes, what would help.
-pub fn report(explanation: &Explanation) -> Report {
+pub fn report(plans: &PlanReport) -> Report {
+    let explanation = &plans.explanation;
     let mut said = String::new();
     stage(&explanation.plan, "", "", &mut said);
+    for scan in &plans.scans {
+        said.extend(["In ", &text::plain(&scan.collection), ":\n"]);
+        stage(&scan.plan, "  ", "  ", &mut said);
+    }
     let Explanation { keys_examined, documents_examined, returned, sort_in_memory, ms, revision, .. } = explanation;
     let sorted = if *sort_in_memory { ", sorted in memory" } else { "" };
     let figures = format!(
@@ -71,10 +77,19 @@ pub fn report(explanation: &Explanation) -> Report {
         let rows: Vec<Vec<String>> = explanation.candidates.iter().map(row).collect();
         said = format!("{said}\n{}", table(&["Index", "Used", "Reason"], &rows));
     }
+    for rejected in &plans.rejected_plans {
+        let trial = match (rejected.keys_examined, rejected.documents_examined) {
+            (0, 0) => "without a trial".to_owned(),
+            (keys, documents) => format!("after {} and {}", counted(keys, "index key"), counted(documents, "document")),
+        };
+        said.extend(["\nRejected ", &trial, ":\n"]);
+        stage(&rejected.plan, "  ", "  ", &mut said);
+        said.pop();
+    }
     if let Some(advice) = &explanation.advice {
         said = format!("{said}\nAdvice: {}", text::wrapped(&text::plain(advice), 80, "Advice: ".len()));
     }
-    Report::Message(said, json!(explanation))
+    Report::Message(said, json!(plans))
 }
 
 /// Draws a step of a plan, and below it what it works on.
@@ -130,6 +145,7 @@ fn reason(why: &str) -> &str {
         "sparse_would_miss" => "the sparse index omits possible matches",
         "filter_not_implied" => "the query does not imply the index's filter",
         "fewer_equalities" => "another index covers more conditions",
+        "higher_cost" => "another plan needed less work",
         "does_not_sort" => "the index does not provide the sort order",
         "hint_names_other" => "the hint names another index",
         "array_bounds" => "array values prevent using both range bounds",

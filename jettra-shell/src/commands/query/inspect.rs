@@ -29,6 +29,9 @@ pub fn warning(query: &str) -> Option<&'static str> {
     let words: Vec<String> = query.split_whitespace().take(3).map(str::to_lowercase).collect();
     let verb = if words == ["insert", "or", "replace"] { "replace".to_owned() } else { first_word(query) };
     let mut actions = methods(query);
+    if verb == "db" && actions.contains(&"explain") {
+        return None;
+    }
     if actions.contains(&"bulkWrite") {
         // Its operations are the names of members. The warning about deletes takes precedence.
         let tokens = tokens(query, Language::JavaScript);
@@ -132,7 +135,12 @@ mod tests {
         {
             assert!(warning(query).is_some(), "{query}");
         }
-        for query in ["SELECT 'a.drop()' FROM c", "db.c.find() // .remove(", "INSERT INTO updates (a) VALUES (1)"] {
+        for query in [
+            "SELECT 'a.drop()' FROM c",
+            "db.c.find() // .remove(",
+            "db.c.explain().deleteMany({})",
+            "INSERT INTO updates (a) VALUES (1)",
+        ] {
             assert_eq!(warning(query), None, "{query}");
         }
     }

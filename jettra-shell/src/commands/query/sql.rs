@@ -1,6 +1,6 @@
 //! `sql <query>`, and the query alone
 
-use jettra_client::wire::{CommandAnswer, Explanation};
+use jettra_client::wire::{CommandAnswer, PlanReport};
 use jettra_client::{CommandOutput, Document};
 use serde_json::{Value, json};
 
@@ -36,14 +36,14 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     shell.note_missing(&inspect::collections(query), is_empty).await;
     let methods = inspect::methods(query);
     // A projected document could pass for a summary.
-    if methods.iter().any(|method| method.starts_with("findOne")) {
+    if methods.iter().any(|method| method.starts_with("findOne")) && !methods.contains(&"explain") {
         return shown(&output, query);
     }
     if let Some(answer) = output.answer() {
         let json = if methods.contains(&"bulkWrite") { output.parse()? } else { json!(answer) };
         return Ok(Report::Message(said(&answer), json));
     }
-    if let Ok(explanation) = output.parse::<Explanation>() {
+    if let Ok(explanation) = output.parse::<PlanReport>() {
         return Ok(explain::report(&explanation));
     }
     shown(&output, query)

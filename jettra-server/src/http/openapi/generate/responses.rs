@@ -18,7 +18,7 @@ use super::schemas::{Document, Either};
 pub enum CommandResponse {
     Rows(Vec<Value>),
     Summary(CommandSummary),
-    Plan(wire::Explanation),
+    Plan(wire::PlanReport),
     Document(Document),
     NoDocument,
 }

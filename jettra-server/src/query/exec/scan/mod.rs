@@ -56,8 +56,9 @@ pub fn find(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<It
 /// # Errors
 /// As [`find`].
 pub fn count(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<u64> {
-    if scan.filter.is_all() && scan.hint.is_none() && !scan.is_paged() {
-        return Ok(source.count());
+    if scan.filter.is_all() && scan.hint.is_none() && scan.after.is_none() {
+        let count = source.count().saturating_sub(scan.offset as u64);
+        return Ok(scan.limit.map_or(count, |limit| count.min(limit as u64)));
     }
     let scan = Scan { demand: Demand::Count, sort: Sort::by_id(source.model()), ..scan.clone() };
     find(source, &scan, budget)?.try_fold(0, |count, found| found.map(|_| count + 1))

@@ -1,0 +1,49 @@
+//! The plans of queries, counts and pipelines.
+
+use super::find::query;
+use crate::client::JettraClient;
+use crate::error::Result;
+use crate::options::{QueryOptions, ReadOptions};
+use crate::request::{Request, place};
+use crate::retry::Safety;
+use crate::wire::PlanReport;
+
+impl JettraClient {
+    /// Like [`explain`](JettraClient::explain), and also returns the rejected plans.
+    ///
+    /// # Errors
+    /// As [`explain`](JettraClient::explain).
+    pub async fn explain_query(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<PlanReport> {
+        self.call_json(query(database, collection, options, true)?.at_length()).await
+    }
+
+    /// Runs a count, and returns its plan and cost.
+    ///
+    /// # Errors
+    /// Code `bad_request` if the filter is invalid.
+    pub async fn explain_count(
+        &self,
+        database: &str,
+        collection: &str,
+        filter: Option<&str>,
+        options: &ReadOptions,
+    ) -> Result<PlanReport> {
+        let request = place(Request::read("/api/count"), database, collection).maybe("filter", filter);
+        self.call_json(request.param("explain", "true").reading(options).at_length()).await
+    }
+
+    /// Runs a pipeline, and returns its plan and cost.
+    ///
+    /// # Errors
+    /// As [`aggregate`](JettraClient::aggregate).
+    pub async fn explain_aggregate(
+        &self,
+        database: &str,
+        collection: &str,
+        pipeline: impl ToString,
+        options: &ReadOptions,
+    ) -> Result<PlanReport> {
+        let request = place(Request::post("/api/aggregate", Safety::Read), database, collection).reading(options);
+        self.call_json(request.param("explain", "true").bytes(pipeline.to_string().into()).at_length()).await
+    }
+}

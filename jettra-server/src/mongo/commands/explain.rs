@@ -1,0 +1,163 @@
+//! The `explain` command: parses the command inside it, and replies in MongoDB's format.
+
+use bson::RawBsonRef;
+
+use super::arguments::{Parser, admit, hinted_index};
+use super::handshake::VERSION;
+use super::plan_stages::{Stages, count};
+use super::{read, write};
+use crate::dialect::{Operation, Statement};
+use crate::document::CollectionName;
+use crate::document::extended::Typed;
+use crate::document::place::cut;
+use crate::document::value::Value;
+use crate::error::{Error, Result};
+use crate::mongo::encode::Writer;
+use crate::mongo::failure::{Cause, fail, unsupported};
+use crate::mongo::fields::{Fields, missing};
+use crate::mongo::frame::MAX_DOCUMENTS;
+use crate::mongo::request::{self, Reply, Request};
+use crate::query::logical::Operator;
+use crate::service::indexes;
+
+/// Release 0.2.0 explained these commands even with an unknown option or an invalid hint, so neither is an error.
+pub fn is_lenient(command: &str) -> bool {
+    matches!(command, "find" | "count")
+}
+
+pub async fn explain(request: &Request<'_>) -> Result<Reply> {
+    let command = request.fields.first().and_then(|(_, command)| command.as_document());
+    let command = Fields::of(command.ok_or_else(|| fail(Cause::TYPE_MISMATCH, "explain takes a command"))?)?;
+    run(request, &command, request.fields.get("verbosity") != Some(RawBsonRef::String("queryPlanner"))).await
+}
+
+pub async fn aggregate_or_explain(request: &Request<'_>) -> Result<Reply> {
+    if request.fields.is_set("explain")? {
+        return Box::pin(run(request, request.fields, true)).await;
+    }
+    read::aggregate(request).await
+}
+
+async fn run(request: &Request<'_>, command: &Fields<'_>, wants_statistics: bool) -> Result<Reply> {
+    let name = command.first().map_or("", |(name, _)| name).to_ascii_lowercase();
+    let statement = match &*name {
+        "update" => Some(only_statement(command, "updates", write::UPDATE_FIELDS)?),
+        "delete" => Some(only_statement(command, "deletes", write::DELETE_FIELDS)?),
+        "find" | "count" | "distinct" | "aggregate" | "findandmodify" => None,
+        _ => return Err(unsupported(format_args!("explain for the command '{}'", cut(&name)))),
+    };
+    let (fields, namespace) =
+        (statement.as_ref().unwrap_or(command), (request.database()?, request::collection(command)?));
+    let indexes = indexes::list(request.service, &request.context, &namespace).await?.indexes;
+    let hint = hinted_index(request, &namespace, fields).await;
+    let hint = if is_lenient(&name) { hint.unwrap_or(None) } else { hint? };
+    let parser = Parser::new(request.model(&namespace.0).await, command)?;
+    let (cost, _permit) = admit(request).await?;
+    let statement = cost.run(|| parse(&name, &parser, &namespace.1, fields, hint))?;
+
+    let (mut reply, model) = (Reply::empty(), parser.model);
+    let out = &mut reply.body;
+    out.string("explainVersion", "1");
+    out.document("queryPlanner");
+    out.string("namespace", &format!("{}.{}", namespace.0, namespace.1));
+    out.json("parsedQuery", &cost.run(|| parsed_query(&statement)), model)?;
+    let outcome = request.execute(namespace.0, model, Operation::Explain(Box::new(statement))).await?;
+    let report = read::collect(request, model, outcome).await?;
+    let (report, stages) = (model.value(&report), Stages { indexes: &indexes, has_statistics: false });
+    cost.run(|| write_plans(out, stages, report))?;
+    out.end();
+    if wants_statistics {
+        cost.run(|| write_statistics(out, Stages { has_statistics: true, ..stages }, report))?;
+    }
+    out.document("serverInfo");
+    out.string("host", request.service.cluster.url());
+    out.count("port", request.service.config.mongo_port.unwrap_or(0).into());
+    out.string("version", VERSION);
+    out.end();
+    if out.bytes() > request.server.max_result_bytes() {
+        return Err(Error::too_large("the plans do not fit into one reply: explain a shorter filter"));
+    }
+    Ok(reply)
+}
+
+fn only_statement<'a>(command: &Fields<'a>, name: &str, known: &[&str]) -> Result<Fields<'a>> {
+    let statements = command.array(name, MAX_DOCUMENTS)?.ok_or_else(|| missing(name))?;
+    let [RawBsonRef::Document(statement)] = statements[..] else {
+        return Err(Error::bad_request(format!("explain takes exactly one statement in {name}")));
+    };
+    let fields = Fields::of(statement)?;
+    fields.check_known(name, |field| known.contains(&field))?;
+    Ok(fields)
+}
+
+fn parse(
+    name: &str,
+    parser: &Parser,
+    collection: &CollectionName,
+    fields: &Fields<'_>,
+    hint: Option<String>,
+) -> Result<Statement> {
+    let mut modification = match name {
+        "find" => return read::parse_find(parser, collection, fields, hint),
+        "count" => return read::parse_count(parser, collection, fields, hint),
+        "distinct" => return read::parse_distinct(parser, collection, fields, hint),
+        "aggregate" => return read::parse_aggregate(parser, collection, &read::pipeline_json(parser, fields)?, hint),
+        "update" => write::parse_update(parser, fields)?,
+        "delete" => write::parse_delete(parser, fields)?,
+        _ => write::parse_find_and_modify(parser, fields)?,
+    };
+    if let Some(change) = &modification.change {
+        change.editor(parser.model)?;
+    }
+    modification.condition.hint = hint;
+    Ok(Operation::Modify { collection: collection.clone(), modification: Box::new(modification) })
+}
+
+/// The filter as JSON; for a pipeline, that of a leading `$match`.
+fn parsed_query(statement: &Statement) -> Vec<u8> {
+    match statement {
+        Operation::Find(find) => find.scan.filter.to_json(),
+        Operation::Count(scan) | Operation::Distinct { scan, .. } => scan.filter.to_json(),
+        Operation::Modify { modification, .. } => modification.condition.filter().to_json(),
+        Operation::Aggregate { scan, pipeline } => match pipeline.stages.first().map(|stage| &stage.operator) {
+            Some(Operator::Match(filter)) => filter.to_json(),
+            _ => scan.filter.to_json(),
+        },
+        _ => b"{}".to_vec(),
+    }
+}
+
+/// `winningPlan` also has the members of JettraDB's own report, which programs for release 0.2.0 read.
+fn write_plans(out: &mut Writer, stages: Stages<'_>, report: Value<'_>) -> Result<()> {
+    out.document("winningPlan");
+    stages.write(out, report)?;
+    for (name, value) in report.members().filter(|(name, _)| name != "rejectedPlans") {
+        out.json(&*name, &value, value.model())?;
+    }
+    out.end();
+    out.array("rejectedPlans");
+    for (n, rejected) in report.member("rejectedPlans").into_iter().flat_map(Value::elements).enumerate() {
+        out.document(n);
+        stages.write(out, rejected)?;
+        out.end();
+    }
+    out.end();
+    Ok(())
+}
+
+fn write_statistics(out: &mut Writer, stages: Stages<'_>, report: Value<'_>) -> Result<()> {
+    let ms = report.member("ms").and_then(|ms| serde_json::from_slice::<f64>(&ms).ok()).map_or(0, |ms| ms as i32);
+    out.document("executionStats");
+    out.json("executionSuccess", b"true", report.model())?;
+    out.count("nReturned", count(report, "returned"));
+    out.scalar("executionTimeMillis", Typed::Int(ms));
+    out.count("totalKeysExamined", count(report, "keysExamined"));
+    out.count("totalDocsExamined", count(report, "documentsExamined"));
+    out.document("executionStages");
+    stages.write(out, report)?;
+    out.count("nReturned", count(report, "returned"));
+    out.scalar("executionTimeMillisEstimate", Typed::Int(ms));
+    out.end();
+    out.end();
+    Ok(())
+}

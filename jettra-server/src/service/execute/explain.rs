@@ -1,0 +1,39 @@
+//! Runs a query, or the search of a write, for its plan and statistics.
+
+use crate::dialect::{Modification, Operation, Statement};
+use crate::document::CollectionName;
+use crate::error::Result;
+use crate::query;
+use crate::query::logical::{Demand, Plan, Scan};
+use crate::service::query::view::View;
+
+/// The report as JSON. Nothing is written, so the right to read is enough.
+pub(super) fn report(view: &View, statement: Statement) -> Result<Vec<u8>> {
+    match statement {
+        Operation::Select(select) => {
+            let plan = select.plan(&view.executor)?;
+            query::explain_select(&view.database, &view.executor.budget, view.pin.rev(), plan, select.scan())
+        }
+        Operation::Count(scan) => view.explain(Plan::scan(Scan { demand: Demand::Count, ..scan })),
+        Operation::Returning(statement, _) => report(view, *statement),
+        Operation::Modify { collection, modification } | Operation::FindAndModify { collection, modification, .. } => {
+            search(view, &collection, &modification)
+        }
+        statement => view.explain(statement.into_plan()?),
+    }
+}
+
+fn search(view: &View, collection: &CollectionName, modification: &Modification) -> Result<Vec<u8>> {
+    let condition = modification.condition.resolved(&view.executor)?;
+    condition.check_names(collection, &|filter, sample| view.executor.exists(collection.as_str(), filter, sample))?;
+    query::explain(&view.database, &view.executor.budget, view.pin.rev(), |executor| {
+        let mut matched = 0;
+        for found in executor.scan(&modification.scan(collection, &condition))? {
+            matched += u64::from(condition.holds(&found?.body)?);
+            if matched == 1 && !modification.is_many {
+                break;
+            }
+        }
+        Ok(matched)
+    })
+}
