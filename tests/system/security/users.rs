@@ -93,7 +93,7 @@ async fn every_route_holds_every_role_to_its_databases() {
                     continue;
                 }
                 let request = node.anonymous(&method.to_uppercase(), &format!("{path}?{query}"));
-                let body = if method == "get" { String::new() } else { body.to_string() };
+                let body = if operation["requestBody"].is_null() { String::new() } else { body.to_string() };
                 let answer = node.send(request.header("authorization", basic(role, "long enough")).body(body)).await;
                 touched += usize::from(touches);
                 if answer.status != 403 {

@@ -47,7 +47,7 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
         ("sort", r#"[["v",-1]]"#, "age:desc"),
         ("fields", r#"["v"]"#, "fields"),
         ("fields", r#"{"a":1,"b":0}"#, "_id"),
-        ("fields", r#"{"a":"x"}"#, "fields"),
+        ("fields", r#"{"a":{"$nix":1}}"#, "$nix"),
         ("fields", r#"{"a..b":1}"#, "a..b"),
         ("explain", "maybe", "explain"),
         ("offset", "-1", "offset"),
