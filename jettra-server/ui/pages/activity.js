@@ -137,6 +137,16 @@ function operationColumns(perform) {
   ];
 }
 
+/**
+ * A name for the index if its default name is taken, as by an index on the same paths in other directions.
+ * @type {(db: string, suggestion: Suggestion) => Promise<string | undefined>}
+ */
+async function freeName(db, { collection, keys }) {
+  /** @type {{name: string}[]} */
+  const indexes = await api.get("/api/index", { db, col: collection });
+  return indexes.some(({ name }) => name === keys.map(([path]) => path).join(",")) ? keys.flat().join("_") : undefined;
+}
+
 /** @type {(query: Shape, suggestion: Suggestion, perform: Perform) => HTMLElement} */
 function suggestion({ database }, { collection, keys }, perform) {
   const name = `${collection} (${keys.map(([path, direction]) => (direction < 0 ? `${path} desc` : path)).join(", ")})`;
@@ -144,7 +154,7 @@ function suggestion({ database }, { collection, keys }, perform) {
     const text = "The collection stays available during the build. Each index takes disk space and adds work to writes.";
     if (!await confirm({ title: `Create an index on ${name}?`, text, confirm: "Create" })) return;
     await perform(`Building the index on ${name}`, async () => {
-      const { status } = await api.post("/api/index", { database, collection, keys });
+      const { status } = await api.post("/api/index", { database, collection, keys, name: await freeName(database, { collection, keys }) });
       return status === "building" ? `The index on ${name} is being built; the Data page shows its progress.` : `Created the index on ${name}.`;
     });
   }

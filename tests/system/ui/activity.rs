@@ -12,6 +12,8 @@ async fn the_suggested_index_is_created_and_a_query_is_killed() {
     let node = Node::standalone(json!({"SlowQueryMs": 0})).await;
     let run = |command: &str| node.post("/api/command?db=shop", json!({ "command": command }));
     fill(&node).await;
+    // This index has the default name of the suggested one.
+    run("db.items.createIndex({'<b>tag': 1, n: 1}, {unique: true, partialFilterExpression: {k: 2}})").await.ok();
     let browser = Browser::open(&format!("{}/#/activity", node.url())).await;
     browser.shows("#operations", "No operation is running").await;
 
@@ -22,9 +24,9 @@ async fn the_suggested_index_is_created_and_a_query_is_killed() {
     browser.press("dialog", "Create").await;
     browser.shows("#index-usage", "unused").await;
     browser.is_gone("#slow-queries button").await;
-    assert_eq!(node.get("/api/index?db=shop&col=items").await.ok()[0]["keys"], json!([["<b>tag", 1], ["n", -1]]));
+    assert_eq!(node.get("/api/index?db=shop&col=items").await.ok()[1]["keys"], json!([["<b>tag", 1], ["n", -1]]));
     run(find).await.ok();
-    browser.is_gone("#index-usage .chip").await;
+    browser.is_gone("#index-usage .chip.warn").await;
 
     let (response, ()) = tokio::join!(run(ENDLESS_SQL), async {
         browser.shows("#operations", "JOIN items").await;
