@@ -9,6 +9,9 @@ use crate::document::place::quoted;
 use crate::document::size::bson_bytes_over;
 use crate::error::{Error, Result};
 
+/// The usual size of a full batch. A batch that reaches an eighth of it grows to this size in one step.
+const FULL_BATCH_BYTES: usize = 1 << 20;
+
 /// The reply to a command that opens or continues a cursor, while its rows are added.
 pub struct Batch {
     out: Writer,
@@ -53,6 +56,9 @@ impl Batch {
     /// If no reply can hold the row. The batch is then unchanged.
     pub fn add(&mut self, row: &[u8], model: ValueModel) -> Result<bool> {
         let used = if self.rows == 0 { 0 } else { self.out.bytes() };
+        if used + row.len() > FULL_BATCH_BYTES / 8 {
+            self.out.reserve(FULL_BATCH_BYTES);
+        }
         let added = match bson_bytes_over(row, model, self.max_bytes.saturating_sub(used)) {
             None => self.out.json(self.rows, row, model),
             Some(bytes) if bytes <= self.max_bytes => return Ok(false),

@@ -26,6 +26,8 @@ use crate::service::response_budget::{self, SMALL_RESPONSE_BYTES};
 
 /// Messages up to this size need neither a login nor a part of the memory budget.
 const SMALL_MESSAGE_BYTES: usize = 16 << 10;
+/// This much of a reply is copied after its header. For the rest, a second write costs less than the copy.
+const COPIED_REPLY_BYTES: usize = 128 << 10;
 const READ_BUFFER_BYTES: usize = 4 << 10;
 
 /// Serves a connection until it ends, or until it is idle after `stop`.
@@ -90,8 +92,11 @@ async fn converse(
         // A query ends when its client disconnects. A write runs to its end.
         true = async { dispatch::is_query(& message) && stream.fill_buf().await.map_or(true, <[u8] >::is_empty) } => break, };
         if message.wants_reply {
-            let frame = header.reply(&reply);
-            drop((reply, body, memory));
+            let copied = reply.len().min(COPIED_REPLY_BYTES);
+            let frame = header.reply_start(&reply[..copied], reply.len());
+            let mut reply = Some(reply).filter(|reply| reply.len() > copied).unwrap_or_default();
+            reply.shrink_to_fit();
+            drop((body, memory));
             // The command has run, so a reply that does not fit is replaced by a closed connection, not by an error.
             let is_large = frame.len() > SMALL_RESPONSE_BYTES;
             let _memory = match is_large {
@@ -99,13 +104,14 @@ async fn converse(
                     server
                         .service
                         .response_budget
-                        .acquire(frame.len(), response_budget::MAX_WAIT)
+                        .acquire(frame.len() + reply.len(), response_budget::MAX_WAIT)
                         .await
                         .map_err(io::Error::other)?,
                 ),
                 false => None,
             };
             stream.write_all(&frame).await?;
+            stream.write_all(reply.get(copied..).unwrap_or_default()).await?;
             stream.flush().await?;
         }
     }

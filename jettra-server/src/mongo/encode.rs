@@ -36,6 +36,11 @@ impl Writer {
         self.out.len()
     }
 
+    /// Makes room for a document of `bytes` in total.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.out.reserve(bytes.saturating_sub(self.out.len()));
+    }
+
     fn name(&mut self, element_type: ElementType, name: impl std::fmt::Display) {
         self.out.push(element_type as u8);
         // Writing to a vector cannot fail.

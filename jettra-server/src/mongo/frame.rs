@@ -61,13 +61,18 @@ impl Header {
 
     /// The message that answers this one with a document.
     pub fn reply(&self, document: &[u8]) -> Vec<u8> {
+        self.reply_start(document, document.len())
+    }
+
+    /// The reply with a document of `document_bytes`, up to the end of `start`, with which the document begins.
+    pub fn reply_start(&self, start: &[u8], document_bytes: usize) -> Vec<u8> {
         // OP_REPLY has flags, a cursor id, an offset and a count; OP_MSG has flags and the kind of its section.
         let (opcode, prefix): (_, &[u8]) = match self.is_legacy {
             true => (OP_REPLY, &[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0]),
             false => (OP_MSG, &[0; 5]),
         };
-        let length = (HEADER_BYTES + prefix.len() + document.len()) as i32;
-        [[length, self.request_id, self.request_id, opcode].map(i32::to_le_bytes).as_flattened(), prefix, document]
+        let length = (HEADER_BYTES + prefix.len() + document_bytes) as i32;
+        [[length, self.request_id, self.request_id, opcode].map(i32::to_le_bytes).as_flattened(), prefix, start]
             .concat()
     }
 
