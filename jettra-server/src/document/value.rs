@@ -73,7 +73,7 @@ impl<'a> Value<'a> {
     }
 
     /// The type.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn kind(self) -> Kind {
         match self.bytes.first() {
             Some(b'"') => Kind::String,
@@ -89,7 +89,7 @@ impl<'a> Value<'a> {
     /// The type of a BSON value that is stored as an Extended JSON object. Always `None` in the `json` model.
     #[inline]
     pub(crate) fn wrapped_kind(self) -> Option<Kind> {
-        if self.model.is_bson() { wrapper_kind(self.bytes) } else { None }
+        if self.model.is_bson() && self.bytes.get(2) == Some(&b'$') { wrapper_kind(self.bytes) } else { None }
     }
 
     /// Whether the value is null.
@@ -98,8 +98,9 @@ impl<'a> Value<'a> {
     }
 
     /// Whether the value is an object. A wrapped BSON value is not.
+    #[inline]
     pub fn is_object(self) -> bool {
-        self.kind() == Kind::Object
+        self.bytes.starts_with(b"{") && self.wrapped_kind().is_none()
     }
 
     /// Compares two values of the same model.

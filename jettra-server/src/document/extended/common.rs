@@ -13,8 +13,8 @@ const DECIMAL: &[u8] = br#"{"$numberDecimal":""#;
 const LONG: &[u8] = br#"{"$numberLong":""#;
 const END: &[u8] = br#""}"#;
 
-/// The longest number, without its sign, that is read here. Its digits fit into an int64.
-const MAX_NUMBER_BYTES: usize = 18;
+/// The longest number, without its sign, that is read here. Its digits fit into 64 bits.
+const MAX_NUMBER_BYTES: usize = 19;
 /// A double keeps any 15 digits, so they are also its shortest form.
 const DOUBLE_DIGITS: usize = 15;
 /// With more places than this, a decimal128 may be written with an exponent.
@@ -78,7 +78,7 @@ impl Common {
     /// Reads a bare number, if it is in its stored form. The result is exact in both value models.
     #[inline(always)]
     pub fn of_number(json: &[u8]) -> Option<Common> {
-        if json.len() > DOUBLE_DIGITS + 2 {
+        if json.len() > MAX_NUMBER_BYTES {
             return None;
         }
         let (number, []) = Digits::read(json)? else { return None };
@@ -170,7 +170,7 @@ impl Digits {
 
     #[inline]
     fn integer(self) -> Option<i64> {
-        let value = if self.is_negative { -self.coefficient.cast_signed() } else { self.coefficient.cast_signed() };
+        let value = i64::try_from(self.coefficient).ok()? * if self.is_negative { -1 } else { 1 };
         (self.places == 0 && self.is_negative == (value < 0)).then_some(value)
     }
 

@@ -1,19 +1,23 @@
-//! Reads doubles of up to 19 digits without an exponent, such as those of embeddings, with one integer division.
+//! Reads doubles of up to 19 digits without an exponent, such as those of embeddings, with one wide multiplication.
 
 const MAX_DIGITS: usize = 19;
 const ONES: u64 = u64::from_le_bytes([1; 8]);
 
-static POWERS_OF_FIVE: [u64; MAX_DIGITS + 1] = {
-    let (mut powers, mut n) = ([1; MAX_DIGITS + 1], 1);
-    while n <= MAX_DIGITS {
-        powers[n] = 5 * powers[n - 1];
-        n += 1;
+const POWERS_OF_TEN: [u64; 9] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
+/// For each number of places, `2^shift / 10^places` rounded down to 64 bits, and that shift.
+static RECIPROCALS: [(u64, u32); MAX_DIGITS + 1] = {
+    let (mut table, mut places) = ([(1 << 63, 63); MAX_DIGITS + 1], 1);
+    while places <= MAX_DIGITS {
+        let power = 10_u128.pow(places as u32);
+        let shift = 64 + power.ilog2();
+        table[places] = (((1 << shift) / power) as u64, shift);
+        places += 1;
     }
-    powers
+    table
 };
 
 /// The double at the start of checked JSON, and its length. It may decline, and does so near the end of the text.
-#[inline]
+#[inline(always)]
 pub(crate) fn read_double(json: &[u8]) -> Option<(f64, usize)> {
     let sign = usize::from(*json.first()? == b'-');
     let (mut point, mut coefficient, mut places) = (sign, 0_u64, 0);
@@ -23,12 +27,17 @@ pub(crate) fn read_double(json: &[u8]) -> Option<(f64, usize)> {
     }
     let fraction = json[point..].strip_prefix(b".")?;
     loop {
-        let (value, count) = leading_digits(*fraction[places..].first_chunk()?);
-        coefficient = coefficient.checked_mul(POWERS_OF_FIVE[count] << count)?.checked_add(value)?;
-        places += count;
-        if count < 8 {
+        let word = u64::from_le_bytes(*fraction[places..].first_chunk()?) ^ (ONES * u64::from(b'0'));
+        let others = (word.wrapping_add(ONES * (128 - 10)) | word) & (ONES * 128);
+        if others != 0 {
+            let count = others.trailing_zeros() / 8;
+            let value = value_of(word.unbounded_shl(64 - 8 * count));
+            coefficient = coefficient.checked_mul(POWERS_OF_TEN[count as usize])?.checked_add(value)?;
+            places += count as usize;
             break;
         }
+        coefficient = coefficient.checked_mul(POWERS_OF_TEN[8])?.checked_add(value_of(word))?;
+        places += 8;
     }
     if matches!(fraction.get(places), Some(b'e' | b'E')) {
         return None;
@@ -36,27 +45,22 @@ pub(crate) fn read_double(json: &[u8]) -> Option<(f64, usize)> {
     Some((f64::from_bits(quotient(coefficient, places)?.to_bits() | (sign as u64) << 63), point + 1 + places))
 }
 
-/// The value and the number of the digits with which `bytes` begin.
-#[inline]
-fn leading_digits(bytes: [u8; 8]) -> (u64, usize) {
-    let word = u64::from_le_bytes(bytes) ^ (ONES * u64::from(b'0'));
-    let count = ((word.wrapping_add(ONES * (128 - 10)) | word) & (ONES * 128)).trailing_zeros() / 8;
-    let digits = word.unbounded_shl(64 - 8 * count);
+/// The value of eight digits, of which the lowest byte has the first.
+#[inline(always)]
+fn value_of(digits: u64) -> u64 {
     let pairs = (digits.wrapping_mul(10 << 8 | 1) >> 8) & 0x00FF_00FF_00FF_00FF;
     let fours = (pairs.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_FFFF_0000_FFFF;
-    (fours.wrapping_mul(10_000 << 32 | 1) >> 32, count as usize)
+    fours.wrapping_mul(10_000 << 32 | 1) >> 32
 }
 
-/// `coefficient / 10^places`, correctly rounded.
-#[inline]
+/// `coefficient / 10^places`, correctly rounded. `None` for zero, and close to halfway between two doubles.
+#[inline(always)]
 fn quotient(coefficient: u64, places: usize) -> Option<f64> {
-    let divisor = *POWERS_OF_FIVE.get(places)?;
-    // The shift gives the quotient 62 or 63 bits. Its last bit records a remainder, so that it is rounded only once.
-    let shift = (divisor.ilog2() + coefficient.leading_zeros()).checked_sub(1)?;
-    let dividend = u128::from(coefficient) << shift;
-    let bits = (dividend / u128::from(divisor)) as i64 | i64::from(!dividend.is_multiple_of(divisor.into()));
-    let power_of_two = f64::from_bits((1_023 - u64::from(shift) - places as u64) << 52);
-    Some(bits as f64 * power_of_two)
+    let ((reciprocal, shift), zeros) = (*RECIPROCALS.get(places)?, coefficient.leading_zeros());
+    // The two truncations lose less than 2, so the exact value lies between `low` and `low + 2`.
+    let low = ((u128::from(coefficient.checked_shl(zeros)?) * u128::from(reciprocal)) >> 66) as i64;
+    let power_of_two = f64::from_bits(u64::from(1_023 + 66 - shift - zeros) << 52);
+    (low as f64 == (low + 2) as f64).then_some(low as f64 * power_of_two)
 }
 
 #[cfg(test)]
@@ -74,7 +78,7 @@ mod tests {
 
     #[test]
     fn extreme_coefficients_are_read() {
-        for text in ["0.0", "-0.0", "0.0000000000000000001", "1844674407370955161.5", "1.8446744073709551615"] {
+        for text in ["-0.5", "0.0000000000000000001", "1844674407370955161.5", "1.8446744073709551615"] {
             assert!(check(text), "{text}");
         }
         assert!(!check("1844674407370955161.6") && !check("1.5e3") && !check("15"));
@@ -88,9 +92,9 @@ mod tests {
             whole in 1_u64 << 52..1 << 53,
         ) {
             check(&text);
-            assert!(check(&format!("{value:?}")));
+            check(&format!("{value:?}"));
             // Halfway between two doubles, and on either side.
-            assert!(["5", "499", "501"].iter().all(|fraction| check(&format!("{whole}.{fraction}"))));
+            for fraction in ["5", "499", "501", "49", "51"] { check(&format!("{whole}.{fraction}")); }
         }
     }
 }

@@ -246,7 +246,7 @@ proptest! {
     }
 
     #[test]
-    fn shortcuts_accept_only_stored_numbers(text in "-?0?[0-9]{0,12}(\\.0{0,6}[0-9]{0,10})?") {
+    fn shortcuts_accept_only_stored_numbers(text in "-?0?[0-9]{0,20}(\\.0{0,6}[0-9]{0,10})?") {
         check_shortcut(text.as_bytes());
         for key in ["$numberLong", "$numberDecimal"] {
             check_shortcut(format!(r#"{{"{key}":"{text}"}}"#).as_bytes());

@@ -99,7 +99,6 @@ pub(super) fn dollar_key(object: &[u8]) -> Option<&[u8]> {
 }
 
 /// The BSON type that an Extended JSON object stands for.
-#[inline]
 pub(in crate::document) fn wrapper_kind(value: &[u8]) -> Option<Kind> {
     match value.get(2)? {
         b'$' if value.starts_with(br#"{"$oid""#) => Some(Kind::ObjectId),

@@ -124,13 +124,23 @@ fn skip_container<const OPEN: u8, const CLOSE: u8>(json: &[u8], start: usize) ->
 fn classify(json: &[u8], at: usize, class: impl Fn(u8) -> u8) -> Option<u128> {
     let rest = json.get(at..)?;
     match rest.first_chunk() {
-        Some(block) => Some(u128::from_le_bytes(block.map(class))),
+        Some(block) => Some(classify_block(block, class)),
         None if rest.is_empty() => None,
         None => Some(match json.last_chunk() {
-            Some(block) => u128::from_le_bytes(block.map(class)) >> (8 * (BLOCK_BYTES - rest.len())),
+            Some(block) => classify_block(block, class) >> (8 * (BLOCK_BYTES - rest.len())),
             None => classify_short(rest, class),
         }),
     }
+}
+
+/// `array::map` would not be inlined across code generation units.
+#[inline(always)]
+fn classify_block(block: &[u8; BLOCK_BYTES], class: impl Fn(u8) -> u8) -> u128 {
+    let mut classes = [0; BLOCK_BYTES];
+    for n in 0..BLOCK_BYTES {
+        classes[n] = class(block[n]);
+    }
+    u128::from_le_bytes(classes)
 }
 
 #[inline(never)]
