@@ -1,7 +1,7 @@
 //! The log-structured merge tree of fjall (the crate lsm-tree), without fjall's journal: the Raft log is one.
 //!
 //! - `mod`: the engine
-//! - `tree`, `tables`: the open tree, and reads over its tables
+//! - `tree`, `tables`: the open tree, and reads over its tables; `extents`: the runs that a read can skip
 //! - `compaction`: merges what was written, on a thread of its own
 //! - `rewrite`, `garbage`: compactions that need little free disk space, and which tables they pick
 //! - [`manifest`]: which files make up the tree, and whether that can be believed
@@ -22,6 +22,7 @@
 //!   the merge is broken off, and waited for.
 
 mod compaction;
+mod extents;
 mod failure;
 mod garbage;
 mod manifest;
@@ -110,7 +111,9 @@ impl Engine for FjallEngine {
         if key.len() > LONGEST_KEY {
             return Ok(None);
         }
-        let newest = self.tree.read("get", |tables| tables::find(tables.runs(), key))?;
+        let newest = self
+            .tree
+            .read("get", |tables| tables::find(tables.runs_for(Bound::Included(key), Bound::Included(key)), key))?;
         Ok(newest.filter(|item| !item.is_tombstone()).map(|item| item.value.into()))
     }
 
@@ -120,7 +123,7 @@ impl Engine for FjallEngine {
             return Ok(Vec::new());
         }
         self.tree.read("scan", |tables| {
-            let mut range = tables::scan(&mut tables.runs(), from, to);
+            let mut range = tables::scan(&mut tables.runs_for(from, to), from, to);
             let (mut chunk, mut bytes) = (Vec::with_capacity(limit.pairs.min(ROOM)), 0);
             while chunk.len() < limit.pairs && (bytes < limit.bytes || chunk.is_empty()) {
                 let next = if order == Order::Ascending { range.next() } else { range.next_back() };

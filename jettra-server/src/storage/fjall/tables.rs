@@ -10,6 +10,7 @@ use lsm_tree::mvcc_stream::MvccStream;
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
 use lsm_tree::{AbstractTree as _, AnyTree, InternalValue, SeqNo, Slice, Table};
 
+use super::extents::{Extent, Extents};
 use super::manifest::{Levels, TableEntry};
 
 /// Tables with disjoint key ranges, in key order.
@@ -20,6 +21,7 @@ pub(super) struct Tables {
     /// The number of the manifest that lists these tables. That manifest is on disk.
     pub version: u64,
     pub levels: Vec<Vec<Run>>,
+    extents: Extents,
 }
 
 impl Tables {
@@ -27,12 +29,22 @@ impl Tables {
     pub fn of(tree: &AnyTree) -> Tables {
         let version = tree.current_version();
         let levels = version.iter_levels().map(|level| level.iter().map(|run| run.to_vec()).collect()).collect();
-        Tables { version: version.id(), levels }
+        Tables { version: version.id(), levels, extents: Extents::default() }
     }
 
     /// All runs, newest first.
     pub fn runs(&self) -> impl Iterator<Item = &Run> {
         self.levels.iter().flatten()
+    }
+
+    /// The runs that may have keys between the bounds, newest first.
+    pub fn runs_for<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl Iterator<Item = &'a Run> + use<'a> {
+        // After an error no run is skipped, and a read reports the error if it needs that block.
+        let measure = |from: &[u8], to: &[u8]| {
+            self.runs().map(|run| extent(run, from, to)).collect::<lsm_tree::Result<_>>().unwrap_or_default()
+        };
+        let skipped = self.extents.irrelevant(from, to, measure).unwrap_or_default();
+        self.runs().enumerate().filter(move |(n, _)| !skipped.contains(*n)).map(|(_, run)| run)
     }
 
     /// The runs of level 0: those that checkpoints wrote and no compaction has moved down yet.
@@ -89,7 +101,20 @@ pub(super) fn scan<'a>(
             readers.push(tables.iter().flat_map(move |table| table.range(range.clone())));
         }
     }
-    MvccStream::new(Merger::new(readers))
+    let items: Box<dyn DoubleEndedIterator<Item = lsm_tree::Result<InternalValue>> + 'a> = match readers.len() {
+        1 => Box::new(readers.remove(0)),
+        _ => Box::new(Merger::new(readers)),
+    };
+    MvccStream::new(items)
+}
+
+/// The first and the last key of `run` from one key on and before another, tombstones included.
+fn extent(run: &Run, from: &[u8], to: &[u8]) -> lsm_tree::Result<Extent> {
+    let keys = || {
+        scan(&mut std::iter::once(run), Bound::Included(from), Bound::Excluded(to))
+            .map(|item| item.map(|item| item.key.user_key.to_vec()))
+    };
+    Ok(keys().next().transpose()?.zip(keys().next_back().transpose()?))
 }
 
 /// The tables of `run` that may have keys between the bounds.
