@@ -54,7 +54,10 @@ impl QueryPool {
     ) -> T {
         let queued = self.enqueue(Box::new(job));
         while queued.waits() {
-            self.staff();
+            // Setting the timer wakes another thread, which costs as much as a short query.
+            if self.staff() == Some(queued.number) {
+                break;
+            }
             if let Ok(told) = tokio::time::timeout(LONG, &mut told).await {
                 return told;
             }
@@ -69,12 +72,13 @@ impl QueryPool {
         Queued { lanes: self, number }
     }
 
-    /// Gives a lane to another thread, if one is free or held up.
-    fn staff(&self) {
+    /// Gives a lane to another thread, if one is free or held up. Returns the number of the job that is then sure to start.
+    fn staff(&self) -> Option<u64> {
         let mut inner = self.0.lock();
         let is_held_up = |runner: Runner| runner.since.is_some_and(|since| since.elapsed() >= LONG);
         let is_open = |lane: &Option<Runner>| lane.is_none_or(is_held_up);
-        let Some(lane) = inner.lanes.iter().position(is_open) else { return };
+        let lane = inner.lanes.iter().position(is_open)?;
+        let first = inner.queue.front().map(|(number, _)| *number);
         let number = inner.next_number();
         inner.lanes[lane] = Some(Runner { number, since: None });
         drop(inner);
@@ -84,6 +88,7 @@ impl QueryPool {
                 job();
             }
         });
+        first
     }
 
     /// What the runner `number` does next; nothing where none waits, or the lane is another runner's now.
