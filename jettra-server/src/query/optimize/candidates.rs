@@ -26,7 +26,7 @@ const MAX_PROBED_BRANCHES: usize = 16;
 const MAX_VARIANTS: usize = 4;
 const MAX_CONTENDERS: usize = 8;
 /// The entries after which a probe stops, in two rounds.
-const PROBE_ENTRIES: [usize; 2] = [16, 144];
+const PROBE_ENTRIES: [usize; 2] = [24, 120];
 
 /// Finds access paths for one scan.
 pub struct Planner<'a> {

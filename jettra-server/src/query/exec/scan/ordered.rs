@@ -31,27 +31,30 @@ pub fn hits(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
     let mut streams = Vec::new();
     for branch in path.branches() {
         if let Access::Documents { ids, .. } = branch {
-            streams.push(reader.documents(ids.clone()));
+            streams.push((reader.documents(ids.clone()), None));
         } else if let Access::Index(access) = branch
             && let Some(order) = &access.order
         {
             let each = order.streams.iter().map(|stream| Stream::new(reader, access, order, stream));
-            streams.extend(each.map(|mut stream| items(move || stream.next_hit())));
+            streams.extend(each.map(|mut stream| (items(move || stream.next_hit()), Some(access.clone()))));
         }
     }
-    reader.verified(if streams.len() == 1 { streams.remove(0) } else { merge(reader.clone(), streams) }, path)
+    reader.verified(if streams.len() == 1 { streams.remove(0).0 } else { merge(reader.clone(), streams) }, path)
 }
 
 /// Merges ordered streams. A document that is in several of them is returned once.
-fn merge(reader: Arc<Reader>, mut streams: Vec<Items<Hit>>) -> Items<Hit> {
+fn merge(reader: Arc<Reader>, mut streams: Vec<(Items<Hit>, Option<Arc<IndexAccess>>)>) -> Items<Hit> {
     let (mut heads, mut keys) = (vec![None; streams.len()], BinaryHeap::new());
     let (mut without_head, mut last, mut memory) = (Vec::from_iter(0..streams.len()), None, reader.memory());
     let size = |hit: &Hit| hit.body.as_ref().map_or(0, |body| body.len());
     items(move || {
         loop {
             while let Some(n) = without_head.pop() {
-                let (Some(mut hit), mut key) = (streams[n].next().transpose()?, Vec::new()) else { continue };
-                if !reader.push_sort_key(&mut key, &mut hit)? {
+                let (hits, index) = &mut streams[n];
+                let Some(mut hit) = hits.next().transpose()? else { continue };
+                let mut key =
+                    index.as_ref().and_then(|access| sort_key_of_entry(&reader, access, &hit)).unwrap_or_default();
+                if key.is_empty() && !reader.push_sort_key(&mut key, &mut hit)? {
                     without_head.push(n);
                     continue;
                 }
@@ -69,6 +72,23 @@ fn merge(reader: Arc<Reader>, mut streams: Vec<Items<Hit>>) -> Items<Hit> {
             }
         }
     })
+}
+
+/// The result of [`Reader::push_sort_key`], if the entry of a hit has all of its values.
+fn sort_key_of_entry(reader: &Reader, access: &IndexAccess, hit: &Hit) -> Option<Vec<u8>> {
+    let (order, (paths, ids), model) = (access.order.as_ref()?, reader.sorted_paths(), reader.scan.sort.model());
+    // A unique `json` index has a missing field under null.
+    if order.sorted.len() < paths.len() || hit.key.len() >= KEPT || (access.index.definition.unique && model.is_json())
+    {
+        return None;
+    }
+    let end_of = |parts: usize| key_parts::last_of(&hit.key, &access.keys()[..parts], model).map(|part| part.end());
+    let mut key = hit.key[end_of(order.sorted.start).unwrap_or(0)..end_of(order.sorted.end)?].to_vec();
+    if order.direction == Order::Descending {
+        order_key::complement(&mut key);
+    }
+    push_id(&mut key, &hit.id, ids);
+    Some(key)
 }
 
 /// One ordered part of an index.

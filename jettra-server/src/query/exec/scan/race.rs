@@ -56,7 +56,7 @@ fn compete(
     let mut collectors: Vec<_> = narrowed.map(|(n, path)| (n, Collector::new(fork(n), path))).collect();
     // The ordered paths, each with an estimate of the cost at which it reaches the goal.
     let ordered = (0..paths.len()).filter(|n| paths[*n].is_ordered());
-    let mut estimates: Vec<_> = ordered.filter_map(|n| Some((2 * goal? * FETCH_COST, n))).collect();
+    let mut estimates: Vec<_> = ordered.filter_map(|n| Some((goal? * FETCH_COST, n))).collect();
     let mut allowance = FETCH_COST * (FIRST_DOCUMENTS + goal.unwrap_or(0).min(MAX_TRIAL_ROWS));
     loop {
         let (mut best, mut limit) = (None, allowance);

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 
-use crate::document::Filter;
+use crate::document::sort::{SortPart, extreme};
+use crate::document::{Filter, order_key};
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
 use crate::query::memory::{Budget, Consumer, Reservation, Sorter, pack, unpack};
@@ -124,6 +125,13 @@ impl Reader {
         id_order(&self.scan.sort.parts)
     }
 
+    /// The paths of the sort before `_id`, and the direction of the ids that break their ties.
+    pub fn sorted_paths(&self) -> (&[SortPart], Order) {
+        let parts = &self.scan.sort.parts;
+        let (paths, rest) = parts.split_at(parts.iter().take_while(|part| !part.path.is_id()).count());
+        (paths, id_order(rest).unwrap_or(Order::Ascending))
+    }
+
     pub fn charge(&self, cost: u64) -> Result<()> {
         add(&self.work.cost, cost);
         if self.work.is_over_limit() {
@@ -221,9 +229,17 @@ impl Reader {
     pub fn push_sort_key(&self, key: &mut Vec<u8>, hit: &mut Hit) -> Result<bool> {
         if self.id_order().is_none() {
             let Some(body) = self.fetch(hit)? else { return Ok(false) };
-            self.scan.sort.push_values(key, body);
+            let document = self.scan.sort.model().value(body);
+            for SortPart { path, is_descending } in self.sorted_paths().0 {
+                order_key::push(
+                    key,
+                    extreme(path, document, *is_descending).as_deref(),
+                    *is_descending,
+                    document.model(),
+                );
+            }
         }
-        push_id(key, &hit.id, self.id_order().unwrap_or(Order::Ascending));
+        push_id(key, &hit.id, self.sorted_paths().1);
         Ok(true)
     }
 
