@@ -29,7 +29,7 @@ fn a_shape_has_no_values_and_names_the_indexes_for_its_query() {
             "{$or: [{a: {$nin: ?}}, {b: {$regex: ?}}]}",
             "",
         ),
-        ("db.c.find({$expr: {$in: ['$a', [{$literal: '$x'}, {key: 1}]]}})", "{$expr: {$in: [$a, ?]}}", ""),
+        ("db.c.find({$expr: {$ne: ['$a', [{$literal: '$x'}, {key: 1}]]}})", "{$expr: {$ne: [$a, ?]}}", ""),
         (
             "db.c.aggregate([{$match: {a: 1}}, {$lookup: {from: 'd', localField: 'l', foreignField: 'f', as: 'o'}}, {$set: {s: 2}}])",
             "[$match {a: ?}, $lookup d on f, $set]",
