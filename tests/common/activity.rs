@@ -30,5 +30,5 @@ pub async fn operation(node: &Node, kind: &str, state: &str) -> String {
 }
 
 pub async fn slow_query(node: &Node, is_wanted: impl Fn(&Value) -> bool) -> Value {
-    entry(node, "/api/slow-queries", "queries", is_wanted).await
+    entry(node, "/api/slow-queries?db=shop", "queries", is_wanted).await
 }

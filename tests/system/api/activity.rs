@@ -23,7 +23,9 @@ async fn any_node_kills_running_and_queued_operations_of_a_transaction() {
     let (deleted, id) = tokio::join!(run(owner, &tx, &delete), async {
         let id = operation(other, "delete", "running").await;
         // A transaction runs one operation at a time.
-        for (kind, command) in [("find", "db.items.find({n: 1})"), ("update", "UPDATE items SET k = 2 WHERE n > 1")] {
+        for (kind, command) in
+            [("find", "db.items.find({n: 'private'})"), ("update", "UPDATE items SET k = 2 WHERE n > 1")]
+        {
             let killing = async { kill(other, &operation(other, kind, "queued").await).await };
             assert_eq!(tokio::join!(run(other, &tx, command), killing).0.error("bad_request")["killed"], true);
         }
@@ -40,7 +42,9 @@ async fn any_node_kills_running_and_queued_operations_of_a_transaction() {
 
     run(owner, "&timeout=500ms", ENDLESS_SQL).await.error("timeout");
     slow_query(other, |slow| slow["timedOut"] == 1).await;
-    assert_eq!(other.get("/api/slow-queries").await.ok()["queries"].as_array().unwrap().len(), 4);
+    assert_eq!(other.get("/api/slow-queries?db=shop").await.ok()["queries"].as_array().unwrap().len(), 4);
+    let is_logged = async || Some(owner.log()).filter(|log| log.contains("{n: ?}")).ok_or(owner.log_tail(5));
+    assert!(!eventually(LIMIT, "the log has the shape", is_logged).await.contains("private"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -59,8 +63,6 @@ async fn slow_queries_and_index_usage_are_summed_over_the_cluster() {
     assert_eq!([&slow["documentsExamined"], &slow["returned"]], [600, 3]);
     let keys = json!([["tag", 1], ["n", -1]]);
     assert_eq!(slow["suggestedIndexes"], json!([{"collection": "items", "keys": keys}]));
-    let is_logged = async || Some(node.log()).filter(|log| log.contains("items tag,n:desc")).ok_or(node.log_tail(5));
-    assert!(!eventually(LIMIT, "the log suggests the index", is_logged).await.contains("private-"));
 
     for (name, keys) in [("suggested", keys), ("unused", json!([["other", 1]]))] {
         node.post("/api/index", json!({"database": "shop", "collection": "items", "name": name, "keys": keys}))
