@@ -4,7 +4,7 @@ use crate::dialect::{Modification, Operation, Statement};
 use crate::document::CollectionName;
 use crate::error::Result;
 use crate::query;
-use crate::query::logical::{Demand, Plan, Scan};
+use crate::query::logical::{Demand, Scan};
 use crate::service::query::view::View;
 
 /// The report as JSON. Nothing is written, so the right to read is enough.
@@ -14,7 +14,9 @@ pub(super) fn report(view: &View, statement: Statement) -> Result<Vec<u8>> {
             let plan = select.plan(&view.executor)?;
             query::explain_select(&view.database, &view.executor.budget, view.pin.rev(), plan, select.scan())
         }
-        Operation::Count(scan) => view.explain(Plan::scan(Scan { demand: Demand::Count, ..scan })),
+        Operation::Count(scan) => query::explain(&view.database, &view.executor.budget, view.pin.rev(), |executor| {
+            executor.scan(&Scan { demand: Demand::Count, ..scan })?.try_fold(0, |count, found| found.map(|_| count + 1))
+        }),
         Operation::Returning(statement, _) => report(view, *statement),
         Operation::Modify { collection, modification } | Operation::FindAndModify { collection, modification, .. } => {
             search(view, &collection, &modification)
