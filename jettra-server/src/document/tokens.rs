@@ -1,7 +1,5 @@
 //! Reads a value from start to end in one pass, for conversion to BSON.
 
-use std::borrow::Cow;
-
 use super::extended::{Common, is_wrapped, read_double};
 use super::json::{skip_value, string_end, unquote};
 use super::model::ValueModel;
@@ -13,7 +11,7 @@ pub(crate) enum Token<'a> {
     Bool(bool),
     /// [`Tokens::text`] reads it.
     String,
-    /// While [`Tokens::has_next`], [`Tokens::text`] reads a name and [`Tokens::value`] its value.
+    /// While [`Tokens::has_next`], [`Tokens::name`] reads a name and [`Tokens::value`] its value.
     Object,
     /// While [`Tokens::has_next`], [`Tokens::value`] reads an element.
     Array,
@@ -64,21 +62,42 @@ impl<'a> Tokens<'a> {
     /// Whether the innermost container has another member or element. If not, the container is left.
     #[inline(always)]
     pub fn has_next(&mut self) -> bool {
-        let byte = self.json.get(self.at);
-        let is_end = matches!(byte, Some(b'}' | b']') | None);
-        self.at += usize::from(is_end || byte == Some(&b','));
-        !is_end
+        match self.json.get(self.at) {
+            Some(b',') => {
+                self.at += 1;
+                true
+            }
+            Some(b'}' | b']') => {
+                self.at += 1;
+                false
+            }
+            first => first.is_some(),
+        }
     }
 
-    /// The UTF-8 of a name or a string. Borrowed text contains no control character.
+    /// Appends the UTF-8 of a string. Returns whether it may contain a control character.
     #[inline(always)]
-    pub fn text(&mut self) -> Cow<'a, [u8]> {
+    pub fn text(&mut self, out: &mut Vec<u8>) -> bool {
         let start = std::mem::replace(&mut self.at, self.json.len());
-        let Some((end, has_escape)) = string_end(self.json, start) else { return Cow::Borrowed(&[]) };
-        self.at = end + usize::from(self.json.get(end) == Some(&b':'));
-        match has_escape {
-            true => Cow::Owned(unquote(&self.json[start..end]).unwrap_or_default().into_owned().into_bytes()),
-            false => Cow::Borrowed(&self.json[start + 1..end - 1]),
+        let Some((end, has_escape)) = string_end(self.json, start) else { return false };
+        self.at = end;
+        match (self.json[start + 1..].first_chunk::<16>(), end - start - 2) {
+            _ if has_escape => out.extend_from_slice(unquote(&self.json[start..end]).unwrap_or_default().as_bytes()),
+            // A copy of a fixed size needs no call of `memcpy`.
+            (Some(block), length @ ..=16) => {
+                out.extend_from_slice(block);
+                out.truncate(out.len() - block.len() + length);
+            }
+            _ => out.extend_from_slice(&self.json[start + 1..end - 1]),
         }
+        has_escape
+    }
+
+    /// Like [`Self::text`], for the name of a member.
+    #[inline(always)]
+    pub fn name(&mut self, out: &mut Vec<u8>) -> bool {
+        let has_escape = self.text(out);
+        self.at += ":".len();
+        has_escape
     }
 }

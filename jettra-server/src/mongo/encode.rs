@@ -1,6 +1,5 @@
 //! From JSON in either value model to BSON.
 
-use std::borrow::Cow;
 use std::io::Write;
 
 use bson::spec::ElementType;
@@ -116,11 +115,8 @@ impl Writer {
         while tokens.has_next() {
             let start = self.out.len();
             self.out.push(0);
-            match tokens.text() {
-                Cow::Owned(name) if name.contains(&0) => {
-                    return Err(zero_names::error(&String::from_utf8_lossy(&name)));
-                }
-                name => self.out.extend_from_slice(&name),
+            if tokens.name(&mut self.out) && self.out[start + 1..].contains(&0) {
+                return Err(zero_names::error(&String::from_utf8_lossy(&self.out[start + 1..])));
             }
             self.out.push(0);
             self.value(start, tokens)?;
@@ -129,17 +125,24 @@ impl Writer {
     }
 
     fn elements(&mut self, tokens: &mut Tokens<'_>) -> Result<()> {
-        let mut index = 0_u32;
+        // The type, the digits of the position, and zeros.
+        let (mut head, mut digits) = ([0; 16], 1);
+        head[1] = b'0';
         while tokens.has_next() {
-            // The type, up to ten digits and a zero byte.
-            let (start, digits, mut rest) = (self.out.len(), index.max(1).ilog10() as usize + 1, index);
-            self.out.extend_from_slice(&[0; 12]);
+            let start = self.out.len();
+            self.out.extend_from_slice(&head);
             self.out.truncate(start + digits + 2);
-            for digit in self.out[start + 1..][..digits].iter_mut().rev() {
-                (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10);
+            let mut last = digits;
+            while head[last] == b'9' {
+                head[last] = b'0';
+                last -= 1;
             }
+            if last == 0 {
+                (last, digits) = (1, digits + 1);
+                head[digits] = b'0';
+            }
+            head[last] += 1;
             self.value(start, tokens)?;
-            index += 1;
         }
         Ok(())
     }
@@ -151,7 +154,12 @@ impl Writer {
             Token::Null => ElementType::Null,
             Token::Bool(value) => self.fixed(ElementType::Boolean, [value.into()]),
             Token::String => {
-                self.text(&tokens.text());
+                self.out.extend_from_slice(&[0; 4]);
+                let text = self.out.len();
+                tokens.text(&mut self.out);
+                self.out.push(0);
+                let length = (self.out.len() - text) as i32;
+                self.out[text - 4..text].copy_from_slice(&length.to_le_bytes());
                 ElementType::String
             }
             Token::Object => {

@@ -3,12 +3,19 @@
 const MAX_DIGITS: usize = 19;
 const ONES: u64 = u64::from_le_bytes([1; 8]);
 
-const POWERS_OF_TEN: [u64; 9] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
+static POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
+    let (mut powers, mut n) = ([1; MAX_DIGITS + 1], 1);
+    while n <= MAX_DIGITS {
+        powers[n] = 10 * powers[n - 1];
+        n += 1;
+    }
+    powers
+};
 /// For each number of places, `2^shift / 10^places` rounded down to 64 bits, and that shift.
 static RECIPROCALS: [(u64, u32); MAX_DIGITS + 1] = {
     let (mut table, mut places) = ([(1 << 63, 63); MAX_DIGITS + 1], 1);
     while places <= MAX_DIGITS {
-        let power = 10_u128.pow(places as u32);
+        let power = POWERS_OF_TEN[places] as u128;
         let shift = 64 + power.ilog2();
         table[places] = (((1 << shift) / power) as u64, shift);
         places += 1;
@@ -20,29 +27,38 @@ static RECIPROCALS: [(u64, u32); MAX_DIGITS + 1] = {
 #[inline(always)]
 pub(crate) fn read_double(json: &[u8]) -> Option<(f64, usize)> {
     let sign = usize::from(*json.first()? == b'-');
-    let (mut point, mut coefficient, mut places) = (sign, 0_u64, 0);
-    while let digit @ b'0'..=b'9' = *json.get(point)? {
-        coefficient = coefficient.checked_mul(10)?.checked_add((digit - b'0').into())?;
-        point += 1;
-    }
-    let fraction = json[point..].strip_prefix(b".")?;
-    loop {
-        let word = u64::from_le_bytes(*fraction[places..].first_chunk()?) ^ (ONES * u64::from(b'0'));
-        let others = (word.wrapping_add(ONES * (128 - 10)) | word) & (ONES * 128);
-        if others != 0 {
-            let count = others.trailing_zeros() / 8;
-            let value = value_of(word.unbounded_shl(64 - 8 * count));
-            coefficient = coefficient.checked_mul(POWERS_OF_TEN[count as usize])?.checked_add(value)?;
-            places += count as usize;
-            break;
-        }
-        coefficient = coefficient.checked_mul(POWERS_OF_TEN[8])?.checked_add(value_of(word))?;
-        places += 8;
-    }
+    let (whole, point) = match json[sign..] {
+        [digit @ b'0'..=b'9', b'.', ..] => (u64::from(digit - b'0'), sign + 1),
+        [_, b'0'..=b'9', ..] => digits(json[sign..].first_chunk()?).map(|(whole, count)| (whole, sign + count))?,
+        _ => return None,
+    };
+    let fraction = json[point..].strip_prefix(b".")?.first_chunk()?;
+    let (value, places) = digits(fraction)?;
+    let coefficient = whole.checked_mul(*POWERS_OF_TEN.get(places)?)?.checked_add(value)?;
     if matches!(fraction.get(places), Some(b'e' | b'E')) {
         return None;
     }
     Some((f64::from_bits(quotient(coefficient, places)?.to_bits() | (sign as u64) << 63), point + 1 + places))
+}
+
+/// The value and the number of the leading digits. The length of a long number is unpredictable, so no branch uses it.
+#[inline(always)]
+fn digits(text: &[u8; 24]) -> Option<(u64, usize)> {
+    let [first, second, third] = text.as_chunks().0 else { return None };
+    let word = |bytes: &[u8; 8]| u64::from_le_bytes(*bytes) ^ (ONES * u64::from(b'0'));
+    let others = |word: u64| (word.wrapping_add(ONES * (128 - 10)) | word) & (ONES * 128);
+    let (first, second, third) = (word(first), word(second), word(third));
+    if others(first) != 0 {
+        let count = others(first).trailing_zeros() as usize / 8;
+        return Some((value_of(first << 8 << (56 - 8 * count)), count));
+    }
+    let more = (u128::from(others(third)) << 64 | u128::from(others(second))).trailing_zeros() as usize / 8;
+    if 8 + more > MAX_DIGITS {
+        return None;
+    }
+    let rest = (u128::from(third) << 64 | u128::from(second)) << 8 << (120 - 8 * more);
+    let rest = value_of(rest as u64) * POWERS_OF_TEN[8] + value_of((rest >> 64) as u64);
+    Some((value_of(first) * POWERS_OF_TEN[more] + rest, 8 + more))
 }
 
 /// The value of eight digits, of which the lowest byte has the first.
@@ -71,7 +87,9 @@ mod tests {
 
     /// Returns whether the number was read.
     fn check(text: &str) -> bool {
-        let Some((value, length)) = read_double(format!("{text},\"é\",1.5]").as_bytes()) else { return false };
+        let Some((value, length)) = read_double(format!("{text},\"é\",1.5,123456789012345678]").as_bytes()) else {
+            return false;
+        };
         assert_eq!((value.to_bits(), length), (text.parse::<f64>().unwrap().to_bits(), text.len()), "{text}");
         true
     }

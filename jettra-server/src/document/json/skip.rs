@@ -64,11 +64,15 @@ pub(crate) fn string_end(json: &[u8], at: usize) -> Option<(usize, bool)> {
     }
     let (mut at, mut has_escape) = (at + 1, false);
     loop {
-        at = find(json, at, |word| equal(word, b'"') | equal(word, b'\\'))?;
-        if *json.get(at)? == b'"' {
-            return Some((at + 1, has_escape));
+        let word = word_at(json, at)?;
+        let (quote, backslash) = (equal(word, b'"'), equal(word, b'\\'));
+        if backslash & (quote ^ quote.wrapping_sub(1)) != 0 {
+            (at, has_escape) = (at + backslash.trailing_zeros() as usize / 8 + 2, true);
+        } else if quote != 0 {
+            return Some((at + quote.trailing_zeros() as usize / 8 + 1, has_escape));
+        } else {
+            at += 8;
         }
-        (at, has_escape) = (at + 2, true);
     }
 }
 
