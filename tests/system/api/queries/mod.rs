@@ -386,7 +386,7 @@ async fn a_plan_tells_what_was_done_and_why() {
         (r#"{"k":4,"total":{"$gt":120}}"#, "", "", "k", 2, &[("x", "not_first_path")]),
         (r#"{"k":2}"#, "", "", "k", 26, &[("x", "sparse_would_miss")]),
         (r#"{"k":3}"#, r#"{"total":-1}"#, "", "k", 26, &[("total", "fewer_equalities"), ("_id", "no_condition")]),
-        (r#"{"k":{"$gt":1},"total":{"$gt":5}}"#, "total", "", "total", 124, &[("k", "does_not_sort")]),
+        (r#"{"k":{"$gt":1},"total":{"$gt":5}}"#, "total", "", "k", 75, &[("total", "higher_cost")]),
         ("{}", r#"{"total":1}"#, "", "total", 100, &[("k", "no_condition"), ("_id", "no_condition")]),
         (r#"{"total":{"$in":[1,2,500]}}"#, "", "", "total", 2, &[("k", "not_first_path")]),
         (r#"{"total":{"$lt":3}}"#, "", "total", "total", 3, &[("_id", "hint_names_other")]),
