@@ -39,6 +39,7 @@ ROUNDS = {"sql": Sql, "mongosh": Mongosh, "http": Http, "driver": Driver}
 @dataclass
 class Case:
     kind: str
+    text: str
     old: Outcome
     new: Outcome
 
@@ -49,6 +50,25 @@ class Case:
         """Whether only the types of numbers and the rounding of doubles differ."""
         old, new = (json.loads(f"[{one.result},{one.stored}]", object_hook=untyped) for one in (self.old, self.new))
         return self.old.code == self.new.code and same(old, new)
+
+    def differs_in_zero_fractions(self) -> bool:
+        """Whether the results are equal once `2.0` is read as `2`, also inside strings."""
+        old, new = (re.sub(r"(?<=\d)\.0(?!\d)", "", one.result + one.stored) for one in (self.old, self.new))
+        return self.old.code == self.new.code and old == new
+
+    def joins_more_gaps(self) -> bool:
+        """Whether a join on `o.x` differs only in foreign documents that have an element of `o` without `x`."""
+        old, new = (json.loads(one.result, object_hook=without_gaps) for one in (self.old, self.new))
+        return bool(re.search(r'foreignField"?: ?"o\.x"', self.text)) and self.old.code == self.new.code and old == new
+
+
+def without_gaps(fields: dict[str, Any]) -> dict[str, Any]:
+    def has_gap(joined: Any) -> bool:
+        elements = joined.get("o") if isinstance(joined, dict) else None
+        return isinstance(elements, list) and any(isinstance(one, dict) and "x" not in one for one in elements)
+
+    joined = fields.get("r")
+    return {**fields, "r": [one for one in joined if not has_gap(one)]} if isinstance(joined, list) else fields
 
 
 def untyped(fields: dict[str, Any]) -> Any:
@@ -64,6 +84,8 @@ CORRECTIONS: dict[str, Callable[[Case], bool]] = {
     "SQL accepts typed numbers and dates": lambda case: (
         case.kind == "sql bson" and case.is_newly_accepted(r"invalid number|takes text.*\bdate\b")
     ),
+    "SQL shows a computed double as one": lambda case: case.kind == "sql bson" and case.differs_in_zero_fractions(),
+    "$lookup matches null as find does": lambda case: case.kind.endswith("bson") and case.joins_more_gaps(),
     "a limit is higher": lambda case: case.is_newly_accepted(r"the limit is|has more than \d+|are the most"),
     "projections compute and nest": lambda case: case.is_newly_accepted(r"takes 1 \(include\)|one of \$slice"),
 }
@@ -98,7 +120,7 @@ def compare(kind: str, round_: Round, clients: list[Client], count: int) -> coll
                 print(f"{kind}: the loaded documents differ\n  released: {stored}\n  this build: {other}\n")
                 return verdicts + collections.Counter(["UNLISTED"])
         statement = round_.statement()
-        case = Case(kind, *(round_.run(client, statement) for client in clients))
+        case = Case(kind, round_.text(statement), *(round_.run(client, statement) for client in clients))
         if case.old == case.new:
             verdict = "same error" if case.old.code else "same result"
         else:
