@@ -191,7 +191,8 @@ impl Request<'_> {
             Some(key) if key.path.is_id() && descends(key) == ids_descend => Ties::InOrder,
             Some(_) => Ties::SortIds(direction(ids_descend)),
         };
-        let is_useful = sorted > 0 || (constant > 0 && ties == Ties::InOrder);
+        // A hint may name an index that begins with `_id` for a sort by its paths.
+        let is_useful = sorted > 0 || (ties == Ties::InOrder && (constant > 0 || self.sort.parts.len() > 1));
         let sorted = constant..constant + sorted;
         is_useful.then_some(IndexOrder { direction: direction(is_backward), sorted, ties, streams: Vec::new() })
     }

@@ -122,7 +122,7 @@ impl Stream {
             first_keys: HashMap::new(),
             memory: reader.memory(),
         });
-        Stream { entries, ties: order.ties, last_sorted: order.sorted.end - 1, run: None, repeats }
+        Stream { entries, ties: order.ties, last_sorted: order.sorted.end.saturating_sub(1), run: None, repeats }
     }
 
     pub fn next_hit(&mut self) -> Result<Option<Hit>> {
