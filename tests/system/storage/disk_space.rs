@@ -35,22 +35,28 @@ async fn try_save(node: &Node, collection: &str, number: usize) -> bool {
 }
 
 /// Loads batches until the node keeps rejecting them although it has shortened its log. Returns their number.
+///
+/// The log gives up only the space that is missing, so a rejection while the log is long is not final.
 async fn fill(node: &Node) -> usize {
     let (mut batches, mut rejections) = (0, 0);
-    while rejections < 3 {
+    loop {
+        let log_bytes: u64 = node.figure("jettra_log_disk_bytes").await.unwrap();
         if try_save(node, "large", batches).await {
             (batches, rejections) = (batches + 1, 0);
             // The node checks its disk once a second, and this reserve is small.
             tokio::time::sleep(SECOND / 10).await;
             continue;
         }
+        if rejections >= 3 && log_bytes < 18 << 20 {
+            break;
+        }
+        assert!(rejections < 60, "the disk stays full with {log_bytes} bytes of log");
         let applied: u64 = node.figure("jettra_raft_applied_index").await.unwrap();
         checkpoint_covers(node, applied).await;
         tokio::time::sleep(SECOND).await;
         rejections += 1;
     }
-    let log_bytes: u64 = node.figure("jettra_log_disk_bytes").await.unwrap();
-    assert!(batches >= 20 && log_bytes < 18 << 20, "{batches} batches, {log_bytes} bytes of log");
+    assert!(batches >= 20, "the disk is full after {batches} batches");
     batches
 }
 
