@@ -46,10 +46,10 @@ PROGRAMS = {
 MONGOSH_OFFLINE = {"enableTelemetry": False, "updateURL": "", "snippetIndexSourceURLs": "", "snippetAutoload": False}
 
 
-def install_packages(name: str, tools: Path) -> Path:
-    """Copies a folder of this suite to the tools directory, installs its npm packages there, and returns the copy."""
-    copy = tools / name
-    shutil.copytree(HERE / name, copy, dirs_exist_ok=True)
+def install_packages(folder: Path, tools: Path) -> Path:
+    """Copies a folder to the tools directory, installs its npm packages there, and returns the copy."""
+    copy = tools / folder.name
+    shutil.copytree(folder, copy, dirs_exist_ok=True)
     lock, installed = copy / "package-lock.json", copy / "installed"
     if not installed.exists() or not filecmp.cmp(lock, installed, shallow=False):
         flags = ["--include=dev", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]
@@ -62,9 +62,9 @@ def run_client(check: str, deployment: Deployment, tools: Path) -> None:
     environment = deployment.environment()
     with tempfile.TemporaryDirectory() as home:
         if check == "mongoose":
-            command = ["node", "--test-reporter=spec", install_packages(check, tools) / "shop.test.mjs"]
+            command = ["node", "--test-reporter=spec", install_packages(HERE / check, tools) / "shop.test.mjs"]
         elif check == "mongosh":
-            folder = install_packages(check, tools)
+            folder = install_packages(HERE / check, tools)
             config = Path(home, ".mongodb", "mongosh", "config")
             config.parent.mkdir(parents=True)
             config.write_text(json.dumps(MONGOSH_OFFLINE))

@@ -36,6 +36,8 @@ class Deployment:
     http_ports: list[int] = field(default_factory=list)
     # The file of the certificate authority. If set, the deployment requires TLS and a password.
     ca: str | None = None
+    # The process id of each JettraDB node, by node id.
+    pids: dict[str, int] = field(default_factory=dict)
 
     def uri(self, node: int | None = None, user: str | None = "admin", password: str = PASSWORD) -> str:
         """A connection string for all nodes, or for one. Node numbers wrap around."""
@@ -59,6 +61,14 @@ class Deployment:
             connection.request(method, path, None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
             return response.status, response.read().decode()
+
+    def kill_leader(self) -> None:
+        """Sends SIGKILL to the leader. All nodes must be running."""
+        def leader() -> str | None:
+            return json.loads(self.http("GET", "/api/cluster")[1]).get("leaderId")
+
+        wait_until("there is a leader", lambda: leader() in self.pids)
+        os.kill(self.pids[leader()], signal.SIGKILL)
 
     def environment(self) -> dict[str, str]:
         """The environment in which a test process finds this deployment."""
@@ -92,31 +102,32 @@ def is_formed(deployment: Deployment) -> bool:
 
 
 @contextlib.contextmanager
-def jettra(program: str, size: int = 3, secure: bool = False) -> Iterator[Deployment]:
+def jettra(program: str, size: int = 3, secure: bool = False, **settings: Any) -> Iterator[Deployment]:
     """Runs a cluster until the block ends. If the block raises, prints the end of each node's log."""
-    with restartable_jettra(program, size, secure) as (deployment, _):
+    with restartable_jettra(program, size, secure, **settings) as (deployment, _):
         yield deployment
 
 
 @contextlib.contextmanager
 def restartable_jettra(
-    program: str, size: int = 3, secure: bool = False
+    program: str, size: int = 3, secure: bool = False, **settings: Any
 ) -> Iterator[tuple[Deployment, Callable[[int], None]]]:
     """Like `jettra`, and also yields a function that restarts one node as the manual's rolling restart does."""
-    pids: dict[int, int] = {}
 
     def start(node: int) -> None:
-        pids[node] = nodes.enter_context(servers.serve([program], f"{root}/node{node}", deployment.http_ports[node]))
+        server = servers.serve([program], f"{root}/node{node}", deployment.http_ports[node])
+        deployment.pids[f"node{node}"] = nodes.enter_context(server)
 
     def restart(node: int) -> None:
         def succeeds(path: str) -> bool:
             return deployment.http("GET", path, node=node)[0] == 200
 
         wait_until("the node is safe to stop", lambda: succeeds(f"/api/cluster/safe-to-stop?node=node{node}"))
-        os.kill(pids[node], signal.SIGTERM)
+        pid = deployment.pids[f"node{node}"]
+        os.kill(pid, signal.SIGTERM)
         # `servers.serve` reaps the process.
         flags = os.WEXITED | os.WNOHANG | os.WNOWAIT
-        wait_until("the node has exited", lambda: os.waitid(os.P_PID, pids[node], flags) is not None)
+        wait_until("the node has exited", lambda: os.waitid(os.P_PID, pid, flags) is not None)
         start(node)
         wait_until("the node is ready", lambda: succeeds("/readyz"))
 
@@ -124,6 +135,7 @@ def restartable_jettra(
         ports = free_ports(2 * size)
         deployment = Deployment(ports[:size], ports[size:])
         shared: dict[str, Any] = {"Host": HOST, "distributed": size > 1, "ClusterSecret": secrets.token_hex(16)}
+        shared |= settings
         if secure:
             subprocess.run([program, "certs", HOST], cwd=root, check=True, stdout=subprocess.DEVNULL)
             deployment.ca = f"{root}/certs/ca.pem"
