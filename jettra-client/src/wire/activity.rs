@@ -45,6 +45,8 @@ pub struct RunningOperation {
     pub state: String,
     /// Milliseconds since it arrived, including waits.
     pub elapsed_ms: u64,
+    /// The index entries that it has read so far.
+    pub keys_examined: u64,
     /// The documents that it has read so far.
     pub documents_examined: u64,
     /// Whether it is part of a transaction.
@@ -93,6 +95,8 @@ pub struct SlowQuery {
     pub total_ms: u64,
     /// The duration of the longest run in milliseconds.
     pub max_ms: u64,
+    /// The index entries that all runs read.
+    pub keys_examined: u64,
     /// The documents that all runs read.
     pub documents_examined: u64,
     /// The rows that all runs returned, or the documents that they counted or matched for a write.

@@ -8,10 +8,10 @@ import { ago, bytes, count, dateOf, duration } from "../format.js";
 /**
  * @typedef {{database: string, collection: string, kind: string, shape: string}} Shape
  * @typedef {{collection: string, keys: [string, number][]}} Suggestion
- * @typedef {{id: string, node: string, query: Shape, state: string, elapsedMs: number, documentsExamined: number,
+ * @typedef {{id: string, node: string, query: Shape, state: string, elapsedMs: number, keysExamined: number, documentsExamined: number,
  *   inTransaction: boolean, mayKill: boolean, user?: string}} Operation
  * @typedef {{query: Shape, count: number, killed: number, timedOut: number, failed: number, totalMs: number, maxMs: number,
- *   documentsExamined: number, returned: number, lastSeen: number, suggestedIndexes: Suggestion[]}} SlowQuery
+ *   keysExamined: number, documentsExamined: number, returned: number, lastSeen: number, suggestedIndexes: Suggestion[]}} SlowQuery
  * @typedef {{database: string, collection: string, name: string, uses: number, since: number, bytes: number,
  *   unique: boolean, ttl: boolean}} IndexUsage
  * @typedef {(pending: string, work: () => Promise<string>) => Promise<void>} Perform Runs an action and shows its result.
@@ -131,7 +131,7 @@ function operationColumns(perform) {
     { name: "User", cell: ({ user }) => h("bdi", null, user ?? "another user") },
     { name: "State", cell: ({ state }) => chip(state, state === "running" ? "good" : "warn") },
     { name: "Time", class: "number", cell: ({ elapsedMs }) => duration(elapsedMs) },
-    { name: "Examined", class: "number", cell: ({ documentsExamined }) => count(documentsExamined) },
+    { name: "Examined", class: "number", cell: ({ keysExamined, documentsExamined }) => count(Math.max(keysExamined, documentsExamined)) },
     { name: "Action", class: "number", cell: (operation) => operation.mayKill &&
       h("button", { type: "button", class: "small", "aria-label": `Kill ${operation.id}`, onclick: () => kill(operation) }, "Kill") },
   ];
@@ -172,7 +172,7 @@ function slowColumns(perform) {
     { name: "Runs", class: "number", cell: (slow) => count(slow.count) },
     { name: "Total", class: "number", cell: ({ totalMs }) => duration(totalMs) },
     { name: "Longest", class: "number", cell: ({ maxMs }) => duration(maxMs) },
-    { name: "Examined", class: "number", cell: ({ documentsExamined }) => count(documentsExamined) },
+    { name: "Examined", class: "number", cell: ({ keysExamined, documentsExamined }) => count(Math.max(keysExamined, documentsExamined)) },
     { name: "Returned", class: "number", cell: ({ returned }) => count(returned) },
     { name: "Last run", class: "number", cell: ({ lastSeen }) => ago(lastSeen) },
     { name: "Suggested index", cell: ({ query, suggestedIndexes }) => (suggestedIndexes.length

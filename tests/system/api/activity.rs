@@ -72,6 +72,7 @@ async fn slow_queries_and_index_usage_are_summed_over_the_cluster() {
     find_on_each_node().await;
     let slow = slow_query(node, |slow| slow["count"] == 6).await;
     assert_eq!(slow["suggestedIndexes"], json!([]));
+    assert_eq!(slow["keysExamined"], 3);
     run(node, "", "db.items.updateMany({tag: 'private-1'}, {$set: {k: 2}})").await.ok();
     run(node, "", "db.items.updateOne({tag: 'private-2', n: 2}, {$set: {k: 2}})").await.ok();
     for (name, uses) in [("suggested", 5), ("unused", 0)] {

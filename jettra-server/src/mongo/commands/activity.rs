@@ -52,6 +52,7 @@ fn describe(operation: &RunningOperation) -> Result<Bytes> {
         "command": { &query.kind: query.collection, "shape": query.shape },
         "secs_running": long(operation.elapsed_ms / 1000),
         "microsecs_running": long(operation.elapsed_ms * 1000),
+        "keysExamined": long(operation.keys_examined),
         "docsExamined": long(operation.documents_examined),
         "state": operation.state,
         "killPending": operation.state == "killing",

@@ -27,6 +27,7 @@ struct Shared {
     /// The ids of the indexes that the query has read, and how many of them have been reported.
     indexes: Mutex<(Vec<u64>, usize)>,
     steps: AtomicUsize,
+    keys: AtomicUsize,
     documents: AtomicUsize,
     document_bytes: AtomicUsize,
 }
@@ -82,6 +83,7 @@ impl Budget {
             indexes: Mutex::default(),
             check: Mutex::new(Box::new(check)),
             steps: AtomicUsize::new(0),
+            keys: AtomicUsize::new(0),
             documents: AtomicUsize::new(0),
             document_bytes: AtomicUsize::new(0),
         }))
@@ -119,6 +121,16 @@ impl Budget {
 
     fn check(&self) -> Result<()> {
         (self.0.check.lock())()
+    }
+
+    /// Records that an index entry was read.
+    pub fn examined_key(&self) {
+        add(&self.0.keys, 1);
+    }
+
+    /// The number of index entries that the query has read. Any thread may call this.
+    pub fn keys_examined(&self) -> u64 {
+        self.0.keys.load(Relaxed) as u64
     }
 
     /// Records that a stored document was read.

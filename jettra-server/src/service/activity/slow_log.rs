@@ -91,6 +91,7 @@ pub fn add(totals: &mut SlowQuery, runs: &SlowQuery) {
     totals.timed_out += runs.timed_out;
     totals.failed += runs.failed;
     totals.total_ms += runs.total_ms;
+    totals.keys_examined += runs.keys_examined;
     totals.documents_examined += runs.documents_examined;
     totals.returned += runs.returned;
     totals.max_ms = totals.max_ms.max(runs.max_ms);

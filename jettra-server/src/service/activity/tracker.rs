@@ -104,17 +104,29 @@ pub struct Tracked {
 #[derive(Default)]
 struct Progress {
     phase: Phase,
-    /// The documents that finished searches have read.
-    examined: u64,
+    /// The work of finished searches.
+    examined: Examined,
     ending: Ending,
+}
+
+#[derive(Default, Clone, Copy)]
+struct Examined {
+    keys: u64,
+    documents: u64,
+}
+
+impl Examined {
+    fn by(budget: &Budget) -> Examined {
+        Examined { keys: budget.keys_examined(), documents: budget.documents_examined() }
+    }
 }
 
 #[derive(Default)]
 enum Phase {
     #[default]
     Queued,
-    /// With the number of documents that earlier batches of the same cursor have read.
-    Running(Budget, u64),
+    /// With the work of earlier batches of the same cursor.
+    Running(Budget, Examined),
     /// The search has ended.
     Finishing,
     Committing,
@@ -131,10 +143,12 @@ enum Ending {
 }
 
 impl Progress {
-    fn examined(&self) -> u64 {
-        match &self.phase {
-            Phase::Running(budget, earlier) => self.examined + budget.documents_examined().saturating_sub(*earlier),
-            _ => self.examined,
+    fn examined(&self) -> Examined {
+        let Phase::Running(budget, earlier) = &self.phase else { return self.examined };
+        let now = Examined::by(budget);
+        Examined {
+            keys: self.examined.keys + now.keys.saturating_sub(earlier.keys),
+            documents: self.examined.documents + now.documents.saturating_sub(earlier.documents),
         }
     }
 }
@@ -142,7 +156,7 @@ impl Progress {
 impl Tracked {
     /// Runs `search`, and attributes the work that `budget` counts meanwhile to this operation.
     pub fn run<T>(&self, budget: &Budget, search: impl FnOnce() -> T) -> T {
-        self.enter(Phase::Running(budget.clone(), budget.documents_examined()));
+        self.enter(Phase::Running(budget.clone(), Examined::by(budget)));
         let result = search();
         self.enter(Phase::Finishing);
         budget.report_used_indexes(|index| self.tracker.indexes.count(index));
@@ -203,7 +217,7 @@ impl Tracked {
         report.user = Some(self.user.clone());
         report.client = self.client.map(|address| address.to_string());
         let progress = self.progress.lock();
-        report.documents_examined = progress.examined();
+        Examined { keys: report.keys_examined, documents: report.documents_examined } = progress.examined();
         report.state = String::from(match progress.phase {
             Phase::Committing => "committing",
             _ if self.switch.check().is_err() => "killing",
@@ -219,7 +233,7 @@ impl Tracked {
         run.count = 1;
         run.total_ms = elapsed.as_millis() as u64;
         run.max_ms = run.total_ms;
-        run.documents_examined = self.progress.lock().examined();
+        Examined { keys: run.keys_examined, documents: run.documents_examined } = self.progress.lock().examined();
         run.returned = self.returned.load(Relaxed);
         run.last_seen = clock::now_ms();
         let (outcome, counter) = match ending {
@@ -230,7 +244,7 @@ impl Tracked {
             Ending::Disconnected => ("disconnected", &mut run.failed),
         };
         *counter = 1;
-        let needs_index = is_wasteful(run.documents_examined, run.returned);
+        let needs_index = is_wasteful(run.documents_examined.max(run.keys_examined), run.returned);
         let entry =
             Entry { totals: run, advice: if needs_index { self.description().advice.clone() } else { Vec::new() } };
         metrics::counter!("jettra_slow_queries_total", "outcome" => outcome).increment(1);
@@ -243,7 +257,7 @@ impl Tracked {
     /// The line has no error message, which could quote a value.
     fn log(&self, entry: &Entry, outcome: &str) {
         let suggestions = self.tracker.cluster.state().map(|state| entry.suggestions(&state)).unwrap_or_default();
-        let SlowQuery { query, total_ms, documents_examined, returned, .. } = &entry.totals;
+        let SlowQuery { query, total_ms, keys_examined, documents_examined, returned, .. } = &entry.totals;
         tracing::info!(
             user = self.user,
             db = query.database,
@@ -251,6 +265,7 @@ impl Tracked {
             kind = query.kind,
             shape = query.shape,
             ms = total_ms,
+            keys_examined,
             documents_examined,
             returned,
             outcome,

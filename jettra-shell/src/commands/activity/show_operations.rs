@@ -35,7 +35,7 @@ fn row(operation: &RunningOperation) -> Vec<String> {
         operation.user.clone().unwrap_or_default(),
         operation.state.clone(),
         operation.elapsed_ms.to_string(),
-        operation.documents_examined.to_string(),
+        operation.documents_examined.max(operation.keys_examined).to_string(),
         listing::collection(&operation.query),
         listing::shape(&operation.query),
     ]

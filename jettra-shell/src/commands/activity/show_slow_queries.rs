@@ -51,7 +51,7 @@ fn row(slow: &SlowQuery) -> Vec<String> {
         errors.collect::<Vec<_>>().join(", "),
         slow.total_ms.to_string(),
         slow.max_ms.to_string(),
-        slow.documents_examined.to_string(),
+        slow.documents_examined.max(slow.keys_examined).to_string(),
         slow.returned.to_string(),
         indexes.collect::<Vec<_>>().join("; "),
     ]

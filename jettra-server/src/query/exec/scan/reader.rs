@@ -143,6 +143,7 @@ impl Reader {
 
     pub fn count_key(&self) -> Result<()> {
         add(&self.work.keys, 1);
+        self.budget.examined_key();
         self.charge(1)
     }
 

@@ -15,7 +15,7 @@ pub fn operations() -> Vec<Operation> {
             .returns::<OperationList>(json!({
                 "operations": [{
                     "id": "node2:4711", "node": "node2", "query": query, "state": "running", "elapsedMs": 840,
-                    "documentsExamined": 910_000, "inTransaction": false, "mayKill": true, "user": "ada", "client": "192.0.2.7",
+                    "keysExamined": 0, "documentsExamined": 910_000, "inTransaction": false, "mayKill": true, "user": "ada", "client": "192.0.2.7",
                 }],
                 "missingNodes": [],
             })),
@@ -32,7 +32,7 @@ pub fn operations() -> Vec<Operation> {
             .returns::<SlowQueryList>(json!({
                 "queries": [{
                     "query": query, "count": 2, "killed": 0, "timedOut": 0, "failed": 0, "totalMs": 1900, "maxMs": 980,
-                    "documentsExamined": 2_000_000, "returned": 14, "lastSeen": 1_767_225_600_000_u64,
+                    "keysExamined": 0, "documentsExamined": 2_000_000, "returned": 14, "lastSeen": 1_767_225_600_000_u64,
                     "suggestedIndexes": [{"collection": "users", "keys": [["city", 1]]}],
                 }],
                 "thresholdMs": 100,
