@@ -142,7 +142,8 @@ async fn each_language_is_completed_answered_and_remembered() {
     ask(&browser, "db.exact.deleteMany /* all */ ({}) // .find().explain()").await;
     browser.press("dialog", "Cancel").await;
     browser.press("form", "Explain").await;
-    browser.shows("#result", "Only read queries can be explained").await;
+    browser.shows("#plan", "Scan the collection").await;
+    node.get("/api/doc?db=shop&col=exact&id=e").await.ok();
 
     // Updates and deletes need confirmation.
     let stored = async || node.get("/api/doc?db=shop&col=exact&id=e").await.ok();
@@ -225,8 +226,16 @@ async fn a_plan_says_what_is_costly_and_the_index_that_it_advises_helps() {
     let (cluster, follower, browser) = orders_and_a_browser().await;
     let (node, other) = (&cluster.nodes[follower], &cluster.nodes[cluster.leader().await]);
 
+    for (query, total) in
+        [(r#"[{"$match": {"total": 7001}}]"#, "7001"), ("DELETE FROM orders WHERE total = 7002", "7002")]
+    {
+        browser.fill("#query", query).await;
+        browser.press("form", "Explain").await;
+        browser.shows("#plan .query-condition", total).await;
+    }
     browser.fill("#query", "{\"total\": 70}").await;
     browser.press("form", "Explain").await;
+    browser.shows("#plan .query-condition", "70}").await;
     browser.shows("#plan .callout", "Full collection scan").await;
     browser.shows("#plan .query-step.warn", "most expensive step").await;
     browser.press("#plan", "Create this index").await;

@@ -70,8 +70,8 @@ export function explained(text, kind) {
   const start = code.length - code.trimStart().length;
   const plain = code.slice(0, start) + text.slice(start, code.length);
   if (/^\s*EXPLAIN\b/i.test(plain) || /\.\s*explain\s*\(\s*\)$/.test(code)) return `\n${plain}`;
-  if (kind === "shell") return /\.\s*find\s*\(/.test(code) ? `\n${plain}.explain()` : null;
+  if (kind === "shell") return /\.\s*(?:find|count|distinct|aggregate|update|replace|delete)\w*\s*\(/.test(code) ? `\n${plain}.explain()` : null;
   // FIND has the expressions of SELECT.
   if (kind === "jql") return /^\s*FIND\s+IN\b/i.test(plain) ? `EXPLAIN SELECT * FROM\n${plain.replace(/^\s*FIND\s+IN/i, (words) => words.replace(/\S/g, " "))}` : null;
-  return /^\s*SELECT\b/i.test(plain) ? `EXPLAIN\n${plain}` : null;
+  return /^\s*(?:SELECT|UPDATE|DELETE)\b/i.test(plain) ? `EXPLAIN\n${plain}` : null;
 }

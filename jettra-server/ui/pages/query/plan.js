@@ -16,6 +16,7 @@ const REASONS = {
   not_ready: "the index is still building, or its build failed",
   sparse_would_miss: "the sparse index omits possible matches",
   filter_not_implied: "the query does not imply the index's filter",
+  higher_cost: "the index was tried and needed more work",
   fewer_equalities: "another index covers more conditions",
   does_not_sort: "the index does not provide the sort order",
   array_bounds: "array values prevent using both range bounds",

@@ -44,13 +44,14 @@ export async function run(asked, { signal, after, limit = PAGE }) {
 
 export async function explain(asked, { signal }) {
   const { kind, text, db, here } = asked;
-  if (kind === "filter") {
+  if (kind === "filter" || kind === "pipeline") {
     check(asked);
     if (!asked.col) throw new ApiError("bad_request", "Select a collection first.");
+    if (kind === "pipeline") return { plan: (await api.request("POST", "/api/aggregate", { query: { db, col: asked.col, explain: true, ...here }, body: text, signal })).text };
     return { plan: (await api.request("POST", "/api/query", { query: here, body: filterBody(asked, { limit: PAGE, explain: true }), signal })).text };
   }
-  const command = kind === "pipeline" ? null : explained(text, kind);
-  if (!command) throw new ApiError("bad_request", "Only read queries can be explained: a filter, SELECT, FIND or db.….find(…).");
+  const command = explained(text, kind);
+  if (!command) throw new ApiError("bad_request", "This statement cannot be explained. Use a filter, a pipeline, FIND, or a query, update or delete in SQL or mongosh syntax.");
   try {
     return { plan: (await api.request("POST", "/api/command", { query: { db, ...here }, body: { command }, signal })).text };
   } catch (error) {
