@@ -4,7 +4,22 @@ use super::index::IndexDefinition;
 use super::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
 use crate::error::Result;
 
+/// Larger estimates would shorten the steps of a build too much.
+const MAX_ESTIMATE: u64 = 1 << 18;
+
 impl IndexDefinition {
+    /// The cost of indexing a small document, as if each path led to all of it. `None` if the document must be measured
+    /// with [`Self::charge`], which takes longer than computing its keys.
+    pub(crate) fn estimate_steps(&self, document: &[u8]) -> Option<u64> {
+        if self.filter.is_some() || self.expire_after.is_some() {
+            return None;
+        }
+        let shape = Shape::bound(document);
+        let encoding = shape.scan() * (1 + shape.depth) + shape.values * VALUE_STEPS;
+        let steps = self.keys.iter().map(|part| shape.walk(&part.path) + encoding).sum();
+        (steps <= MAX_ESTIMATE).then_some(steps)
+    }
+
     /// Charges for computing the keys and the expiry time of a document that has this shape.
     ///
     /// # Errors

@@ -126,6 +126,17 @@ impl Shape {
         shape
     }
 
+    /// An upper bound of [`Shape::of`] that is far cheaper, because it does not tell strings from structure.
+    pub(super) fn bound(json: &[u8]) -> Shape {
+        let (mut openings, mut commas) = (0, 0);
+        // Sums of one byte let the compiler use vector instructions.
+        for chunk in json.chunks(128) {
+            openings += u64::from(chunk.iter().map(|byte| u8::from(byte | 0x20 == b'{')).sum::<u8>());
+            commas += u64::from(chunk.iter().map(|byte| u8::from(*byte == b',')).sum::<u8>());
+        }
+        Shape { bytes: json.len() as u64, values: 1 + openings + commas, depth: openings }
+    }
+
     /// Steps to scan the value once.
     pub fn scan(self) -> u64 {
         self.bytes / 2 + 6 * self.values
@@ -176,5 +187,11 @@ mod tests {
         let shape = Shape::of(br#"{"a,[":"\",{\\","b":[1,[2]]}"#);
         assert_eq!((shape.values, shape.depth), (6, 3));
         assert_eq!(Shape::of(b"12"), Shape { bytes: 2, values: 1, depth: 0 });
+    }
+
+    #[test]
+    fn the_bound_counts_all_punctuation() {
+        assert_eq!(Shape::bound(br#"{"a,[":[1,2]}"#), Shape { bytes: 13, values: 6, depth: 3 });
+        assert_eq!(Shape::bound(&[b','; 1000]).values, 1001);
     }
 }

@@ -421,11 +421,16 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
 /// An index gets only its share of the limit, because a later write of the document pays for all indexes together.
 fn affordable(stage: &Stage<'_>, index: &Index, documents: &Documents) -> std::result::Result<usize, String> {
     let share = MAX_STEPS / stage.core.catalog.indexes(index.collection).len().max(1) as u64;
-    let mut steps = 0;
+    let (mut steps, may_estimate) = (0, stage.core.feature_level >= feature::ESTIMATED_BUILDS);
     for (n, (id, envelope)) in documents.iter().enumerate() {
-        let (body, budget) = (envelope.body().map_or(&[][..], |body| body), StepBudget::new(share));
-        index.definition.charge(&budget, body, Shape::of(body)).map_err(|_| id.clone())?;
-        steps += budget.used();
+        let body = envelope.body().map_or(&[][..], |body| body);
+        if may_estimate && let Some(estimate) = index.definition.estimate_steps(body) {
+            steps += estimate;
+        } else {
+            let budget = StepBudget::new(share);
+            index.definition.charge(&budget, body, Shape::of(body)).map_err(|_| id.clone())?;
+            steps += budget.used();
+        }
         if steps >= BACKGROUND_STEPS {
             return Ok(n + 1);
         }
