@@ -13,6 +13,7 @@
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
+//! - [`options`]: the options of a collection; [`validator`], `json_schema`, `metered_pattern`: its validator
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
@@ -37,12 +38,15 @@ pub(crate) mod index_contents;
 mod index_cost;
 pub mod index_key;
 pub mod json;
+mod json_schema;
 pub(crate) mod key_parts;
+mod metered_pattern;
 pub mod model;
 pub mod names;
 pub mod number;
 pub mod numeric;
 pub mod numeric_id;
+pub mod options;
 pub mod order_key;
 pub(crate) mod parse_limits;
 mod patch;
@@ -60,6 +64,7 @@ pub mod steps;
 pub mod table;
 pub(crate) mod tokens;
 pub mod update;
+pub mod validator;
 pub mod value;
 mod work;
 pub mod zero_names;

@@ -2,7 +2,9 @@
 
 mod base;
 mod cause;
+mod collection;
 
 pub use base::{Error, Result};
 pub(crate) use cause::ValueFault;
 pub use cause::{Cause, Refusal};
+pub(crate) use collection::CollectionFault;

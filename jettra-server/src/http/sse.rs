@@ -44,10 +44,11 @@ fn change(changed: &Changed) -> Bytes {
     let mut out = Vec::with_capacity(fields.len() + changed.doc.as_ref().map_or(0, Bytes::len) + 64);
     out.extend_from_slice(format!("id: {}\ndata: ", changed.position).as_bytes());
     out.extend_from_slice(&fields);
-    if let Some(doc) = &changed.doc {
+    for (name, doc) in [(",\"doc\":", &changed.doc), (",\"before\":", &changed.before)] {
+        let Some(doc) = doc else { continue };
         // Documents are JSON without blanks between tokens, so there is no line end in them.
         out.pop();
-        out.extend_from_slice(b",\"doc\":");
+        out.extend_from_slice(name.as_bytes());
         out.extend_from_slice(doc);
         out.push(b'}');
     }
@@ -74,6 +75,7 @@ mod tests {
     #[test]
     fn events_have_their_fields_in_the_contracts_order() {
         let changed = |kind: Change, doc: Option<&'static str>| Changed {
+            before: None,
             position: Position { rev: 812, n: 3 },
             db: "shop".to_owned(),
             col: "users".to_owned(),

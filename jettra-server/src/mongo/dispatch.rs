@@ -190,6 +190,7 @@ fn context(
         id: String::new(),
         address: Some(client.origin.address),
         is_step: false,
+        bypasses_validation: false,
         models: AssumedModels::with_default(ValueModel::Bson),
     };
     check_read_arguments(fields)?;

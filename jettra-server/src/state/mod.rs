@@ -61,8 +61,8 @@ mod view;
 
 pub use apply::{TOUCHED, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
-    Access, Action, By, Command, Condition, Edit, Image, IndexBy, KeyRejection, Models, Modify, NewUser, NodeChange,
-    Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
+    Access, Action, By, CollectionAction, Command, Condition, Edit, Image, IndexBy, IndexChange, KeyRejection, Models,
+    Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
 };
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
@@ -72,7 +72,9 @@ pub use model::{
     Staging, StagingContents, Stats, User, UserRole, WriteResult, made_at, staging_name,
 };
 pub use pins::Pin;
-pub use read::{Changes, ChangesLimit, CollectionView, Doc, Importer, Past, Saved, Tally, Wanted, When};
+pub use read::{
+    Changes, ChangesLimit, CollectionView, Doc, Importer, InsertionOrder, Past, Saved, Tally, Wanted, When,
+};
 pub use upkeep::{Difference, SCRUB_STEP, Scrubbed, compare};
 
 pub use crate::storage::keys::CollectionId;

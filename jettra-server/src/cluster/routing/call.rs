@@ -26,6 +26,8 @@ pub struct Call {
     pub address: Option<IpAddr>,
     /// Whether it is a step of something larger, which is told of as a whole.
     pub is_step: bool,
+    /// Whether the validators of collections do not apply to its writes.
+    pub bypasses_validation: bool,
     /// The value models in which the request was parsed.
     pub models: AssumedModels,
 }
@@ -42,6 +44,7 @@ impl Call {
             id: String::new(),
             address: None,
             is_step: false,
+            bypasses_validation: false,
             models: AssumedModels::default(),
         }
     }

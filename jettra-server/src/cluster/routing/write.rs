@@ -137,7 +137,8 @@ impl Writer {
         let models = if has_models { call.models.get() } else { Models::default() };
         // A version of a lower level would not look at it; there only the leader does.
         let by = call.by.as_ref().filter(|_| level >= feature::RIGHTS);
-        let unstamped = command.encode_with_models(by, &models);
+        let bypasses_validation = call.bypasses_validation && level >= feature::COLLECTION_OPTIONS;
+        let unstamped = command.encode_with_models(by, &models, bypasses_validation);
         command.check_readable(&unstamped)?;
 
         if self.local.state()?.needs_preflight(&command.op) {

@@ -12,7 +12,7 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::raft::Committed;
-use crate::state::{Action, Answer, Audit, Command, Op, RULES, Settings, Write};
+use crate::state::{Action, Answer, Audit, CollectionAction, Command, Op, RULES, Settings, Write};
 
 /// Documents of rules that one entry names.
 const NAMED: usize = 20;
@@ -95,6 +95,11 @@ fn audited_action(op: &Op) -> Option<AuditedAction> {
         Op::RenameDatabase { from, to, .. } => ("rename_db", format!("{from} to {to}")),
         Op::CreateCollection { db, name } => ("create_collection", col(db, name)),
         Op::DeleteCollection { db, name } => ("delete_collection", col(db, name)),
+        Op::Collection { db, name, action } => match action {
+            CollectionAction::Create { .. } => ("create_collection", col(db, name)),
+            CollectionAction::Alter { .. } => ("alter_collection", col(db, name)),
+            CollectionAction::Replace { from, .. } => ("replace_collection", format!("{db}/{name} with {from}")),
+        },
         Op::RenameCollection { db, from, to } => ("rename_collection", format!("{db}/{from} to {to}")),
         Op::CreateIndex { db, col: name, definition } => {
             ("create_index", format!("{} {}", col(db, name), definition.name))

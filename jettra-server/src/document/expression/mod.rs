@@ -53,6 +53,7 @@ use super::path::Path;
 use super::pattern::Pattern;
 use super::place::{Place, Together};
 use super::sort::ElementOrder;
+use super::steps::StepBudget;
 use super::value::Kind;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
@@ -192,6 +193,18 @@ impl Expression {
     /// As [`Expression::evaluate`].
     pub fn is_true(&self, document: &[u8]) -> Result<bool> {
         Ok(self.evaluate(document)?.is_some_and(|value| is_true(self.model.value(&value))))
+    }
+
+    /// Like [`Expression::is_true`] inside `apply`: it stops when its work exceeds the budget.
+    pub(super) fn is_true_within(&self, document: &[u8], budget: &StepBudget) -> Result<bool> {
+        // Steps for each byte that the operators go through. Matching is linear in the size of the patterns.
+        let byte_steps = 32 + self.together.regexes.load(Ordering::Relaxed) as u64 / 256;
+        let affordable = usize::try_from(budget.available() / byte_steps).unwrap_or(usize::MAX);
+        let start = arguments::MOST_WORK.saturating_sub(affordable);
+        let work = Cell::new(start);
+        let value = self.node.evaluate(Scope::new(self.model.value(document), &work));
+        budget.charge(((work.get() - start + self.json.len()) as u64).saturating_mul(byte_steps))?;
+        Ok(value?.is_some_and(|value| is_true(self.model.value(&value))))
     }
 
     /// The approximate size in bytes, including the patterns that were compiled with it.

@@ -22,6 +22,7 @@ fn of_test(test: &Test) -> usize {
             Test::Not(test) => of_test(test),
             Test::At(path, condition) => 2 * path.text().len() + of_condition(condition),
             Test::Expression(expression) => expression.memory(),
+            Test::Schema(schema) => schema.memory,
         }
 }
 

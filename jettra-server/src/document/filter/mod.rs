@@ -31,6 +31,7 @@ use super::decimal::Rounding;
 use super::expression::Expression;
 use super::extended::BsonType;
 use super::field_set::FieldSet;
+use super::json_schema::JsonSchema;
 use super::names::DocumentId;
 use super::number::Number;
 use super::numeric::Numeric;
@@ -59,6 +60,8 @@ pub(crate) enum Test {
     At(Path, Condition),
     /// The value of an expression counts as true.
     Expression(Box<Expression>),
+    /// The document satisfies a `$jsonSchema`. Like an expression, it is never part of a replicated search.
+    Schema(std::sync::Arc<JsonSchema>),
 }
 
 /// What the values at a path must be like.
@@ -248,13 +251,14 @@ impl Test {
             Test::Not(test) => !test.holds(document)?,
             Test::At(path, condition) => condition.holds_at(path, document)?,
             Test::Expression(expression) => expression.is_true(&document)?,
+            Test::Schema(schema) => schema.matches(document)?,
         })
     }
 
     pub fn conjuncts(&self) -> Vec<&Test> {
         match self {
             Test::All(tests) => tests.iter().flat_map(Test::conjuncts).collect(),
-            Test::At(..) | Test::Any(_) | Test::Not(_) | Test::Expression(_) => vec![self],
+            Test::At(..) | Test::Any(_) | Test::Not(_) | Test::Expression(_) | Test::Schema(_) => vec![self],
         }
     }
 
@@ -265,6 +269,7 @@ impl Test {
             Test::Not(test) => test.add_inputs(fields),
             Test::At(path, _) => fields.add_path(path),
             Test::Expression(expression) => expression.add_inputs(fields),
+            Test::Schema(_) => *fields = FieldSet::ALL,
         }
     }
 
@@ -274,7 +279,7 @@ impl Test {
             Test::All(tests) | Test::Any(tests) => tests.iter().any(|test| test.has(wanted)),
             Test::Not(test) => test.has(wanted),
             Test::At(_, condition) => condition.has(wanted),
-            Test::Expression(_) => false,
+            Test::Expression(_) | Test::Schema(_) => false,
         }
     }
 
@@ -283,7 +288,7 @@ impl Test {
             Test::All(tests) | Test::Any(tests) => tests.iter().any(Test::has_expression),
             Test::Not(test) => test.has_expression(),
             Test::At(_, condition) => condition.has_expression(),
-            Test::Expression(_) => true,
+            Test::Expression(_) | Test::Schema(_) => true,
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::{Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Test, TypeName, sorted};
 use crate::document::expression::Expression;
 use crate::document::extended::BsonType;
+use crate::document::json_schema::JsonSchema;
 use crate::document::names::shown_in;
 use crate::document::number::Number;
 use crate::document::parse_limits::OPERATOR_PARTS;
@@ -17,6 +18,8 @@ use crate::feature;
 
 /// Filters and conditions inside each other.
 const DEEPEST: usize = 32;
+/// It is not in [`LOGICAL`], whose names appear in errors that `apply` stores.
+const SCHEMA: &str = "$jsonSchema";
 
 /// An operator that takes the place of a path.
 type LogicalOperator = Entry<fn(&mut Parser, Value<'_>, &Place) -> Result<Test>>;
@@ -86,7 +89,8 @@ static FIELD: &[FieldOperator] = &[
 /// The rows of the reference page.
 #[cfg(test)]
 pub(crate) fn reference() -> Vec<[String; 2]> {
-    FIELD.iter().map(Entry::row).chain(LOGICAL.iter().map(Entry::row)).collect()
+    let schema = entry(SCHEMA, "The document satisfies a [schema](../guide/collections.md#schemas)", ()).row();
+    FIELD.iter().map(Entry::row).chain(LOGICAL.iter().map(Entry::row)).chain([schema]).collect()
 }
 
 impl Use<'_> {
@@ -158,6 +162,11 @@ impl Parser {
         for (name, operand) in json.members() {
             let here = at.below(&name);
             if name == "$comment" && !at.is_replicated {
+                continue;
+            }
+            if name == SCHEMA && !at.is_replicated {
+                self.count(&here)?;
+                tests.push(Test::Schema(JsonSchema::parse(operand, &here)?.into()));
                 continue;
             }
             if let Some(operator) = table::find(LOGICAL, &name) {
@@ -234,10 +243,9 @@ impl Parser {
     }
 
     fn element(&mut self, json: Value<'_>, at: &Place) -> Result<ElementTest> {
-        let of_filters = json
-            .members()
-            .next()
-            .is_some_and(|(name, _)| table::find(LOGICAL, &name).is_some() || is_dbref_path(&name, at));
+        let of_filters = json.members().next().is_some_and(|(name, _)| {
+            table::find(LOGICAL, &name).is_some() || is_dbref_path(&name, at) || (name == SCHEMA && !at.is_replicated)
+        });
         Ok(if (is_operators(json) && !of_filters) || json.kind() == Kind::Regex {
             ElementTest::Value(self.condition(json, at)?)
         } else {

@@ -39,6 +39,7 @@ fn members(test: &Test) -> String {
         Test::Not(test) => format!("$nor: [{}]", object(test)),
         Test::At(path, Condition::Equal(_)) => format!("{}: ?", path.text()),
         Test::At(path, condition) => format!("{}: {{{}}}", path.text(), operators(condition)),
+        Test::Schema(_) => format!("$jsonSchema: {HIDDEN}"),
         Test::Expression(expression) => format!("$expr: {}", expression.redacted()),
     }
 }

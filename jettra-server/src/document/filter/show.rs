@@ -45,6 +45,7 @@ fn show(test: &Test, out: &mut Vec<u8>) {
             test => operator("$nor", out, |out| list(std::slice::from_ref(test), out, show)),
         },
         Test::At(path, condition) => operator(path.text(), out, |out| show_condition(condition, out)),
+        Test::Schema(schema) => operator("$jsonSchema", out, |out| out.extend_from_slice(&schema.json)),
         Test::Expression(expression) => operator("$expr", out, |out| out.extend_from_slice(expression.json())),
     }
 }

@@ -17,8 +17,8 @@ pub(crate) mod tests;
 
 pub use budget::{Budget, Consumer, Reservation};
 pub use pool::{MAX_REQUIRED_BYTES, Pool};
-pub(super) use record::{Record, pack, unpack};
-pub(super) use sorter::Sorter;
+pub(crate) use record::{Record, pack, unpack};
+pub(crate) use sorter::Sorter;
 pub(super) use spill::RunRecords;
 pub use spill::SpillFile;
 pub(super) use table::Table;

@@ -70,6 +70,7 @@ fn can_fail(test: &Test) -> bool {
         Test::All(tests) | Test::Any(tests) => tests.iter().any(can_fail),
         Test::Not(test) => can_fail(test),
         Test::At(..) => test.has_expression(),
+        Test::Schema(_) => false,
         Test::Expression(expression) => expression.predicate().can_fail(),
     }
 }

@@ -17,6 +17,7 @@ impl Implied<'_> {
     /// A test without expressions that holds whenever `test` does.
     pub fn by(&self, test: &Test) -> Option<Test> {
         match test {
+            Test::Schema(_) => None,
             Test::Expression(expression) => self.by_predicate(expression.predicate()),
             Test::All(tests) => all(tests.iter().filter_map(|test| self.by(test))),
             Test::Any(tests) => tests.iter().map(|test| self.by(test)).collect::<Option<_>>().map(Test::Any),

@@ -4,7 +4,9 @@
 //! - `options`: the options and the result of a restore
 //! - `mod`: reads a JettraDB backup; `legacy`: reads a JettraDBVM backup
 //! - `target`: where either is written; `expected`: what must be there at the end; `cleanup`: what failed restores leave
+//! - `capped`: the order of capped collections
 
+mod capped;
 mod cleanup;
 mod expected;
 mod legacy;
@@ -24,6 +26,7 @@ use self::target::Target;
 use crate::backup::file::Backup;
 use crate::cluster::Call;
 use crate::document::names::shown;
+use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DocumentId, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::legacy::walk::OldBackup;
@@ -88,9 +91,12 @@ pub(super) fn restore(
             target = Some(catalog.begin(service, call, options, &from, is_cancelled.clone()).map_err(in_text)?);
         }
         match (saved, &mut target) {
-            (Saved::Document { collection, id, body }, Some(target)) => {
+            (Saved::Document { collection, id, body, created }, Some(target)) => {
                 let Some(col) = catalog.collections.get(&collection) else { return Ok(()) };
-                save(target, col, &id, body).map_err(in_text)
+                save(target, col, &id, body, created).map_err(in_text)
+            }
+            (Saved::Position { order, id, position }, Some(target)) => {
+                target.position(order, &id, position).map_err(in_text)
             }
             (saved, _) => {
                 catalog.take(saved, &from);
@@ -163,8 +169,8 @@ fn check_nothing_dropped(past: &Past, database: u64, options: &RestoreOptions, f
     )))
 }
 
-fn save(target: &mut Target, col: &CollectionName, id: &str, body: Bytes) -> Result<()> {
-    target.save(col, 0, IdentifiedDocument { id: DocumentId::parse(id)?, json: body })
+fn save(target: &mut Target, col: &CollectionName, id: &str, body: Bytes, created: u64) -> Result<()> {
+    target.save_in_order(col, created, IdentifiedDocument { id: DocumentId::parse(id)?, json: body })
 }
 
 /// Errors pass through what reads the file, which knows only text.
@@ -192,6 +198,8 @@ struct Found {
     indexes: Vec<(u64, CollectionId, Box<IndexDefinition>)>,
     /// The same of those that were still being built.
     unbuilt: Vec<(u64, CollectionId, Box<IndexDefinition>)>,
+    /// The options of collections, each with its own number.
+    options: BTreeMap<CollectionId, (CollectionId, Arc<CollectionOptions>)>,
     /// The collections of the one that is wanted.
     collections: BTreeMap<CollectionId, CollectionName>,
 }
@@ -211,7 +219,10 @@ impl Found {
                 let indexes = if is_ready { &mut self.indexes } else { &mut self.unbuilt };
                 indexes.push((id, collection, definition));
             }
-            Saved::Document { .. } | Saved::Other => {}
+            Saved::Options { id, collection, options } => {
+                self.options.insert(collection, (id, options));
+            }
+            Saved::Position { .. } | Saved::Document { .. } | Saved::Other => {}
         }
     }
 
@@ -277,7 +288,12 @@ impl Found {
         for (_, collection, definition) in self.unbuilt.drain(..).filter(|(id, _, _)| made_at(*id) <= rev) {
             target.unbuilt.extend(self.collections.get(&collection).map(|col| (col.clone(), definition)));
         }
-        let filled = self.collections.values().try_for_each(|col| target.collection(col));
+        let filled = self.collections.iter().try_for_each(|(id, col)| {
+            match self.options.get(id).filter(|(id, _)| made_at(id.0) <= rev) {
+                Some((id, options)) => target.collection_with(col, *id, options),
+                None => target.collection(col),
+            }
+        });
         let filled = filled.and_then(|()| {
             // What came later might refuse or delete documents that there were.
             self.indexes.retain(|(id, _, _)| made_at(*id) <= rev);

@@ -1,6 +1,6 @@
 //! The staging area of a restore: filled under a temporary name, verified, then renamed; dropped on any failure.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,17 +9,21 @@ use std::time::{Duration, Instant};
 use jettra_client::wire::ErrorCode;
 use tokio::runtime::Handle;
 
+use super::capped::CappedDocuments;
 use super::cleanup;
 use super::expected::Expected;
 use super::options::RestoreOptions;
 use crate::cluster::{AssumedModels, Call, Consistency};
+use crate::document::options::CollectionOptions;
 use crate::document::rule::{Needed, Rules};
 use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::bulk_load::{Loader, Mode, Report};
 use crate::service::shared::Service;
-use crate::state::{Command, IndexState, Op, Outcome, RULES, RequestKey, Staging, StagingContents};
+use crate::state::{
+    CollectionAction, CollectionId, Command, IndexState, Op, Outcome, RULES, RequestKey, Staging, StagingContents,
+};
 use crate::storage::Order;
 
 /// The time limit of one command, including a change of leader.
@@ -56,6 +60,10 @@ pub(super) struct Target {
     pub unbuilt: Vec<(CollectionName, Box<IndexDefinition>)>,
     /// The staging collection that is being loaded.
     loader: Option<(CollectionName, Loader)>,
+    /// The capped collections by the number of their options, each with the change that sets its limits. These are set last,
+    /// because a collection may exceed them until its next insert.
+    capped: BTreeMap<CollectionId, (CollectionName, String)>,
+    capped_documents: Option<CappedDocuments>,
     /// Rules are written last, so that they do not reject documents that predate them.
     rules: Vec<(u64, IdentifiedDocument)>,
     is_cancelled: Arc<AtomicBool>,
@@ -84,7 +92,8 @@ impl Target {
         model: ValueModel,
         is_cancelled: Arc<AtomicBool>,
     ) -> Result<Target> {
-        let call = Call { models: AssumedModels::with_default(model), ..call };
+        // Documents may predate the validator of their collection.
+        let call = Call { models: AssumedModels::with_default(model), bypasses_validation: true, ..call };
         let name = cleanup::new_staging_name(service.cluster.consensus()?.id());
         let expires = service.cluster.state()?.feature_level() < feature::VERIFIED_RESTORES;
         let staging = match &options.collection {
@@ -113,6 +122,8 @@ impl Target {
             expected,
             unbuilt: Vec::new(),
             loader: None,
+            capped: BTreeMap::new(),
+            capped_documents: None,
             rules: Vec::new(),
             is_cancelled,
             skips: false,
@@ -189,6 +200,56 @@ impl Target {
         let name = self.place(name);
         self.expected.add_collection(&name);
         self.run(Op::CreateCollection { db: self.staging.db().clone(), name })
+    }
+
+    /// Creates a collection with options, whose number in the backup is `id`.
+    pub fn collection_with(
+        &mut self,
+        col: &CollectionName,
+        id: CollectionId,
+        options: &CollectionOptions,
+    ) -> Result<()> {
+        let (db, name) = (self.staging.db().clone(), self.place(col));
+        let mut json = options.json().to_owned();
+        if let Some((unlimited, limits)) = options.without_limits()? {
+            unlimited.json().clone_into(&mut json);
+            self.capped.insert(id, (col.clone(), limits));
+            self.capped_documents.get_or_insert_with(|| CappedDocuments::new(&self.service.query_memory));
+        }
+        self.expected.add_collection(&name);
+        let create =
+            Op::Collection { db: db.clone(), name: name.clone(), action: CollectionAction::Create { options: json } };
+        if self.staging.collection().is_none() {
+            return self.run(create);
+        }
+        // The staging collection is still empty, and some options can be given only to a new one.
+        self.run(Op::DeleteCollection { db, name })?;
+        self.expected.created_at = run(&self.service, &self.call, create, None)?.rev;
+        Ok(())
+    }
+
+    /// Like [`Self::save`], but a capped collection keeps its order. `created` is the revision that inserted the document.
+    pub fn save_in_order(&mut self, col: &CollectionName, created: u64, document: IdentifiedDocument) -> Result<()> {
+        match self.capped_documents.as_mut().filter(|_| self.capped.values().any(|(name, _)| name == col)) {
+            Some(documents) => documents.add_document(col, created, &document),
+            None => self.save(col, 0, document),
+        }
+    }
+
+    /// Takes a [`Saved::Position`](crate::state::Saved::Position).
+    pub fn position(&mut self, order: CollectionId, id: &str, position: u64) -> Result<()> {
+        let capped = self.capped.get(&order).zip(self.capped_documents.as_mut());
+        capped.map_or(Ok(()), |((col, _), documents)| documents.add_position(col, id, position))
+    }
+
+    fn finish_capped(&mut self) -> Result<()> {
+        let Some(documents) = self.capped_documents.take() else { return Ok(()) };
+        documents.drain(|col, document| self.save(col, 0, document))?;
+        self.finish_collection()?;
+        self.capped.values().try_for_each(|(col, limits)| {
+            let action = CollectionAction::Alter { changes: limits.clone(), index: None };
+            self.run(Op::Collection { db: self.staging.db().clone(), name: self.place(col), action })
+        })
     }
 
     /// Writes a document. Documents arrive grouped by collection; `number` identifies one that is skipped.
@@ -272,6 +333,7 @@ impl Target {
 
     fn complete(&mut self) -> Result<Outcome> {
         self.finish_collection()?;
+        self.finish_capped()?;
         for (number, document) in std::mem::take(&mut self.rules) {
             self.check_wanted()?;
             let id = document.id.to_string();

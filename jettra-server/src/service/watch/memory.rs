@@ -188,6 +188,7 @@ mod tests {
     /// Changes of documents so large.
     fn changes(sizes: &[usize]) -> Changes {
         let changed = |(n, size): (usize, &usize)| Changed {
+            before: None,
             position: Position { rev: 1, n: n as u32 },
             db: "shop".to_owned(),
             col: "users".to_owned(),

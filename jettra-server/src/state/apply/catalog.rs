@@ -156,6 +156,9 @@ pub(super) fn rename_collection(
         let message = format!("database {db} has a collection {to} already; choose another name");
         return Err(Error::conflict(message).into());
     }
+    if staging_name(from.as_str()).is_none() {
+        stage.core.catalog.check_stored(db.as_str(), from.as_str())?;
+    }
     rules::check_rename(stage, db.as_str(), (from.as_str(), to.as_str()), collection)?;
     let catalog = Arc::make_mut(&mut stage.core.catalog);
     catalog.remove_collection(db.as_str(), from.as_str());
@@ -198,6 +201,7 @@ fn drop_collection(
     collection: CollectionId,
 ) -> Result<()> {
     indexes::drop_all(stage, collection)?;
+    drop_options(stage, collection)?;
     if stage.core.rules.contains_key(&collection) {
         Arc::make_mut(&mut stage.core.rules).remove(&collection);
     }
@@ -206,5 +210,15 @@ fn drop_collection(
     stage.note_garbage(&Note::Collection { collection });
     stage.set_stats(collection, Stats::default());
     stage.note_change(collection, db.as_str(), name.as_str(), &Change::Dropped);
+    Ok(())
+}
+
+fn drop_options(stage: &mut Stage<'_>, collection: CollectionId) -> Result<()> {
+    let Some(stored) = Arc::make_mut(&mut stage.core.catalog).remove_options(collection) else { return Ok(()) };
+    if let Some(order) = stored.order() {
+        stage.note_garbage(&Note::Index { index: order });
+        stage.set_stats(order, Stats::default());
+    }
+    stage.remove(system::CATALOG, &id_text(stored.id.0))?;
     Ok(())
 }

@@ -1,24 +1,24 @@
 //! `save`, `update`, `delete`, `restore_version`, `batch` and `load`: one path.
 
 use std::borrow::Borrow;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::LOOKUP_STEPS;
+use super::capped;
+use super::change_detail::Detail;
 use super::indexes::{self, Claims};
 use super::namespaces::collection_for_writing;
 use super::rule_changes;
 use super::rules::{self, References};
 use super::size_limits::{self, rule_sizes};
-use crate::document::compose::ObjectWriter;
 use crate::document::extended::id::{self, for_client};
-use crate::document::json::push_string;
 use crate::document::names::shown_in;
 use crate::document::size::{self, DocumentLimit};
-use crate::document::steps::Shape;
-use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, Value, ValueModel};
+use crate::document::steps::{MAX_STEPS, Shape};
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
@@ -34,6 +34,18 @@ const RESTORED_BYTE_STEPS: u64 = 4;
 
 /// Steps for one byte of the two versions that are compared for the change feed.
 const DIFFERENCE_BYTE_STEPS: u64 = 16;
+/// The documents that one command evicts from capped collections. After a limit was lowered, later inserts continue.
+const MAX_EVICTIONS: usize = 20_000;
+
+/// What the writes of one command have done so far.
+#[derive(Default)]
+struct Totals {
+    /// See [`TOUCHED`].
+    touched: u64,
+    /// The capped collections that have new documents.
+    grown: BTreeMap<CollectionId, (DatabaseName, CollectionName)>,
+    has_warned: bool,
+}
 
 /// Carries the writes out in order; the first error is the answer to all of them.
 pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
@@ -93,11 +105,11 @@ fn in_order(
     superseded: &BTreeSet<usize>,
     mut tell: impl FnMut(WriteResult),
 ) -> Result<(), AnswerOrHalt> {
-    let (mut touched, are_many) = (0, writes.len() > 1);
+    let (mut totals, are_many) = (Totals::default(), writes.len() > 1);
     let (mut claims, mut references) = (Claims::default(), References::new(stage));
     let rules_before = Arc::clone(&stage.core.rules);
     for (n, write) in writes.enumerate() {
-        match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut touched) {
+        match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut totals) {
             Ok(result) => tell(result),
             Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with_operation(n as u64).into()),
             Err(stop) => return Err(stop),
@@ -108,7 +120,47 @@ fn in_order(
         size_limits::check_rules(&rule_sizes(&core.catalog, &rules_before), &rule_sizes(&core.catalog, &core.rules))?;
     }
     claims.check(stage, are_many, id_model)?;
+    evict(stage, &totals, &mut references)?;
     references.check(stage, are_many)
+}
+
+/// Deletes the oldest documents of capped collections that exceed a limit.
+fn evict(stage: &mut Stage<'_>, totals: &Totals, references: &mut References) -> Result<(), AnswerOrHalt> {
+    let (mut count, mut bytes) = (0, 0);
+    for (&collection, (db, col)) in &totals.grown {
+        while count < MAX_EVICTIONS
+            && bytes < TOUCHED / 2
+            && stage.budget.used() < MAX_STEPS / 2
+            && let Some(id) = capped::next_eviction(stage, collection)?
+        {
+            let (old, mut claims) = (stage.live(collection, &id)?.and_then(Envelope::into_body), Claims::default());
+            rules::keep(stage, (db.as_str(), col.as_str(), &id), (old.as_deref(), None), 0, references)?;
+            let size = delete(stage, (db.as_str(), col.as_str(), collection), &id, false, &mut claims)?;
+            count += 1;
+            bytes += (size.unwrap_or(0) + claims.entry_bytes) as u64;
+        }
+    }
+    Ok(())
+}
+
+/// Applies the options of a collection to a document that is saved.
+fn apply_options(
+    stage: &mut Stage<'_>,
+    write: &Write,
+    collection: CollectionId,
+    (old, new): (Option<&[u8]>, &[u8]),
+    totals: &mut Totals,
+) -> Result<(), AnswerOrHalt> {
+    let Some(stored) = stage.core.catalog.options(collection) else { return Ok(()) };
+    if !stage.bypasses_validation && stored.options.validate(old, new, &stage.budget)? && !totals.has_warned {
+        totals.has_warned = true;
+        let id = shown_in(write.action.id().as_str(), stored.options.model);
+        tracing::warn!(db = write.db.as_str(), col = write.col.as_str(), id, "a document failed validation");
+    }
+    if stored.options.cap.is_some() && old.is_none() {
+        totals.grown.entry(collection).or_insert_with(|| (write.db.clone(), write.col.clone()));
+    }
+    capped::keep(stage, collection, write.action.id().as_str(), (old, Some(new)))
 }
 
 /// Deletes a document that may be there, since somebody asks for it or since its time is over; gives its bytes, or nothing
@@ -122,14 +174,18 @@ pub(super) fn delete(
 ) -> Result<Option<usize>, AnswerOrHalt> {
     let Some(old) = stage.live(collection, id)? else { return Ok(None) };
     indexes::keep(stage, collection, id, (old.body().map(|body| &body[..]), None), 0, claims)?;
+    capped::keep(stage, collection, id, (old.body().map(|body| &body[..]), None))?;
     stage.remove(collection, id)?;
     let id = id.to_owned();
     let change = if is_expired { Change::Expired { id } } else { Change::Deleted { id } };
     let is_bson = stage.core.catalog.model(db) == Some(ValueModel::Bson);
     // The detail is stored, so expiry must keep reading `_id` as plain JSON.
     let model = if is_expired { ValueModel::Json } else { ValueModel::Bson };
-    let detail =
-        old.body().filter(|_| is_bson).map(|old| detail("delete", model.value(old), stage.now_ms(), None, false));
+    let detail = Detail::new(stage, collection, Some(&old));
+    let detail = match old.body().filter(|_| is_bson) {
+        Some(old) => Some(detail.of_bson("delete", model.value(old), None, false)),
+        None => detail.of_json(),
+    };
     stage.note_with_detail(collection, (db, col), &change, detail.as_deref());
     Ok(Some(old.body().map_or(0, Bytes::len)))
 }
@@ -139,7 +195,7 @@ fn one(
     write: &Write,
     (n, is_superseded): (usize, bool),
     (claims, references): (&mut Claims, &mut References),
-    touched: &mut u64,
+    totals: &mut Totals,
 ) -> Result<WriteResult, AnswerOrHalt> {
     let id = write.action.id();
     if write.db.is_system() {
@@ -147,6 +203,7 @@ fn one(
     }
     let model = stage.core.catalog.model(write.db.as_str()).unwrap_or(stage.default_model);
     check_model(stage, write, model)?;
+    stage.core.catalog.check_stored(write.db.as_str(), write.col.as_str())?;
     let collection = match &write.action {
         Action::Save(_) | Action::Rewrite(_) => Some(collection_for_writing(stage, &write.db, &write.col)?),
         _ => stage.core.catalog.collection(write.db.as_str(), write.col.as_str()),
@@ -168,10 +225,10 @@ fn one(
     // What was there is kept, whatever comes in its place.
     if !is_by_itself || stage.core.feature_level >= feature::DELETES {
         // One document alone is never too much, or nobody could take it away.
-        let is_first = *touched == 0 && stage.core.feature_level >= feature::DELETES;
-        *touched += live.map_or(0, |(_, body)| body.len() as u64);
+        let is_first = totals.touched == 0 && stage.core.feature_level >= feature::DELETES;
+        totals.touched += live.map_or(0, |(_, body)| body.len() as u64);
         let is_bounded = stage.core.feature_level >= feature::TRANSACTIONS;
-        if is_bounded && !is_first && *touched > TOUCHED.max(stage.core.settings.max_document_bytes) {
+        if is_bounded && !is_first && totals.touched > TOUCHED.max(stage.core.settings.max_document_bytes) {
             let message = format!(
                 "these writes are of documents that have more than {} MiB together: send fewer at once",
                 TOUCHED >> 20
@@ -226,6 +283,7 @@ fn one(
         (Action::Save(_) | Action::Rewrite(_) | Action::Update { .. }, None) => return Err(absent(id, model).into()),
     };
     check_size(stage, &body, model)?;
+    apply_options(stage, write, collection, (live.map(|(_, old)| &old[..]), &body), totals)?;
     let place = (write.db.as_str(), write.col.as_str());
     rules::keep(stage, (place.0, place.1, id.as_str()), (live.map(|(_, old)| &old[..]), Some(&body)), n, references)?;
     if write.col.as_str() == RULES {
@@ -233,8 +291,14 @@ fn one(
     }
     indexes::keep(stage, collection, id.as_str(), (live.map(|(_, old)| &old[..]), Some(&body)), n, claims)?;
     stage.replace(collection, id.as_str(), old.as_ref(), body.clone())?;
+    let detail = Detail::new(stage, collection, old.as_ref());
     if model.is_json() {
-        stage.note_save(collection, write.db.as_str(), write.col.as_str(), id.as_str());
+        match detail.of_json() {
+            Some(detail) => {
+                stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail))
+            }
+            None => stage.note_save(collection, write.db.as_str(), write.col.as_str(), id.as_str()),
+        }
         return Ok(written);
     }
     let (operation, update) = match (live, &write.action) {
@@ -245,7 +309,9 @@ fn one(
         }
         (Some(_), _) => ("replace", None),
     };
-    let detail = detail(operation, model.value(&body), stage.now_ms(), update, is_superseded);
+    // The same entry may evict the document.
+    let keeps_document = is_superseded || (detail.is_capped && !existed);
+    let detail = detail.of_bson(operation, model.value(&body), update, keeps_document);
     stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail));
     Ok(written)
 }
@@ -277,21 +343,6 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
         return Err(Error::bad_request("a bson database does not support validation rules"));
     }
     Ok(())
-}
-
-/// See [`Changed::detail`](crate::state::Changed::detail).
-fn detail(operation: &str, document: Value<'_>, now_ms: u64, update: Option<Vec<u8>>, keeps_document: bool) -> Vec<u8> {
-    let mut out = Vec::with_capacity(96);
-    let mut object = ObjectWriter::new(&mut out);
-    push_string(object.key("op"), operation);
-    object.key("_id").extend_from_slice(document.member("_id").map_or(b"null", Value::bytes));
-    object.key("time").extend(now_ms.to_string().bytes());
-    update.into_iter().for_each(|update| object.key("update").extend(update));
-    if keeps_document {
-        object.key("doc").extend_from_slice(&document);
-    }
-    object.end();
-    out
 }
 
 /// A kept superseded state of the document whose newest state is `newest`; `None` where there is none such.

@@ -13,7 +13,7 @@ use crate::document::index_contents::Contents;
 use crate::document::names::{shown, shown_in};
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
-use crate::error::{Cause, Error};
+use crate::error::{Cause, CollectionFault, Error};
 use crate::feature;
 use crate::state::command::IndexBy;
 use crate::state::model::{
@@ -54,6 +54,7 @@ pub(super) fn create(
         );
     }
     let collection = collection_for_writing(stage, db, col)?;
+    check_options(stage, col, collection, definition)?;
     let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
     if definition.model != model {
         return Err(model.mismatch(db.as_str()).into());
@@ -86,10 +87,32 @@ pub(super) fn create(
         _ => IndexState::Building { after: String::new(), looked_at: 0 },
     };
     let contents = (stage.core.feature_level >= feature::INDEX_CONTENTS).then_some(Contents::NONE);
-    let index =
-        Index { id, collection, contents, definition: Arc::new(definition.clone()), state, is_multikey: false, due };
+    let index = Index {
+        id,
+        collection,
+        contents,
+        definition: Arc::new(definition.clone()),
+        state,
+        is_multikey: false,
+        due,
+        backfill: None,
+    };
     set(stage, index)?;
     Ok(CHANGED)
+}
+
+/// Rejects an index that the options of its collection do not allow.
+pub(super) fn check_options(
+    stage: &Stage<'_>,
+    col: &CollectionName,
+    collection: CollectionId,
+    definition: &IndexDefinition,
+) -> Result<()> {
+    let Some(stored) = stage.core.catalog.options(collection) else { return Ok(()) };
+    if stored.options.cap.is_some() && definition.expire_after.is_some() {
+        return Err(CollectionFault::CappedExpiry.error(format!("{col} is capped and cannot have a TTL index")).into());
+    }
+    Ok(stored.options.check_stored(col.as_str())?)
 }
 
 /// `delete_index`, by its name or by its paths; fine where it is absent.
@@ -143,7 +166,7 @@ fn forget_entries(stage: &mut Stage<'_>, index: &Index) {
     }
 }
 
-fn set(stage: &mut Stage<'_>, index: Index) -> Result<()> {
+pub(super) fn set(stage: &mut Stage<'_>, index: Index) -> Result<()> {
     save_doc(stage, index.id.0, &index.to_doc())?;
     Arc::make_mut(&mut stage.core.catalog).set_index(index);
     Ok(())
@@ -344,6 +367,9 @@ fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>, model: ValueMode
 pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
     let Some(index) = stage.core.catalog.index(collection, id).cloned() else { return Ok(UNCHANGED) };
     let model = index.definition.model;
+    if let Some((after, due)) = index.backfill.as_ref().zip(index.due) {
+        return backfill(stage, &index, after, due);
+    }
     let IndexState::Building { after, looked_at } = &index.state else { return Ok(UNCHANGED) };
     let (mut documents, mut last) = next_documents(stage, collection, after)?;
     if stage.core.feature_level >= feature::APPLY_BUDGET {
@@ -413,6 +439,21 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
     };
     let is_multikey = index.is_multikey || most > 1;
     set(stage, Index { state, is_multikey, contents, ..(*index).clone() })?;
+    Ok(CHANGED)
+}
+
+/// Gives the documents after an id their expiry entries.
+fn backfill(stage: &mut Stage<'_>, index: &Index, after: &str, due: CollectionId) -> Result<Answer> {
+    let (mut documents, mut last) = next_documents(stage, index.collection, after)?;
+    let count = affordable(stage, index, &documents).unwrap_or(1);
+    if count < documents.len() {
+        documents.truncate(count);
+        last = documents.last().map(|(id, _)| id.clone());
+    }
+    for (id, envelope) in &documents {
+        keep_due(stage, (&index.definition, due), id, (None, envelope.body().map(|body| &body[..])))?;
+    }
+    set(stage, Index { backfill: last, ..index.clone() })?;
     Ok(CHANGED)
 }
 

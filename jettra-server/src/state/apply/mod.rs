@@ -4,16 +4,20 @@
 //! discarded. Nothing here knows a clock, a random number or the network: all of that is in the command.
 
 mod amend;
+mod capped;
 mod catalog;
+mod change_detail;
 mod cluster;
 mod commit;
 mod documents;
 mod expiry;
+mod index_changes;
 mod indexes;
 mod journal;
 mod membership;
 mod modify;
 mod namespaces;
+mod options;
 pub(super) mod preflight;
 mod requests;
 mod rule_changes;
@@ -111,6 +115,7 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
         return Ok((Outcome::of(stage.rev, Err(mismatch)), matches!(op, Op::Commit { .. })));
     }
     stage.default_model = head.models.default;
+    stage.bypasses_validation = head.bypasses_validation;
     stage.makes_databases = users::makes_databases(stage, by);
     let outcome = run(stage, op)?;
     // What was read has changed: the request was not decided yet, and may come again.
@@ -140,6 +145,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::FinishRestore { staging, fingerprint } => catalog::finish_restore(stage, staging, fingerprint),
         Op::CreateCollection { db, name } => catalog::create_collection(stage, db, name),
         Op::DeleteCollection { db, name } => catalog::delete_collection(stage, db, name),
+        Op::Collection { db, name, action } => options::run(stage, (db, name), action),
         Op::RenameCollection { db, from, to } => catalog::rename_collection(stage, db, from, to),
         Op::CreateIndex { db, col, definition } => indexes::create(stage, db, col, definition),
         Op::DeleteIndex { db, col, name, by } => indexes::delete_index(stage, db, col, name, *by),

@@ -49,6 +49,7 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
     if model != command.model {
         return Err(model.mismatch(command.db.as_str()).into());
     }
+    stage.core.catalog.check_stored(command.db.as_str(), command.col.as_str())?;
     let bytes = command.filter.len() + command.update.as_ref().map_or(0, Edit::bytes);
     let mut search = Search { filter: Filter::all(model), budget: StepBudget::new(MAX_STEPS) };
     search.charge(stage, PARSE_STEPS * bytes as u64)?;

@@ -58,11 +58,28 @@ pub(super) fn check_index(
     if indexes.iter().any(|index| index.definition.name == definition.name) {
         return Ok(());
     }
+    let bytes = catalog.definition_bytes() + definition.memory_bytes();
+    check_memory(
+        "the definitions of all indexes",
+        bytes,
+        definition_limit(db, col),
+        "drop indexes or shorten their filters",
+    )
+}
+
+/// Rejects options that grow by `added` bytes beyond the limit, which they share with index definitions.
+pub(super) fn check_options(catalog: &Catalog, (db, col): (&DatabaseName, &CollectionName), added: u64) -> Result<()> {
+    if added == 0 {
+        return Ok(());
+    }
+    let (bytes, limit) = (catalog.definition_bytes() + added, definition_limit(db, col));
+    check_memory("all collection options and index definitions", bytes, limit, "remove or shorten validators and views")
+}
+
+fn definition_limit(db: &DatabaseName, col: &CollectionName) -> u64 {
     // Any writer can give a collection a staging name, so a restore has a limit too.
     let is_restored = staging_name(db.as_str()).or(staging_name(col.as_str())).is_some();
-    let limit = MAX_DEFINITION_BYTES * if is_restored { 4 } else { 1 };
-    let bytes = catalog.definition_bytes() + definition.memory_bytes();
-    check_memory("the definitions of all indexes", bytes, limit, "drop indexes or shorten their filters")
+    MAX_DEFINITION_BYTES * if is_restored { 4 } else { 1 }
 }
 
 fn check_memory(subject: &str, bytes: u64, limit: u64, remedy: &str) -> Result<()> {

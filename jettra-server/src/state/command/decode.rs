@@ -52,7 +52,8 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
         None => None,
     };
     let models = record.find("models").map(|_| record.value("models")).transpose()?.unwrap_or_default();
-    Ok((Command { request, op: op(&record)? }, Head { time_ms, by, models }))
+    let bypasses_validation = record.find("bypass_validation") == Some(b"true");
+    Ok((Command { request, op: op(&record)? }, Head { time_ms, by, models, bypasses_validation }))
 }
 
 fn index_by(text: &str) -> Result<IndexBy> {
@@ -131,6 +132,11 @@ fn op(record: &Record<'_>) -> Result<Op> {
         }
         "create_collection" => Op::CreateCollection { db: record.database("db")?, name: record.collection("name")? },
         "delete_collection" => Op::DeleteCollection { db: record.database("db")?, name: record.collection("name")? },
+        "collection" => Op::Collection {
+            db: record.database("db")?,
+            name: record.collection("name")?,
+            action: record.value("action")?,
+        },
         "rename_collection" => Op::RenameCollection {
             db: record.database("db")?,
             from: record.collection("from")?,

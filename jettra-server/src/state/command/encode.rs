@@ -36,7 +36,13 @@ fn push_head(out: &mut Vec<u8>, time_ms: Option<u64>) {
     }
 }
 
-pub(super) fn command(command: &Command, time_ms: Option<u64>, by: Option<&By>, models: &Models) -> Bytes {
+pub(super) fn command(
+    command: &Command,
+    time_ms: Option<u64>,
+    by: Option<&By>,
+    models: &Models,
+    bypasses_validation: bool,
+) -> Bytes {
     let mut out = Vec::with_capacity(512 + documents_bytes(&command.op));
     push_head(&mut out, time_ms);
     // The head has opened the object and put its first fields.
@@ -54,6 +60,9 @@ pub(super) fn command(command: &Command, time_ms: Option<u64>, by: Option<&By>, 
     }
     if *models != Models::default() {
         object.value("models", models);
+    }
+    if bypasses_validation {
+        object.raw("bypass_validation", b"true");
     }
     op_fields(&command.op, &mut object);
     out.push(b'}');
@@ -90,6 +99,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::FinishRestore { .. } => "finish_restore",
         Op::CreateCollection { .. } => "create_collection",
         Op::DeleteCollection { .. } => "delete_collection",
+        Op::Collection { .. } => "collection",
         Op::RenameCollection { .. } => "rename_collection",
         Op::CreateIndex { .. } => "create_index",
         Op::DeleteIndex { .. } => "delete_index",
@@ -214,6 +224,11 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
         Op::CreateCollection { db, name } | Op::DeleteCollection { db, name } => {
             object.text("db", db.as_str());
             object.text("name", name.as_str());
+        }
+        Op::Collection { db, name, action } => {
+            object.text("db", db.as_str());
+            object.text("name", name.as_str());
+            object.value("action", action);
         }
         Op::RenameCollection { db, from, to } => {
             object.text("db", db.as_str());

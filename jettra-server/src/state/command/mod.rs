@@ -13,6 +13,7 @@
 //!
 //! A new command needs a variant of [`Op`], an arm in `encode`, `decode` and `properties`, and a function under `apply`.
 
+mod collection;
 mod decode;
 mod encode;
 mod models;
@@ -31,6 +32,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 
+pub use collection::{CollectionAction, IndexChange};
 pub use decode::CommandError;
 pub use encode::stamp;
 pub use models::Models;
@@ -52,6 +54,8 @@ pub struct Head {
     pub by: Option<By>,
     /// The value models for which the command was prepared, from [`crate::feature::CARRIED_MODELS`] on.
     pub models: Models,
+    /// Whether validators do not apply to the command, from [`crate::feature::COLLECTION_OPTIONS`] on.
+    pub bypasses_validation: bool,
 }
 
 /// By which right somebody asks: what the node that was asked knew of the user. It may know less than the others, so
@@ -165,17 +169,17 @@ impl Command {
     /// The form in the log, with the leader's time.
     #[cfg(test)]
     pub fn encode(&self, time_ms: u64) -> Bytes {
-        encode::command(self, Some(time_ms), None, &Models::default())
+        encode::command(self, Some(time_ms), None, &Models::default(), false)
     }
 
     /// The form in which a node passes it on, for whoever asks: the leader [`stamp`]s it.
     pub fn encode_unstamped(&self, by: Option<&By>) -> Bytes {
-        self.encode_with_models(by, &Models::default())
+        self.encode_with_models(by, &Models::default(), false)
     }
 
     /// Like [`Self::encode_unstamped`], with the value models that `apply` must check.
-    pub fn encode_with_models(&self, by: Option<&By>, models: &Models) -> Bytes {
-        encode::command(self, None, by, models)
+    pub fn encode_with_models(&self, by: Option<&By>, models: &Models, bypasses_validation: bool) -> Bytes {
+        encode::command(self, None, by, models, bypasses_validation)
     }
 
     /// Reads a command and what stands beside it. Documents are slices of `bytes` and are taken to be checked.

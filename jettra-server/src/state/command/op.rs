@@ -2,6 +2,7 @@
 
 use jettra_client::wire::{Role, Status};
 
+use super::collection::CollectionAction;
 use super::reads::Reads;
 use super::write::Write;
 use super::{Command, Modify};
@@ -101,6 +102,15 @@ pub enum Op {
         db: DatabaseName,
         /// Its name.
         name: CollectionName,
+    },
+    /// `collection`: creates a collection with options, alters it, or replaces it.
+    Collection {
+        /// Its database.
+        db: DatabaseName,
+        /// Its name.
+        name: CollectionName,
+        /// What to do.
+        action: CollectionAction,
     },
     /// `rename_collection`.
     RenameCollection {

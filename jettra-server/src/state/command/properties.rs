@@ -27,6 +27,7 @@ impl Op {
             | Op::RenameDatabase { .. }
             | Op::FinishRestore { .. }
             | Op::CreateCollection { .. }
+            | Op::Collection { .. }
             | Op::RenameCollection { .. }
             | Op::CreateIndex { .. }
             | Op::BuildIndex { .. } => true,
@@ -66,6 +67,7 @@ impl Op {
                 | Op::Commit { .. }
                 | Op::Load { .. }
                 | Op::CreateCollection { .. }
+                | Op::Collection { .. }
                 | Op::CreateIndex { .. }
         )
     }
@@ -102,6 +104,7 @@ impl Op {
             Op::Modify(_) | Op::Amend { returned: Some(_), .. } => return feature::MODIFY,
             Op::CreateDatabase { model: ValueModel::Bson, .. } => return feature::BSON,
             Op::CreateIndex { definition, .. } if !definition.model.is_json() => return feature::BSON,
+            Op::Collection { .. } => return feature::COLLECTION_OPTIONS,
             Op::SetVerifier { .. } => return feature::SCRAM,
             Op::SetSettings(changes) if changes.contains_key(SCRAM_VERIFIERS) => return feature::SCRAM,
             Op::CreateIndex { definition, .. } if definition.filter.as_ref().is_some_and(Filter::has_date) => {

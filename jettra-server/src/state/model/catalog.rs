@@ -11,10 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use super::halt::Halt;
 use super::index::{Index, IndexState};
+use super::options::StoredOptions;
 use super::{staging_name, system};
 use crate::document::ValueModel;
 use crate::document::index_contents::Contents;
 use crate::document::names::SYSTEM_DATABASE;
+use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::feature;
 use crate::storage::keys::CollectionId;
@@ -37,6 +39,8 @@ pub struct Catalog {
     collections: usize,
     /// The indexes of each collection that has some, oldest first.
     indexes: BTreeMap<CollectionId, Arc<[Arc<Index>]>>,
+    /// The options of each collection that has some.
+    options: BTreeMap<CollectionId, StoredOptions>,
     definition_bytes: u64,
 }
 
@@ -62,6 +66,8 @@ pub enum CatalogDoc {
     },
     /// A collection of the database with the id `database`, in hexadecimal digits.
     Collection { database: String, name: String },
+    /// The options of the collection with the id `collection`, as JSON text.
+    Options { collection: String, model: ValueModel, options: String },
     /// An index of the collection with the id `collection`, in hexadecimal digits.
     Index {
         collection: String,
@@ -72,6 +78,8 @@ pub enum CatalogDoc {
         contents: Option<Contents>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         due: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        backfill: Option<String>,
     },
 }
 
@@ -89,6 +97,7 @@ impl Catalog {
             databases: BTreeMap::from([(name, Arc::new(system))]),
             collections: 0,
             indexes: BTreeMap::new(),
+            options: BTreeMap::new(),
             definition_bytes: 0,
         })
     }
@@ -106,17 +115,15 @@ impl Catalog {
                     names.insert(id, name);
                 }
                 CatalogDoc::Collection { database, name } => collections.push((CollectionId(id), database, name)),
-                CatalogDoc::Index { collection, definition, progress, multikey, contents, due } => {
+                CatalogDoc::Options { collection, model, options } => {
+                    let (collection, stored) = options_of_doc(id, &collection, model, &options)?;
+                    catalog.set_options(collection, stored);
+                }
+                CatalogDoc::Index { collection, definition, progress, multikey, contents, due, backfill } => {
                     let id = CollectionId(id);
-                    catalog.set_index(Index::of_doc(
-                        id,
-                        &collection,
-                        &definition,
-                        progress,
-                        multikey,
-                        contents,
-                        due.as_deref(),
-                    )?);
+                    let index =
+                        Index::of_doc(id, &collection, &definition, progress, multikey, contents, due.as_deref())?;
+                    catalog.set_index(Index { backfill, ..index });
                 }
             }
         }
@@ -204,7 +211,34 @@ impl Catalog {
         self.indexes.get(&collection)?.iter().find(|index| index.id == id)
     }
 
-    /// The estimated memory of all index definitions.
+    pub fn options(&self, collection: CollectionId) -> Option<&StoredOptions> {
+        self.options.get(&collection)
+    }
+
+    /// The options of a collection by its name, if it has some.
+    pub fn options_of(&self, database: &str, name: &str) -> Option<&Arc<CollectionOptions>> {
+        if self.options.is_empty() {
+            return None;
+        }
+        Some(&self.options(self.collection(database, name)?)?.options)
+    }
+
+    /// Fails if the collection is a view.
+    pub fn check_stored(&self, database: &str, name: &str) -> crate::error::Result<()> {
+        self.options_of(database, name).map_or(Ok(()), |options| options.check_stored(name))
+    }
+
+    pub fn set_options(&mut self, collection: CollectionId, stored: StoredOptions) {
+        self.remove_options(collection);
+        self.definition_bytes += stored.options.memory_bytes();
+        self.options.insert(collection, stored);
+    }
+
+    pub fn remove_options(&mut self, collection: CollectionId) -> Option<StoredOptions> {
+        self.options.remove(&collection).inspect(|stored| self.definition_bytes -= stored.options.memory_bytes())
+    }
+
+    /// The estimated memory of all index definitions and collection options.
     pub fn definition_bytes(&self) -> u64 {
         self.definition_bytes
     }
@@ -219,13 +253,16 @@ impl Catalog {
         self.all_indexes()
             .filter(|index| index.is_kept())
             .flat_map(|index| [Some(index.id), index.due])
+            .chain(self.options.values().map(StoredOptions::order))
             .flatten()
             .collect()
     }
 
     /// The indexes that are being built, as collection and number, oldest first.
     pub fn builds(&self) -> Vec<(CollectionId, CollectionId)> {
-        let building = self.all_indexes().filter(|index| matches!(index.state, IndexState::Building { .. }));
+        let building = self
+            .all_indexes()
+            .filter(|index| matches!(index.state, IndexState::Building { .. }) || index.backfill.is_some());
         let mut building: Vec<_> = building.map(|index| (index.collection, index.id)).collect();
         building.sort_by_key(|(_, id)| *id);
         building
@@ -288,6 +325,20 @@ pub fn id_text(id: u64) -> String {
 /// The numeric id that a document id in `_catalog` stands for.
 pub fn parse_id(text: &str) -> Option<u64> {
     u64::from_str_radix(text, 16).ok()
+}
+
+/// Reads the fields of a [`CatalogDoc::Options`], and returns the options with their collection.
+pub fn options_of_doc(
+    id: u64,
+    collection: &str,
+    model: ValueModel,
+    json: &str,
+) -> Result<(CollectionId, StoredOptions), Halt> {
+    let broken = |why: &str| Halt::damage(format!("the catalog's options {}: {why}", id_text(id)));
+    let json = crate::document::json::compact(json.as_bytes(), model).map_err(|error| broken(&error.to_string()))?;
+    let options = CollectionOptions::parse(model.value(&json)).map_err(|error| broken(error.message()))?;
+    let collection = parse_id(collection).ok_or_else(|| broken("an id is invalid"))?;
+    Ok((CollectionId(collection), StoredOptions { id: CollectionId(id), options: Arc::new(options) }))
 }
 
 fn broken_name(error: crate::error::Error) -> Halt {

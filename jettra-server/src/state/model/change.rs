@@ -60,9 +60,14 @@ pub struct Changed {
     /// Of a saved document, what that revision wrote, where it is still kept. A revision that writes a document twice
     /// keeps what came last.
     pub doc: Option<Bytes>,
+    /// The previous version of the document, if its collection records pre-images and the version is still retained.
+    pub before: Option<Bytes>,
     /// For a document of a `bson` database, `{"op":…,"_id":…,"time":…,"update":…}`: `insert`, `update`, `replace` or `delete`,
     /// the exact `_id`, cluster time in milliseconds, and for an update the fields that it changed. If the same revision writes
     /// the document again, `doc` is the version that this change wrote.
+    ///
+    /// With pre-images, in either value model, `beforeRev` is the revision of the previous version, or `before` is that
+    /// version if the same revision wrote it.
     pub detail: Option<Bytes>,
 }
 
@@ -211,6 +216,7 @@ impl Changed {
             col: col.to_owned(),
             change,
             doc: None,
+            before: None,
             detail: detail.clone(),
         });
         Some((CollectionId(u64::from_be_bytes(*collection)), changes.collect()))

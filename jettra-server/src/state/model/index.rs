@@ -31,6 +31,8 @@ pub struct Index {
     pub contents: Option<Contents>,
     /// Where its documents deletion is due: the number under which they stand by that moment.
     pub due: Option<CollectionId>,
+    /// After a change of the TTL: the id up to which existing documents have their new expiry entries.
+    pub backfill: Option<String>,
 }
 
 /// How far an index is.
@@ -81,6 +83,7 @@ impl Index {
             multikey: self.is_multikey,
             contents: self.contents,
             due: self.due.map(|due| id_text(due.0)),
+            backfill: self.backfill.clone(),
         }
     }
 
@@ -106,6 +109,7 @@ impl Index {
             is_multikey,
             contents,
             due,
+            backfill: None,
         })
     }
 }

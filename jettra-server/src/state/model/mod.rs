@@ -7,6 +7,7 @@
 //! - `meta`: up to where the log has been applied
 //! - `envelope`, `change`, `garbage`: a document's state, that it has changed, and what of it may be deleted
 //! - `index`: an index, and when each of its entries was there
+//! - [`options`]: the options of a collection, and the order of a capped one
 //! - `rules`: the compiled validation rules
 //! - `stats`, `digest`: what a collection holds, and whether replicas agree on it
 //! - [`system`]: the system's own collections. Their documents: `catalog`, `member`, `user` with its `role`, `event`, `audit`,
@@ -27,6 +28,7 @@ mod halt;
 mod index;
 mod member;
 mod meta;
+pub mod options;
 mod outcome;
 mod progress;
 mod role;
@@ -38,7 +40,7 @@ pub mod system;
 mod user;
 
 pub use audit::{Audit, AuditDoc};
-pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_at, parse_id};
+pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_at, options_of_doc, parse_id};
 pub use change::{Change, Changed, Saves, position_of};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
 pub use digest::{CheckedCollection, DigestCheck};
@@ -51,6 +53,7 @@ pub use halt::{AnswerOrHalt, Halt};
 pub use index::{Index, IndexState, Lives};
 pub use member::MemberDoc;
 pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
+pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
 pub use progress::{Scrub, Swept, Tracker};
 pub use role::UserRole;

@@ -6,9 +6,13 @@ use bytes::Bytes;
 use jettra_client::wire::{ClusterEvent, EventKind};
 
 use super::snapshot::Export;
+use crate::document::options::CollectionOptions;
 use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
-use crate::state::model::{BackupUser, CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, parse_id, system};
+use crate::state::model::options::positioned;
+use crate::state::model::{
+    BackupUser, CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, options_of_doc, parse_id, system,
+};
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
 
@@ -42,6 +46,24 @@ pub enum Saved {
         /// Its name.
         name: String,
     },
+    /// A collection had these options.
+    Options {
+        /// Their number.
+        id: CollectionId,
+        /// The collection's number.
+        collection: CollectionId,
+        /// The options.
+        options: Arc<CollectionOptions>,
+    },
+    /// A document had this position, if `order` is the number of the options of a capped collection.
+    Position {
+        /// The number under which the entry was stored.
+        order: CollectionId,
+        /// The document's id.
+        id: String,
+        /// Its position in the insertion order.
+        position: u64,
+    },
     /// There was this index.
     Index {
         /// Its number.
@@ -61,6 +83,8 @@ pub enum Saved {
         id: String,
         /// The checked, compact JSON.
         body: Bytes,
+        /// The revision that inserted it.
+        created: u64,
     },
     /// Something that is of use only to a whole state.
     Other,
@@ -171,6 +195,11 @@ impl Saved {
     /// # Errors
     /// Damage.
     pub fn of(key: &Bytes, value: &Bytes) -> Result<Saved, Halt> {
+        if key.first() == Some(&keys::ENTRIES)
+            && let Some((order, (position, id))) = keys::collection(key).zip(positioned(key))
+        {
+            return Ok(Saved::Position { order, id: id.to_owned(), position });
+        }
         if key.first() != Some(&keys::CURRENT) {
             return Ok(Saved::Other);
         }
@@ -191,6 +220,10 @@ impl Saved {
                     database: parse_id(&database).ok_or_else(broken)?,
                     name,
                 },
+                CatalogDoc::Options { collection, model, options } => {
+                    let (collection, stored) = options_of_doc(number, &collection, model, &options)?;
+                    Saved::Options { id: stored.id, collection, options: stored.options }
+                }
                 // It refused documents that there are.
                 CatalogDoc::Index { progress: IndexState::Failed { .. }, .. } => Saved::Other,
                 CatalogDoc::Index { collection, definition, progress, .. } => {
@@ -209,6 +242,6 @@ impl Saved {
         if system::is_system(collection) {
             return Ok(Saved::Other);
         }
-        Ok(Saved::Document { collection, id: id.to_owned(), body })
+        Ok(Saved::Document { collection, id: id.to_owned(), body, created: state.created })
     }
 }

@@ -10,6 +10,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 use jettra_client::wire::Position;
 
+use crate::document::ValueModel;
 use crate::state::machine::State;
 use crate::state::model::{Change, Changed, Envelope, Halt, made_at, position_of};
 use crate::storage::keys::{self, CollectionId};
@@ -137,7 +138,9 @@ impl State {
                         _ => None,
                     };
                     bytes += share + changed.db.len() + changed.col.len() + doc.as_ref().map_or(0, Bytes::len);
-                    changes.push(Changed { doc, ..changed });
+                    let before = self.pre_image(collection, &changed)?;
+                    bytes += before.as_ref().map_or(0, Bytes::len);
+                    changes.push(Changed { doc, before, ..changed });
                 }
                 looked_at += 1;
                 if bytes >= limit.bytes || looked_at >= limit.records {
@@ -150,6 +153,20 @@ impl State {
         match self.oldest_change_position() {
             Some(oldest) if after < Position::after(oldest) => Ok(Changes::Compacted { oldest }),
             _ => Ok(Changes::Run { changes, through }),
+        }
+    }
+
+    /// The version that a change superseded, if its record names one that is still retained.
+    fn pre_image(&self, collection: CollectionId, changed: &Changed) -> Result<Option<Bytes>, Halt> {
+        let (Change::Saved { id } | Change::Deleted { id } | Change::Expired { id }, Some(detail)) =
+            (&changed.change, &changed.detail)
+        else {
+            return Ok(None);
+        };
+        let part = |name| ValueModel::Json.value(detail).member(name);
+        match part("beforeRev").and_then(|rev| rev.integer()) {
+            Some(rev) => self.written_at(collection, id, rev.unsigned_abs()),
+            None => Ok(part("before").map(|body| detail.slice_ref(body.bytes()))),
         }
     }
 

@@ -9,10 +9,11 @@ use parking_lot::Mutex;
 use super::documents::{Doc, DocScan, state_at};
 use super::near::Near;
 use super::positions::PositionReader;
+use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Index, Lives};
+use crate::state::model::{Envelope, Halt, Index, Lives, StoredOptions};
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Order, Scan};
@@ -42,6 +43,16 @@ impl State {
         let indexes = collection.map(|collection| view.core.catalog.indexes(collection));
         let indexes = indexes.iter().flat_map(|indexes| indexes.iter());
         indexes.map(|index| (Arc::clone(index), view.stats.get(index.id).count)).collect()
+    }
+
+    /// The options of a collection, if it has some.
+    pub(crate) fn collection_options(&self, db: &DatabaseName, col: &str) -> Option<Arc<CollectionOptions>> {
+        self.view().core.catalog.options_of(db.as_str(), col).cloned()
+    }
+
+    /// Fails if the collection is a view.
+    pub(crate) fn check_stored(&self, db: &DatabaseName, col: &CollectionName) -> Result<(), Error> {
+        self.view().core.catalog.check_stored(db.as_str(), col.as_str())
     }
 
     /// The ids of the indexes of all collections.
@@ -78,6 +89,34 @@ impl CollectionView {
     /// Its indexes.
     pub fn indexes(&self) -> &[Arc<Index>] {
         &self.indexes
+    }
+
+    /// Whether the collection existed.
+    pub fn exists(&self) -> bool {
+        self.collection.is_some()
+    }
+
+    /// Its options, if it had some.
+    pub fn options(&self) -> Option<&Arc<CollectionOptions>> {
+        self.stored_options().map(|stored| &stored.options)
+    }
+
+    pub(super) fn stored_options(&self) -> Option<&StoredOptions> {
+        self.pin.view().core.catalog.options(self.collection?)
+    }
+
+    /// The first key of an index between two keys, with its document id. Unlike a scan, it does not read ahead.
+    pub(super) fn first_key(&self, index: CollectionId, from: &[u8], to: &[u8]) -> Result<Option<Bytes>, Halt> {
+        let (mut from, to) = (Bytes::from(keys::entry(index, from, "")), keys::entry(index, to, ""));
+        while let Some((key, value)) =
+            self.state.store().first(Bound::Excluded(&from), Bound::Excluded(&to), Order::Ascending)?
+        {
+            if Lives::id_length_at(&value, self.pin.rev())?.is_some() {
+                return Ok(Some(key.slice(keys::ENTRY_KEY..)));
+            }
+            from = key;
+        }
+        Ok(None)
     }
 
     /// How many documents it had.

@@ -4,13 +4,14 @@
 //! revision. Nothing here writes to a store that a node uses.
 //!
 //! - `documents`: one document, its versions, or all of a collection; `collection`: with its indexes, for queries;
-//!   `near`: documents by ids that lie near each other; `positions`: documents by their rank
+//!   `near`: documents by ids that lie near each other; `positions`: documents by their rank; `capped`: in insertion order
 //! - `system`: catalog, members, users, settings; `logins`: who is logged in; `journal`: what happened to the cluster
 //! - `changes`: what changed, in log order, for those who watch
 //! - `backup`: what is kept outside of the cluster; `past`: how that was at an earlier moment
 //! - `snapshot`: everything, as records; and a new store filled from such records
 
 mod backup;
+mod capped;
 mod changes;
 mod collection;
 mod documents;
@@ -23,6 +24,7 @@ mod snapshot;
 mod system;
 
 pub use backup::Saved;
+pub use capped::InsertionOrder;
 pub use changes::{Changes, ChangesLimit};
 pub use collection::CollectionView;
 pub use documents::Doc;

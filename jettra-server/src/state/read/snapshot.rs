@@ -50,6 +50,8 @@ pub struct Export {
 
 /// What a backup of one database has: it is written anew where it is restored.
 const DOCUMENTS: [u8; 1] = [keys::CURRENT];
+/// The same with the insertion order of capped collections.
+const ORDERED_DOCUMENTS: [u8; 2] = [keys::CURRENT, keys::ENTRIES];
 /// What a backup of all has: others watch anew, so there are no changes.
 const ALL_BUT_CHANGES: [u8; 5] = [keys::GARBAGE, keys::EXPIRY, keys::CURRENT, keys::HISTORY, keys::ENTRIES];
 const SPACES: [u8; 6] = [keys::GARBAGE, keys::EXPIRY, keys::CHANGES, keys::CURRENT, keys::HISTORY, keys::ENTRIES];
@@ -77,6 +79,8 @@ impl Export {
         let own: BTreeSet<CollectionId> = wanted.flat_map(|(_, db)| db.collections.values().copied()).collect();
         let mut collections = own.clone();
         collections.insert(system::CATALOG);
+        let orders: Vec<_> = own.iter().filter_map(|id| catalog.options(*id)?.order()).collect();
+        collections.extend(&orders);
         let mut stats: BTreeMap<CollectionId, Stats> =
             collections.iter().map(|id| (*id, view.stats.get(*id))).collect();
         if db.is_none() {
@@ -106,7 +110,11 @@ impl Export {
             (Bytes::from(keys::meta(META_APPLIED)), meta.encode()),
         ];
         first.extend(stats.iter().map(|(id, stats)| (Bytes::from(keys::stats(*id)), stats.encode())));
-        let spaces = if db.is_some() { DOCUMENTS.iter() } else { ALL_BUT_CHANGES.iter() };
+        let spaces = match db {
+            Some(_) if orders.is_empty() => DOCUMENTS.iter(),
+            Some(_) => ORDERED_DOCUMENTS.iter(),
+            None => ALL_BUT_CHANGES.iter(),
+        };
         let ready = first.into_iter();
         Ok(Export { store, pin, collections, document: None, ready, scan: None, changes: 0, spaces, without_key: true })
     }

@@ -58,6 +58,8 @@ pub struct Stage<'a> {
     pub makes_databases: bool,
     /// The value model of a database that this entry creates implicitly.
     pub default_model: ValueModel,
+    /// Whether validators do not apply to this entry.
+    pub bypasses_validation: bool,
     /// The steps that this entry has taken.
     pub budget: StepBudget,
     /// The oversized update descriptions of this entry.
@@ -130,6 +132,7 @@ impl<'a> Stage<'a> {
             rev: view.rev(),
             makes_databases: true,
             default_model: ValueModel::Json,
+            bypasses_validation: false,
             budget: StepBudget::new(u64::MAX),
             legacy_descriptions: LegacyDescriptions::default(),
             saved_bytes: 0,

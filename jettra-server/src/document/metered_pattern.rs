@@ -1,0 +1,28 @@
+//! A regular expression whose matches are charged against a step budget.
+
+use super::pattern::Pattern;
+use super::regex_cost::RegexCost;
+use super::steps::StepBudget;
+use crate::error::Result;
+
+#[derive(Debug)]
+pub(super) struct MeteredPattern {
+    pattern: Pattern,
+    cost: RegexCost,
+}
+
+impl MeteredPattern {
+    pub fn new(pattern: Pattern) -> Self {
+        MeteredPattern { cost: RegexCost::of(&pattern.text, &pattern.options), pattern }
+    }
+
+    /// Charges for one match against a text.
+    pub fn charge(&self, text: &str, budget: &StepBudget) -> Result<()> {
+        budget.charge(self.cost.steps(text.len()))
+    }
+
+    pub fn finds(&self, text: &str, budget: &StepBudget) -> Result<bool> {
+        self.charge(text, budget)?;
+        self.pattern.finds(text)
+    }
+}

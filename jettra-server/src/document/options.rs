@@ -1,0 +1,272 @@
+//! The options of a collection, under MongoDB's names. `apply` parses them, so this is replicated logic.
+
+use super::compose::ObjectWriter;
+use super::model::ValueModel;
+use super::names::{CollectionName, shown};
+use super::place::quoted;
+use super::steps::StepBudget;
+use super::validator::Validator;
+use super::value::{Kind, Value};
+use crate::error::{CollectionFault, Error, Result, ValueFault};
+
+/// The size of the options of one collection as JSON.
+pub const MAX_OPTION_BYTES: usize = 256 << 10;
+/// The largest `size` of a capped collection.
+pub const MAX_CAPPED_BYTES: u64 = 1 << 50;
+
+/// The options of a new collection, in the order in which they are stored.
+pub const NAMES: [&str; 10] =
+    ["capped", "size", "max", PRE_IMAGES, "validator", LEVEL, ACTION, "viewOn", "pipeline", "collation"];
+/// The options that can be changed later. `cappedSize` and `cappedMax` change `size` and `max`.
+pub const CHANGES: [&str; 8] =
+    ["cappedSize", "cappedMax", PRE_IMAGES, "validator", LEVEL, ACTION, "viewOn", "pipeline"];
+
+const PRE_IMAGES: &str = "changeStreamPreAndPostImages";
+const LEVEL: &str = "validationLevel";
+const ACTION: &str = "validationAction";
+
+/// The limits of a capped collection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cap {
+    /// The size of all documents: as BSON in a `bson` database, otherwise as JSON.
+    pub bytes: u64,
+    pub documents: Option<u64>,
+}
+
+/// The query that a view stands for.
+#[derive(Debug, Clone)]
+pub struct ViewDefinition {
+    pub source: CollectionName,
+    /// The stages as JSON. Only queries parse them.
+    pub pipeline: Box<[u8]>,
+}
+
+/// Which writes are validated.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Level {
+    Off,
+    /// All except changes of documents that are already invalid.
+    Moderate,
+    #[default]
+    Strict,
+}
+
+/// Parsed options.
+#[derive(Debug, Default)]
+pub struct CollectionOptions {
+    pub model: ValueModel,
+    pub cap: Option<Cap>,
+    pub view: Option<ViewDefinition>,
+    /// Whether change events refer to the previous version of their document.
+    pub has_pre_images: bool,
+    pub validator: Option<Validator>,
+    level: Level,
+    only_warns: bool,
+    json: String,
+}
+
+fn invalid(message: impl Into<String>) -> Error {
+    CollectionFault::InvalidOptions.error(message)
+}
+
+fn wrong_type(name: &str, wanted: &str, found: Value<'_>) -> Error {
+    Error::bad_request(format!("{name} takes {wanted}, not {}", quoted(found)))
+        .with_fault_id(ValueFault::TypeMismatch.id())
+}
+
+fn check_names(options: Value<'_>, known: &[&str]) -> Result<()> {
+    if !options.is_object() {
+        return Err(wrong_type("options", "an object", options));
+    }
+    if options.len() > MAX_OPTION_BYTES {
+        return Err(Error::too_large(format!(
+            "the options have {} bytes; the limit is {MAX_OPTION_BYTES}",
+            options.len()
+        )));
+    }
+    match options.members().find(|(name, _)| !known.contains(&&**name)) {
+        Some((name, _)) => Err(invalid(format!("the option {} is not one of {}", shown(&name), known.join(", ")))),
+        None => Ok(()),
+    }
+}
+
+/// An object with the options for which `value_of` returns a value.
+fn object_of<T: AsRef<[u8]>>(mut value_of: impl FnMut(&str) -> Result<Option<T>>) -> Result<String> {
+    let mut json = Vec::new();
+    let mut object = ObjectWriter::new(&mut json);
+    for name in NAMES {
+        value_of(name)?.into_iter().for_each(|value| object.key(name).extend_from_slice(value.as_ref()));
+    }
+    object.end();
+    Ok(String::from_utf8_lossy(&json).into_owned())
+}
+
+impl CollectionOptions {
+    /// Parses an object of options. Null stands for the default.
+    ///
+    /// # Errors
+    /// `bad_request` or `too_large`.
+    pub fn parse(json: Value<'_>) -> Result<CollectionOptions> {
+        check_names(json, &NAMES)?;
+        let mut options = CollectionOptions { model: json.model(), ..CollectionOptions::default() };
+        options.json = object_of(|name| match json.member(name).filter(|value| !value.is_null()) {
+            Some(value) => options.set(name, value),
+            None => Ok((name == "pipeline" && options.view.is_some()).then(|| b"[]".to_vec())),
+        })?;
+        if options.cap.is_some_and(|cap| cap.bytes == 0) {
+            return Err(invalid("a capped collection needs a size in bytes"));
+        }
+        let for_collections =
+            options.value().members().find(|(name, _)| !matches!(&**name, "viewOn" | "pipeline" | "collation"));
+        if let Some((name, _)) = for_collections.filter(|_| options.view.is_some()) {
+            return Err(invalid(format!("a view cannot have the option {name}")));
+        }
+        // The stored form is parsed again at every start, and may be longer than the input.
+        check_names(options.value(), &NAMES)?;
+        Ok(options)
+    }
+
+    /// Applies one option, in the order of [`NAMES`]. Returns its stored form, unless it has no effect.
+    fn set(&mut self, name: &str, value: Value<'_>) -> Result<Option<Vec<u8>>> {
+        let one_of = |choices: &str| Error::bad_request(format!("{name} takes {choices}, not {}", quoted(value)));
+        match (name, value.kind()) {
+            ("capped", Kind::True | Kind::False | Kind::Number) => {
+                self.cap =
+                    (value != b"false" && value.integer() != Some(0)).then_some(Cap { bytes: 0, documents: None });
+                return Ok(self.cap.map(|_| b"true".to_vec()));
+            }
+            ("capped", _) => return Err(wrong_type(name, "true or false", value)),
+            ("size" | "max", _) => return Ok(self.set_limit(name, value)?.map(|limit| limit.to_string().into_bytes())),
+            (PRE_IMAGES, _) => match value.bytes() {
+                br#"{"enabled":true}"# => self.has_pre_images = true,
+                br#"{"enabled":false}"# => return Ok(None),
+                _ => return Err(wrong_type(name, r#"{"enabled":true or false}"#, value)),
+            },
+            ("validator", _) if value == b"{}" => return Ok(None),
+            ("validator", Kind::Object) => self.validator = Some(Validator::parse(value)?),
+            (LEVEL, Kind::String) => match &*value.text() {
+                "off" => self.level = Level::Off,
+                "moderate" => self.level = Level::Moderate,
+                "strict" => self.level = Level::Strict,
+                _ => return Err(one_of("off, moderate or strict")),
+            },
+            (ACTION, Kind::String) => match &*value.text() {
+                action @ ("error" | "warn") => self.only_warns = action == "warn",
+                _ => return Err(one_of("error or warn")),
+            },
+            ("viewOn", Kind::String) => {
+                self.view =
+                    Some(ViewDefinition { source: CollectionName::parse(&value.text())?, pipeline: (*b"[]").into() });
+            }
+            ("pipeline", Kind::Array) => {
+                self.view.as_mut().ok_or_else(|| invalid("pipeline requires viewOn"))?.pipeline = value.into();
+            }
+            ("pipeline", _) => return Err(wrong_type(name, "a list of stages", value)),
+            ("collation", Kind::Object) => match value.bytes() {
+                b"{}" | br#"{"locale":"simple"}"# => return Ok(None),
+                _ => return Err(invalid("a default collation is not supported")),
+            },
+            ("validator" | "collation", _) => return Err(wrong_type(name, "an object", value)),
+            _ => return Err(wrong_type(name, "a string", value)),
+        }
+        Ok(Some(value.to_vec()))
+    }
+
+    fn set_limit(&mut self, name: &str, value: Value<'_>) -> Result<Option<u64>> {
+        let limit = value.integer().ok_or_else(|| wrong_type(name, "an integer", value))?;
+        let limit = u64::try_from(limit).ok().filter(|limit| *limit > 0);
+        let cap = self.cap.as_mut().ok_or_else(|| invalid(format!("{name} applies only to a capped collection")))?;
+        if name == "max" {
+            cap.documents = limit;
+        } else {
+            cap.bytes = limit.filter(|bytes| *bytes <= MAX_CAPPED_BYTES).ok_or_else(|| {
+                CollectionFault::CappedSize
+                    .error(format!("size takes 1 to {MAX_CAPPED_BYTES} bytes, not {}", quoted(value)))
+            })?;
+        }
+        Ok(limit)
+    }
+
+    /// The options that result from an object of [`CHANGES`]. `current` is `None` for a collection without options.
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn changed(current: Option<&CollectionOptions>, changes: Value<'_>) -> Result<CollectionOptions> {
+        check_names(changes, &CHANGES)?;
+        let model = changes.model();
+        let change = |name: &str| changes.member(change_name(name)).filter(|value| !value.is_null());
+        if change("viewOn").is_some() && current.is_none_or(|current| current.view.is_none()) {
+            return Err(invalid("viewOn applies only to a view: drop the collection and create a view"));
+        }
+        // MongoDB lists both settings once the validation has been changed.
+        let lists_defaults = ["validator", LEVEL, ACTION].into_iter().any(|name| change(name).is_some());
+        let default = |name: &str| match name {
+            LEVEL if lists_defaults => Some(model.value(br#""strict""#)),
+            ACTION if lists_defaults => Some(model.value(br#""error""#)),
+            _ => None,
+        };
+        let json =
+            object_of(|name| Ok(change(name).or_else(|| current?.value().member(name)).or_else(|| default(name))))?;
+        CollectionOptions::parse(model.value(json.as_bytes()))
+    }
+
+    /// For a capped collection: these options without its limits, and the change that sets the limits again.
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn without_limits(&self) -> Result<Option<(CollectionOptions, String)>> {
+        let Some(cap) = self.cap else { return Ok(None) };
+        let change = |bytes: u64, documents: u64| format!(r#"{{"cappedSize":{bytes},"cappedMax":{documents}}}"#);
+        let unlimited = Self::changed(Some(self), self.model.value(change(MAX_CAPPED_BYTES, 0).as_bytes()))?;
+        Ok(Some((unlimited, change(cap.bytes, cap.documents.unwrap_or(0)))))
+    }
+
+    /// The options as a JSON object. Equal options are written alike.
+    pub fn json(&self) -> &str {
+        &self.json
+    }
+
+    fn value(&self) -> Value<'_> {
+        self.model.value(self.json.as_bytes())
+    }
+
+    /// Whether these are the options of an ordinary collection.
+    pub fn is_empty(&self) -> bool {
+        self.json == "{}"
+    }
+
+    /// The estimated memory of the parsed options.
+    pub fn memory_bytes(&self) -> u64 {
+        256 + 32 * self.json.len() as u64 + self.validator.as_ref().map_or(0, |validator| validator.pattern_bytes)
+    }
+
+    /// Rejects an operation that needs stored documents if `name` is a view.
+    ///
+    /// # Errors
+    /// `bad_request`.
+    pub fn check_stored(&self, name: &str) -> Result<()> {
+        let Some(ViewDefinition { source, .. }) = &self.view else { return Ok(()) };
+        Err(CollectionFault::IsView.error(format!("{name} is a view, not a collection: use its source {source}")))
+    }
+
+    /// Validates a new document, or the next version of `old`. Returns whether the write deserves a warning.
+    ///
+    /// # Errors
+    /// `validation_failed`, or `too_large` if the budget is exceeded.
+    pub fn validate(&self, old: Option<&[u8]>, new: &[u8], budget: &StepBudget) -> Result<bool> {
+        let Some(validator) = self.validator.as_ref().filter(|_| self.level != Level::Off) else { return Ok(false) };
+        let accepts = |document| validator.accepts(self.model.value(document), budget);
+        if accepts(new)? || !old.filter(|_| self.level == Level::Moderate).map_or(Ok(true), accepts)? {
+            return Ok(false);
+        }
+        if self.only_warns { Ok(true) } else { Err(validator.rejection(self.model.value(new), budget)) }
+    }
+}
+
+fn change_name(option: &str) -> &str {
+    match option {
+        "size" => "cappedSize",
+        "max" => "cappedMax",
+        other => other,
+    }
+}

@@ -1,0 +1,71 @@
+//! Writes [`Changed::detail`](crate::state::Changed::detail).
+
+use crate::document::Value;
+use crate::document::compose::ObjectWriter;
+use crate::document::json::push_string;
+use crate::state::model::Envelope;
+use crate::state::stage::Stage;
+use crate::storage::keys::CollectionId;
+
+/// A larger pre-image is not copied into its record, which must fit into a snapshot.
+const MAX_COPIED_BYTES: usize = 8 << 20;
+
+/// The circumstances of one change.
+pub(super) struct Detail<'a> {
+    rev: u64,
+    now_ms: u64,
+    pub is_capped: bool,
+    /// The revision and the body of the previous version, if the collection records pre-images.
+    before: Option<(u64, &'a [u8])>,
+}
+
+impl<'a> Detail<'a> {
+    pub fn new(stage: &Stage<'_>, collection: CollectionId, old: Option<&'a Envelope>) -> Self {
+        let options = stage.core.catalog.options(collection).map(|stored| &stored.options);
+        let old = old.filter(|_| options.is_some_and(|options| options.has_pre_images));
+        Detail {
+            rev: stage.rev,
+            now_ms: stage.now_ms(),
+            is_capped: options.is_some_and(|options| options.cap.is_some()),
+            before: old.and_then(|old| Some((old.rev, &old.body()?[..]))),
+        }
+    }
+
+    /// A `json` database needs a detail only for a pre-image.
+    pub fn of_json(&self) -> Option<Vec<u8>> {
+        self.before?;
+        let mut out = Vec::new();
+        self.finish(ObjectWriter::new(&mut out));
+        Some(out)
+    }
+
+    pub fn of_bson(
+        &self,
+        operation: &str,
+        document: Value<'_>,
+        update: Option<Vec<u8>>,
+        keeps_document: bool,
+    ) -> Vec<u8> {
+        let mut out = Vec::with_capacity(96);
+        let mut object = ObjectWriter::new(&mut out);
+        push_string(object.key("op"), operation);
+        object.key("_id").extend_from_slice(document.member("_id").map_or(b"null", Value::bytes));
+        object.key("time").extend(self.now_ms.to_string().bytes());
+        update.into_iter().for_each(|update| object.key("update").extend(update));
+        if keeps_document {
+            object.key("doc").extend_from_slice(&document);
+        }
+        self.finish(object);
+        out
+    }
+
+    fn finish(&self, mut object: ObjectWriter<'_>) {
+        match self.before {
+            Some((rev, _)) if rev < self.rev => object.key("beforeRev").extend(rev.to_string().bytes()),
+            // The history keeps only the last version of each revision.
+            Some((_, body)) if body.len() <= MAX_COPIED_BYTES => object.key("before").extend_from_slice(body),
+            _ => {}
+        }
+        object.end();
+    }
+}

@@ -1,0 +1,135 @@
+//! `collection`: creates a collection with options, alters it, or replaces it with another.
+
+use std::sync::Arc;
+
+use super::namespaces::{collection_for_writing, next_id, save_doc};
+use super::{catalog, index_changes, rules, size_limits};
+use crate::document::names::STANDARD_COLLECTIONS;
+use crate::document::options::CollectionOptions;
+use crate::document::{CollectionName, DatabaseName, json};
+use crate::error::{CollectionFault, Error};
+use crate::state::command::{CollectionAction, IndexChange};
+use crate::state::model::{Answer, AnswerOrHalt, CatalogDoc, StoredOptions, id_text, made_at};
+use crate::state::stage::Stage;
+use crate::storage::keys::CollectionId;
+
+type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Names<'a> = (&'a DatabaseName, &'a CollectionName);
+
+pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAction) -> Result<Answer> {
+    let (db, name) = names;
+    db.check_creatable()?;
+    if STANDARD_COLLECTIONS.contains(&name.as_str()) {
+        return Err(Error::invalid_name(format!("{name} is reserved: it has no options and cannot be replaced")).into());
+    }
+    let changed = match action {
+        CollectionAction::Create { options } => create(stage, names, options),
+        CollectionAction::Alter { changes, index } => alter(stage, names, changes, index.as_ref()),
+        CollectionAction::Replace { from, created_at } => {
+            replace(stage, names, &CollectionName::of_the_log(from)?, *created_at)
+        }
+    }?;
+    Ok(Answer::Done { changed })
+}
+
+fn find(stage: &Stage<'_>, (db, name): Names<'_>) -> Option<CollectionId> {
+    stage.core.catalog.collection(db.as_str(), name.as_str())
+}
+
+fn options_json<'a>(stage: &'a Stage<'_>, collection: CollectionId) -> &'a str {
+    stage.core.catalog.options(collection).map_or("{}", |stored| stored.options.json())
+}
+
+fn not_json(error: impl std::fmt::Display) -> Error {
+    Error::bad_request(format!("the options are not JSON: {error}"))
+}
+
+fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str) -> Result<bool> {
+    let existed = find(stage, (db, name)).is_some();
+    let collection = collection_for_writing(stage, db, name)?;
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+    let options = CollectionOptions::parse(model.value(&json::compact(text.as_bytes(), model).map_err(not_json)?))?;
+    if existed && options_json(stage, collection) != options.json() {
+        let message = format!("collection {db}.{name} already exists with other options: alter or drop it");
+        return Err(CollectionFault::Exists.error(message).into());
+    }
+    store(stage, (db, name), collection, options)?;
+    Ok(!existed)
+}
+
+fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option<&IndexChange>) -> Result<bool> {
+    let collection =
+        find(stage, (db, name)).ok_or_else(|| Error::not_found(format!("database {db} has no collection {name}")))?;
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+    let current = stage.core.catalog.options(collection).map(|stored| &*stored.options);
+    let options =
+        CollectionOptions::changed(current, model.value(&json::compact(text.as_bytes(), model).map_err(not_json)?))?;
+    let has_new_options = store(stage, (db, name), collection, options)?;
+    let has_new_index =
+        index.map_or(Ok(false), |change| index_changes::alter(stage, (db, name), collection, change))?;
+    Ok(has_new_options || has_new_index)
+}
+
+/// Returns whether the options differ from the stored ones.
+fn store(
+    stage: &mut Stage<'_>,
+    names: Names<'_>,
+    collection: CollectionId,
+    options: CollectionOptions,
+) -> Result<bool> {
+    if options_json(stage, collection) == options.json() {
+        return Ok(false);
+    }
+    let (id, old_bytes) = match stage.core.catalog.options(collection) {
+        Some(stored) => (stored.id, stored.options.memory_bytes()),
+        None => (CollectionId(next_id(stage)?), 0),
+    };
+    size_limits::check_options(&stage.core.catalog, names, options.memory_bytes().saturating_sub(old_bytes))?;
+    let doc = CatalogDoc::Options {
+        collection: id_text(collection.0),
+        model: options.model,
+        options: options.json().to_owned(),
+    };
+    save_doc(stage, id.0, &doc)?;
+    Arc::make_mut(&mut stage.core.catalog).set_options(collection, StoredOptions { id, options: Arc::new(options) });
+    Ok(true)
+}
+
+fn replace(
+    stage: &mut Stage<'_>,
+    (db, name): Names<'_>,
+    from: &CollectionName,
+    created_at: Option<u64>,
+) -> Result<bool> {
+    if from == name {
+        return Err(CollectionFault::SameName.error(format!("collection {name} cannot replace itself")).into());
+    }
+    if stage.core.catalog.check_stored(db.as_str(), name.as_str()).is_err() {
+        return Err(CollectionFault::Exists.error(format!("{name} is a view: drop it first")).into());
+    }
+    if let Some(created_at) = created_at {
+        check_output(stage, (db, name), find(stage, (db, from)).filter(|output| made_at(output.0) == created_at))?;
+    }
+    catalog::delete_collection(stage, db, name)?;
+    catalog::rename_collection(stage, db, from, name)?;
+    Ok(true)
+}
+
+/// Checks that replacing a collection with the output of a pipeline loses no constraint.
+fn check_output(stage: &Stage<'_>, (db, name): Names<'_>, output: Option<CollectionId>) -> Result<()> {
+    let conflict = |why: &str| Err(Error::conflict(format!("$out left {db}/{name} unchanged: {why}")).into());
+    let Some(output) = output else { return conflict("its temporary collection was dropped; run the pipeline again") };
+    let settings = |collection| {
+        let indexes = stage.core.catalog.indexes(collection);
+        let definitions = indexes.iter().filter(|index| index.is_kept()).map(|index| index.definition.to_json());
+        (options_json(stage, collection), definitions.collect::<Vec<_>>())
+    };
+    if find(stage, (db, name)).is_some_and(|target| settings(target) != settings(output)) {
+        return conflict("its options or indexes changed in the meantime; run the pipeline again");
+    }
+    let all = rules::rules_of(stage, db.as_str());
+    if all.iter().flat_map(|rules| rules.of(name.as_str())).any(|rule| rule.target().is_some()) {
+        return conflict("a rule checks its references; use $merge");
+    }
+    Ok(())
+}

@@ -1,0 +1,28 @@
+//! The command that creates, alters or replaces a collection with options.
+
+use serde::{Deserialize, Serialize};
+
+/// What a `collection` command does. Options are JSON text in the value model of the database.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CollectionAction {
+    /// Creates the collection, unless it exists with the same options.
+    Create { options: String },
+    /// Changes options and an index together.
+    Alter { changes: String, index: Option<IndexChange> },
+    /// Drops the collection, if it exists, and gives its name to `from`.
+    Replace {
+        from: String,
+        /// For the output of a pipeline: the revision that created `from`. Both collections must then have the same
+        /// options and indexes.
+        created_at: Option<u64>,
+    },
+}
+
+/// New settings for an index; `None` leaves one as it is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IndexChange {
+    pub name: String,
+    pub expire_after: Option<u64>,
+    pub hidden: Option<bool>,
+}
