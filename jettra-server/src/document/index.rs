@@ -160,6 +160,9 @@ impl IndexDefinition {
             // Which letters there are changes with each version, and all replicas must have the same entries.
             return Err(Error::bad_request("the filter of an index cannot contain $regex"));
         }
+        if filter.as_ref().is_some_and(Filter::has_local_condition) {
+            return Err(Error::bad_request("the filter of an index cannot test bits"));
+        }
         if expire_after.is_some() && keys.len() > 1 {
             return Err(Error::bad_request("an index with expireAfterSeconds must have exactly one path"));
         }

@@ -18,6 +18,8 @@ pub(crate) struct ParseLimits {
     /// The sizes with which compiling a pattern is tried, since the library does not report the size that it needs.
     pub compiled_pattern_bytes: &'static [usize],
     pub total_compiled_bytes: usize,
+    /// Whether a match may be limited by time instead of by a count, and a pattern may be computed.
+    pub has_local_patterns: bool,
     /// A position in an error message is cut here, because every operator keeps a copy of its own.
     pub position_bytes: usize,
 }
@@ -37,6 +39,7 @@ impl ParseLimits {
         pattern_bytes: 32 << 10,
         compiled_pattern_bytes: &[4 << 10, 32 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20],
         total_compiled_bytes: 32 << 20,
+        has_local_patterns: true,
         position_bytes: 512,
     };
 
@@ -51,6 +54,7 @@ impl ParseLimits {
         pattern_bytes: 4 << 10,
         compiled_pattern_bytes: &[4 << 10, 32 << 10, 256 << 10, 1 << 20],
         total_compiled_bytes: 16 << 20,
+        has_local_patterns: false,
         position_bytes: usize::MAX,
     };
 

@@ -76,6 +76,18 @@ impl Place {
         Err(self.error(format!("the query has more than {limit} values, counting each operator as {OPERATOR_PARTS}")))
     }
 
+    /// Counts towards [`ParseLimits::total_compiled_bytes`].
+    pub fn count_pattern(&self, bytes: usize) -> Result<(), Error> {
+        let limit = self.limits.total_compiled_bytes;
+        if self.together.regexes.fetch_add(bytes, Ordering::Relaxed) + bytes <= limit {
+            return Ok(());
+        }
+        Err(self.error(format!(
+            "the regular expressions take more than {} MiB together: use fewer, or simpler ones",
+            limit >> 20
+        )))
+    }
+
     pub fn below(&self, name: &str) -> Place {
         let dot = if self.text.is_empty() { "" } else { "." };
         let name = &name[..name.floor_char_boundary(self.limits.position_bytes.saturating_sub(self.text.len()))];

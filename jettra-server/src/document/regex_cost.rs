@@ -20,6 +20,13 @@ pub(super) struct RegexCost {
     /// Active positions of the patterns that stop after `reach` bytes.
     bounded: u64,
     reach: u64,
+    /// The patterns that need the backtracking matcher.
+    backtracking: u64,
+}
+
+/// How often a backtracking match in `apply` may read a text of this length.
+pub(super) fn max_backtracking_reads(bytes: usize) -> u64 {
+    256 * (bytes as u64 + 16)
 }
 
 impl RegexCost {
@@ -28,13 +35,18 @@ impl RegexCost {
         let mut parser = ParserBuilder::new();
         parser.case_insensitive(options.contains('i')).multi_line(options.contains('m'));
         parser.dot_matches_new_line(options.contains('s')).ignore_whitespace(options.contains('x'));
-        let Ok(hir) = parser.build().parse(pattern) else { return RegexCost::default() };
+        let Ok(hir) = parser.utf8(false).build().parse(pattern) else { return RegexCost::default() };
         let is_anchored = hir.properties().look_set_prefix().contains(Look::Start);
         let width = extent(&hir, is_anchored).width;
         match hir.properties().maximum_len().filter(|_| is_anchored) {
-            Some(reach) => RegexCost { patterns: 1, unbounded: 0, bounded: width, reach: reach as u64 },
+            Some(reach) => RegexCost { patterns: 1, bounded: width, reach: reach as u64, ..RegexCost::default() },
             None => RegexCost { patterns: 1, unbounded: width, ..RegexCost::default() },
         }
+    }
+
+    /// The cost of a pattern that is not matched in linear time.
+    pub fn backtracking() -> RegexCost {
+        RegexCost { backtracking: 1, ..RegexCost::default() }
     }
 
     /// The cost of matching both.
@@ -53,15 +65,20 @@ impl RegexCost {
             unbounded: with(self.unbounded, other.unbounded),
             bounded: with(self.bounded, other.bounded),
             reach: self.reach.max(other.reach),
+            backtracking: with(self.backtracking, other.backtracking),
         }
     }
 
     /// Steps for a text of this many bytes.
     pub fn steps(self, bytes: usize) -> u64 {
+        let backtracking = (self.backtracking * max_backtracking_reads(bytes)).saturating_mul(16 + bytes as u64 / 8);
         let bytes = bytes as u64 + 1;
         let bounded = self.bounded.saturating_mul(bytes.min(self.reach.saturating_add(1)));
         let positions = self.unbounded.saturating_mul(bytes).saturating_add(bounded);
-        positions.saturating_mul(POSITION_STEPS).saturating_add(self.patterns * START_STEPS)
+        positions
+            .saturating_mul(POSITION_STEPS)
+            .saturating_add(self.patterns * START_STEPS)
+            .saturating_add(backtracking)
     }
 }
 

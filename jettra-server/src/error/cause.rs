@@ -105,10 +105,13 @@ pub(crate) enum ValueFault {
     NotSingleValue,
     ParallelArrays,
     PathNotViable,
+    PatternOption,
+    PatternSyntax,
+    PatternWork,
     StartsInsideCharacter,
     TypeMismatch,
     UnknownTimeZone,
-    /// The named operator cannot take one of its arguments.
+    /// The named operator cannot take one of its arguments. A suffix such as `:domain` tells several causes apart.
     Argument(&'static str),
 }
 
@@ -128,6 +131,9 @@ impl ValueFault {
             Self::NotSingleValue => "not_single_value",
             Self::ParallelArrays => "parallel_arrays",
             Self::PathNotViable => "path_not_viable",
+            Self::PatternOption => "pattern_option",
+            Self::PatternSyntax => "pattern_syntax",
+            Self::PatternWork => "pattern_work",
             Self::StartsInsideCharacter => "starts_inside_character",
             Self::TypeMismatch => "type_mismatch",
             Self::UnknownTimeZone => "unknown_time_zone",

@@ -58,7 +58,7 @@ fn command(
     let is_plain = modification.condition.exact_filter().is_some()
         && !modification.condition.has_subqueries()
         && spec.returning.is_none()
-        && !filter.has_regex()
+        && !filter.has_local_condition()
         && !filter.has_expression();
     let level = if is_sql { feature::SQL_MODIFY } else { feature::MODIFY };
     // New rules need their indexes first.

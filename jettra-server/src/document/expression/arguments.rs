@@ -5,13 +5,12 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 
-use super::{Call, Coercion, Evaluated, Node, Prepared, is_true};
+use super::{Call, Coercion, Evaluated, Node, is_true};
 use crate::document::compose::{self, ArrayWriter};
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
 use crate::document::number::Number;
 use crate::document::numeric::Numeric;
-use crate::document::pattern::Pattern;
 use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
 use crate::document::{ValueModel, date_literal, numeric_id};
@@ -66,7 +65,7 @@ pub(super) enum Takes {
     Branches,
     /// Those of `$let`: the value of each variable, then the body.
     Variables,
-    /// `input`, `regex` and `options`. The pattern is compiled once.
+    /// `input`, `regex` and `options`. A constant pattern is compiled once.
     Pattern,
     /// `input` and `sortBy`, which is parsed once.
     Order,
@@ -253,14 +252,6 @@ impl<'a, 'w> Arguments<'a, 'w> {
         match self.whole(n)?.map(usize::try_from) {
             Some(Ok(index)) => Ok(index),
             _ => Err(self.wrong("non-negative integers", self.value(n)?.as_deref())),
-        }
-    }
-
-    /// The compiled pattern of an operator with [`Takes::Pattern`].
-    pub fn pattern(&self) -> Result<&'a Pattern> {
-        match &self.call.prepared {
-            Prepared::Pattern(pattern) => Ok(pattern),
-            _ => Err(Error::internal("the operator has no pattern")),
         }
     }
 

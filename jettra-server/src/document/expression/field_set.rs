@@ -21,8 +21,8 @@ impl Node {
             },
             Node::Field(0, path) => fields.add_path(path),
             Node::Column(0) => *fields = FieldSet::ALL,
-            // Its input is the document by default.
-            Node::Call(call) if call.operator.name == "$getField" => *fields = FieldSet::ALL,
+            // `$getField` reads the document by default, and `$rand` differs for each one, so it must not pass for a constant.
+            Node::Call(call) if matches!(call.operator.name, "$getField" | "$rand") => *fields = FieldSet::ALL,
             Node::Call(call) | Node::Sql(call) => {
                 call.arguments.iter().flatten().for_each(|node| node.add_inputs(fields))
             }

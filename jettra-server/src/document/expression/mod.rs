@@ -5,7 +5,7 @@
 //!
 //! - `parse`: from JSON to nodes
 //! - `path`: `"$a.b"`; `field_set`: the fields that an expression reads
-//! - `predicate`: the parts that the planner understands
+//! - `predicate`: the parts that the planner understands; `patterns`: constant and computed regular expressions
 //! - `arguments`: what an operator sees of its place, and how it answers
 //! - `sql`: the operators of SQL, which have no name in JSON
 //! - `operators`: the list of operator families. Each other module is one family, with its table
@@ -13,16 +13,19 @@
 mod arguments;
 mod arithmetic;
 mod arrays;
+mod binary;
 mod bson_casts;
 mod calendar;
 mod conditions;
 mod date_text;
 mod dates;
 mod field_set;
+mod mathematics;
 mod objects;
 mod operators;
 mod parse;
 mod path;
+mod patterns;
 mod predicate;
 mod sets;
 pub(crate) mod sql;
@@ -106,7 +109,8 @@ struct Call {
 #[derive(Debug, Clone)]
 enum Prepared {
     None,
-    Pattern(Pattern),
+    Pattern(Arc<Pattern>),
+    ComputedPattern(patterns::LastPattern),
     Order(ElementOrder),
     Sql(sql::Parameter),
 }

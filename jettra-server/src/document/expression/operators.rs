@@ -1,11 +1,16 @@
 //! The families of expression operators. To add an operator, add a row to the table of its family.
 
 use super::arguments::Operator;
-use super::{arithmetic, arrays, calendar, conditions, date_text, dates, objects, sets, strings, summaries, values};
+use super::{
+    arithmetic, arrays, binary, calendar, conditions, date_text, dates, mathematics, objects, sets, strings, summaries,
+    values,
+};
 
 /// Each table with its heading in the reference page.
 static FAMILIES: &[(&str, &[Operator])] = &[
     ("Arithmetic", arithmetic::OPERATORS),
+    ("Mathematical functions", mathematics::OPERATORS),
+    ("Bits and bytes", binary::OPERATORS),
     ("Comparison and logic", conditions::OPERATORS),
     ("Strings", strings::OPERATORS),
     ("Arrays", arrays::OPERATORS),

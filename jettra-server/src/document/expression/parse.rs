@@ -6,12 +6,12 @@ use std::sync::atomic::Ordering;
 
 use super::arguments::{MANY, Operator, Scope, Takes, Yields};
 use super::path::{FieldPath, Start};
-use super::{Call, Coercion, Node, Prepared, operators};
+use super::{Call, Coercion, Node, Prepared, operators, patterns};
 use crate::document::ValueModel;
 use crate::document::date_literal;
 use crate::document::names::shown_in;
 use crate::document::parse_limits::OPERATOR_PARTS;
-use crate::document::pattern::{Pattern, literal_parts, regex};
+use crate::document::pattern::literal_parts;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
@@ -151,7 +151,7 @@ impl Parser {
         };
         let arguments = self.arguments(operator, operand, &here)?;
         let prepared = match operator.takes {
-            Takes::Pattern => Prepared::Pattern(pattern(operator, &arguments, &here)?),
+            Takes::Pattern => patterns::prepare(&arguments, &here)?,
             Takes::Order => Prepared::Order(order(operand, &here)?),
             _ => Prepared::None,
         };
@@ -343,27 +343,6 @@ pub(crate) fn is_variable(name: &str) -> bool {
 
 fn invalid_variable(name: &str, at: &Place) -> Error {
     at.error(format!("invalid variable name {name}: use a lowercase letter followed by letters, digits or _"))
-}
-
-/// The regular expression is compiled once, so it cannot come from a document.
-fn pattern(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Result<Pattern> {
-    let invalid =
-        || at.error(format!("{} takes its regex and options as plain strings, not as expressions", operator.name));
-    let constant = |n: usize| match arguments.get(n) {
-        Some(Some(Node::Literal(json))) => Ok(Some(at.model.value(json))),
-        Some(Some(_)) => Err(invalid()),
-        _ => Ok(None),
-    };
-    let (written, options) = (constant(1)?.unwrap_or(at.model.value(b"")), constant(2)?);
-    let (text, flags) = literal_parts(written).unwrap_or((written, None));
-    if flags.is_some() && options.is_some() {
-        return Err(at.error("the regular expression has flags and options: use only one of them"));
-    }
-    let options = flags.or(options).unwrap_or(at.model.value(b"\"\""));
-    if text.kind() != Kind::String || options.kind() != Kind::String {
-        return Err(invalid());
-    }
-    regex(&text.text(), &options.text(), at)
 }
 
 fn order(operand: Value<'_>, at: &Place) -> Result<ElementOrder> {

@@ -42,7 +42,7 @@ pub(super) static OPERATORS: &[Operator] = &[
     named("$rtrim", TRIM, 1, "Trims the end", |args| trimmed(args, false, true)),
     named("$replaceOne", REPLACE, 3, "Replaces the first occurrence", |args| replaced(args, 1)),
     named("$replaceAll", REPLACE, 3, "Replaces every occurrence", |args| replaced(args, usize::MAX)),
-    operator("$regexMatch", Takes::Pattern, "Whether the constant pattern matches", matches),
+    operator("$regexMatch", Takes::Pattern, "Whether the pattern matches", matches),
     operator("$regexFind", Takes::Pattern, "The first match as `{match, idx, captures}`, or null", find_first),
     operator("$regexFindAll", Takes::Pattern, "The array of all matches", find_all),
 ];
@@ -154,8 +154,8 @@ fn replaced<'a>(args: Arguments<'a, '_>, limit: usize) -> Result<Evaluated<'a>> 
 }
 
 fn matches<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
-    let Some(input) = args.text(0)? else { return truth(false) };
-    truth(args.pattern()?.finds(&input)?)
+    let (Some(input), Some(pattern)) = (args.text(0)?, args.pattern()?) else { return truth(false) };
+    truth(pattern.finds(&input)?)
 }
 
 fn find_first<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
@@ -169,29 +169,29 @@ fn find_all<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 
 /// Up to `limit` matches as JSON objects, separated by commas.
 fn found(args: Arguments<'_, '_>, limit: usize) -> Result<Vec<u8>> {
-    let (pattern, mut out) = (args.pattern()?, Vec::new());
-    let Some(input) = args.text(0)? else { return Ok(out) };
+    let mut out = Vec::new();
+    let (Some(input), Some(pattern)) = (args.text(0)?, args.pattern()?) else { return Ok(out) };
     if !pattern.finds(&input)? {
         return Ok(out);
     }
     let (mut offset, mut index, mut next) = (0, 0, 0);
     for _ in 0..limit {
-        let Some(captures) = pattern.regex.captures_at(&input, next) else { break };
-        let Some(whole) = captures.get(0) else { break };
+        let Some(captures) = pattern.groups(&input, next)? else { break };
+        let [Some(whole), captures @ ..] = &captures[..] else { break };
         // Each search may scan the rest of the input, so finding all matches can be quadratic.
         args.scope.note((input.len() - offset) / 4)?;
-        index += input[offset..whole.start()].chars().count();
-        offset = whole.start();
+        index += input.get(offset..whole.start).unwrap_or_default().chars().count();
+        offset = whole.start;
         if !out.is_empty() {
             out.push(b',');
         }
         let mut object = ObjectWriter::new(&mut out);
-        push_string(object.key("match"), whole.as_str());
+        push_string(object.key("match"), input.get(whole.clone()).unwrap_or_default());
         object.key("idx").extend_from_slice(index.to_string().as_bytes());
         let mut groups = ArrayWriter::new(object.key("captures"));
-        for group in captures.iter().skip(1) {
+        for group in captures {
             match group {
-                Some(group) => push_string(groups.element(), group.as_str()),
+                Some(group) => push_string(groups.element(), input.get(group.clone()).unwrap_or_default()),
                 None => groups.push(b"null"),
             }
             compose::check_length(groups.bytes())?;
@@ -200,8 +200,8 @@ fn found(args: Arguments<'_, '_>, limit: usize) -> Result<Vec<u8>> {
         object.end();
         compose::check_length(out.len())?;
         // As in MongoDB, the search skips a character after an empty match, and never resumes at the end.
-        let skipped = input[whole.end()..].chars().next().filter(|_| whole.is_empty());
-        next = whole.end() + skipped.map_or(0, char::len_utf8);
+        let skipped = input[whole.end..].chars().next().filter(|_| whole.is_empty());
+        next = whole.end + skipped.map_or(0, char::len_utf8);
         if next == input.len() {
             break;
         }

@@ -297,7 +297,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (r#"{"$switch":{"branches":[]}}"#, "$switch", "takes {\"branches\""),
         (r#"{"$switch":{"branches":[{"case":1}]}}"#, "$switch.branches.0", "takes {\"branches\""),
         (r#"{"$regexMatch":{"input":"$name","regex":"(?=x)"}}"#, "$regexMatch", "look-around"),
-        (r#"{"$regexMatch":{"input":"$name","regex":"$name"}}"#, "$regexMatch", "plain strings"),
+        (r#"{"$regexMatch":{"input":"$name","regex":"$name"}}"#, "$regexMatch", "must be constant"),
         (&many, "999", "more than 1000 parts"),
         (&deep, &["$abs.0"; 33].join("."), "deeper than 32"),
         // These are found only with a document.

@@ -46,6 +46,7 @@ impl Cost {
                 let canonical_form = Cost { walks: 0, scans: 4, per_value: 8 * COMPARE_STEPS };
                 Cost::of_operands(&set.plain).plus(Cost::of_operands(&set.dated)).plus(canonical_form)
             }
+            Condition::Bits(test) => Cost { walks: 1, scans: 4, per_value: 8 * COMPARE_STEPS + test.memory() as u64 },
             Condition::Exists(_) => Cost { walks: 1, ..Cost::default() },
             Condition::All(conditions) => conditions.iter().map(Cost::of).fold(Cost::default(), Cost::plus),
             Condition::Not(condition) => Cost::of(condition),

@@ -104,7 +104,8 @@ impl Condition {
                 Condition::In(values) => values.iter().any(Operand::is_null),
                 _ => false,
             },
-            Condition::Type(_)
+            Condition::Bits(_)
+            | Condition::Type(_)
             | Condition::Regex(_)
             | Condition::Size(_)
             | Condition::Remainder { .. }

@@ -33,6 +33,7 @@ fn of_condition(condition: &Condition) -> usize {
             Condition::Equal(operand) | Condition::Compare(_, operand) => of_operand(operand),
             Condition::In(operands) => operands.iter().map(of_operand).sum(),
             Condition::Date(DateCondition::In(set)) => set.plain.iter().chain(&set.dated).map(of_operand).sum(),
+            Condition::Bits(test) => test.memory(),
             Condition::Regex(pattern) => pattern.bytes,
             Condition::All(conditions) | Condition::Any(conditions) => conditions.iter().map(of_condition).sum(),
             Condition::Not(condition) => of_condition(condition),

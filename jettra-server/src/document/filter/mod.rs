@@ -3,6 +3,7 @@
 //! A filter is parsed once (`parse`) and then looks at raw JSON; no tree is made of a document. `implies` says whether
 //! whatever passes one filter passes another, `show` writes it as JSON again.
 
+mod bits;
 mod cost;
 mod dates;
 mod implies;
@@ -85,6 +86,8 @@ pub(crate) enum Condition {
     Size(u64),
     /// A whole number has this remainder.
     Remainder { divisor: i64, remainder: i64 },
+    /// An integer or binary data has some bits set or clear.
+    Bits(Box<bits::BitTest>),
     /// An element of an array is so.
     Element(Box<ElementTest>),
     /// All of these hold.
@@ -209,6 +212,11 @@ impl Filter {
         self.test.has(|condition| matches!(condition, Condition::Regex(_)))
     }
 
+    /// Whether it has a condition that no command carries to `apply`.
+    pub fn has_local_condition(&self) -> bool {
+        self.test.has(Condition::is_local)
+    }
+
     /// Whether it has a date literal outside `$expr`.
     pub fn has_date(&self) -> bool {
         self.test.has(|condition| matches!(condition, Condition::Date(_)))
@@ -223,7 +231,7 @@ impl Filter {
     /// filter matches.
     pub fn replicable(&self, level: u64) -> Filter {
         let parts = self.conjuncts().into_iter().map(|test| Filter::new(test.clone(), self.model));
-        let parts = parts.filter(|part| !part.has_regex() && !part.has_expression());
+        let parts = parts.filter(|part| !part.has_local_condition() && !part.has_expression());
         let parts = parts.filter(|part| level >= crate::feature::DATES || !part.has_date());
         Filter::new(Test::All(parts.map(|part| part.test).collect()), self.model)
     }
@@ -297,6 +305,11 @@ impl Test {
 type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(Value<'a>) -> bool) -> bool + 'f;
 
 impl Condition {
+    /// Whether only the node that runs a request evaluates it.
+    fn is_local(&self) -> bool {
+        matches!(self, Condition::Regex(_) | Condition::Bits(_))
+    }
+
     fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
         match self {
             Condition::All(conditions) | Condition::Any(conditions) => {
@@ -405,6 +418,7 @@ impl Condition {
             Condition::In(operands) => is_in(operands, value),
             Condition::Compare(comparison, operand) => comparison.holds(value, operand),
             Condition::Date(date) => date.is_met_by(value),
+            Condition::Bits(test) => test.is_met_by(value),
             Condition::Type(names) => names.iter().any(|name| name.is_of(value)),
             Condition::Size(size) => {
                 return value.kind() == Kind::Array && value.elements().count() as u64 == *size;
@@ -431,12 +445,11 @@ impl Condition {
 }
 
 impl ElementTest {
-    /// Whether `apply` can evaluate it: it has no regular expression and no `$expr`.
+    /// Whether `apply` can evaluate it: it has no local condition and no `$expr`.
     pub fn is_replicable(&self) -> bool {
-        let is_regex = |condition: &Condition| matches!(condition, Condition::Regex(_));
         match self {
-            ElementTest::Value(condition) => !condition.has(is_regex) && !condition.has_expression(),
-            ElementTest::Object(test) => !test.has(is_regex) && !test.has_expression(),
+            ElementTest::Value(condition) => !condition.has(Condition::is_local) && !condition.has_expression(),
+            ElementTest::Object(test) => !test.has(Condition::is_local) && !test.has_expression(),
         }
     }
 

@@ -1,5 +1,6 @@
 //! From JSON to a filter. Whatever is wrong is named with the place where it stands.
 
+use super::bits::BitTest;
 use super::{Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Test, TypeName, sorted};
 use crate::document::expression::Expression;
 use crate::document::extended::BsonType;
@@ -79,6 +80,14 @@ static FIELD: &[FieldOperator] = &[
         _ => Err(op.invalid("$elemMatch", "an object")),
     }),
     entry("$mod", "`[divisor, remainder]`: a whole number has this remainder", |_, op| remainder(op)),
+    entry(
+        "$bitsAllSet",
+        "A mask or `[position, …]`: an integer or binary data has all of these bits set",
+        |_, op| bits("$bitsAllSet", op),
+    ),
+    entry("$bitsAnySet", "At least one of the bits is set", |_, op| bits("$bitsAnySet", op)),
+    entry("$bitsAllClear", "All of the bits are clear", |_, op| bits("$bitsAllClear", op)),
+    entry("$bitsAnyClear", "At least one of the bits is clear", |_, op| bits("$bitsAnyClear", op)),
     entry("$not", "The operators or the `/regex/` do not match", |parser, op| match is_operators(op.operand) {
         true => parser.operators(op.operand, op.here).map(not),
         false if op.operand.kind() == Kind::Regex => pattern(op.operand, None, op.here).map(not),
@@ -453,6 +462,10 @@ fn exists(op: Use<'_>) -> Result<Condition> {
         Kind::Number if !op.at.is_legacy => Ok(Condition::Exists(!Number::of(op.operand.bytes()).is_zero())),
         _ => Err(op.invalid("$exists", "true or false")),
     }
+}
+
+fn bits(name: &'static str, op: Use<'_>) -> Result<Condition> {
+    Ok(Condition::Bits(Box::new(BitTest::parse(name, op.operand, op.here)?)))
 }
 
 fn size(op: Use<'_>) -> Result<Condition> {

@@ -51,6 +51,7 @@ fn operators(condition: &Condition) -> String {
         Condition::Compare(comparison, _) | Condition::Date(DateCondition::Compare(comparison, _)) => {
             comparison_name(*comparison)
         }
+        Condition::Bits(test) => test.name,
         Condition::Exists(_) => "$exists",
         Condition::Type(_) => "$type",
         Condition::Regex(_) => "$regex",

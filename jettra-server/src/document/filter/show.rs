@@ -81,6 +81,7 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
         Condition::Date(DateCondition::In(set)) => {
             member("$in", out, |out| list(&set.written, out, |value, out| out.extend_from_slice(value.bytes())));
         }
+        Condition::Bits(test) => operand(test.name, out, &test.json),
         Condition::Exists(wanted) => operand("$exists", out, wanted.to_string().as_bytes()),
         Condition::Type(names) => {
             member("$type", out, |out| list(names, out, |name, out| push_string(out, type_name(*name))))

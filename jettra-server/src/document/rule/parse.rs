@@ -6,7 +6,6 @@ use super::{Rule, RuleCache, Rules, Test, key_set};
 use crate::document::filter::{Place, quoted, regex};
 use crate::document::names::shown;
 use crate::document::path::Path;
-use crate::document::regex_cost::RegexCost;
 use crate::document::schema::{Schema, check_keywords};
 use crate::document::steps::StepBudget;
 use crate::document::value::{Kind, Value};
@@ -182,7 +181,8 @@ impl Rule {
             "regex" => {
                 let pattern = text("value").ok_or_else(|| Error::bad_request("value is missing: an expression"))?;
                 let options = text("options").unwrap_or_default();
-                let (compiled, cost) = (regex(&pattern, &options, place)?, RegexCost::of(&pattern, &options));
+                let compiled = regex(&pattern, &options, place)?;
+                let cost = compiled.cost();
                 pattern_bytes = compiled.bytes as u64;
                 Test::Matches { text: pattern, options, cost, pattern: cache.insert(compiled.memory_bytes(), compiled) }
             }

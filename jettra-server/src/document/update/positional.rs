@@ -71,7 +71,7 @@ impl ArrayFilters {
 
     /// Whether `apply` may evaluate all of them.
     pub fn is_replicable(&self) -> bool {
-        !self.0.values().any(Filter::has_regex)
+        !self.0.values().any(Filter::has_local_condition)
     }
 
     /// Fails if a filter is not among those that paths use.

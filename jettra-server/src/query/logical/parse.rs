@@ -306,10 +306,11 @@ fn unknown(name: &str, at: &Place) -> Error {
 
 /// A filter's error, with its place in the pipeline.
 fn placed(error: &Error, at: &Place) -> Error {
-    match error.location().filter(|inner| !inner.is_empty()) {
+    let placed = match error.location().filter(|inner| !inner.is_empty()) {
         Some(inner) => at.below(inner).error(error.message()),
         None => at.error(error.message()),
-    }
+    };
+    error.fault_id().into_iter().fold(placed, |placed, fault| placed.with_fault_id(fault))
 }
 
 fn whole(name: &str, json: Value<'_>, least: usize, at: &Place) -> Result<usize> {

@@ -218,6 +218,7 @@ impl Bounds {
                 Some(Bounds { ranges: vec![Range::of_kind(Kind::Number, model)], are_exact: false, are_points: false })
             }
             Condition::Equal(_)
+            | Condition::Bits(_)
             | Condition::In(_)
             | Condition::Size(_)
             | Condition::All(_)

@@ -61,7 +61,7 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
         None => None,
     };
     let update = update.map(|update| update.at_level(stage.core.feature_level));
-    if search.filter.has_regex() || update.as_ref().is_some_and(|update| !update.is_replicable()) {
+    if search.filter.has_local_condition() || update.as_ref().is_some_and(|update| !update.is_replicable()) {
         return Err(declined());
     }
     let found = search.first(stage, command)?;

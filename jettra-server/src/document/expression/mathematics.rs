@@ -1,0 +1,206 @@
+//! Powers, logarithms and trigonometry. They use `libm` and decNumber, so results do not depend on the platform.
+
+use std::f64::consts::PI;
+
+use dec::{Context, Decimal128};
+
+use super::Evaluated;
+use super::arguments::{Arguments, Operator, list, named, null, number};
+use crate::document::model::caused_by;
+use crate::document::numeric::Numeric;
+use crate::document::place::quoted;
+use crate::document::value::Kind;
+use crate::error::{Result, ValueFault};
+use crate::sys::random;
+
+pub(super) static OPERATORS: &[Operator] = &[
+    list("$sqrt", 1, 1, "The square root", |args| unary(args, NOT_NEGATIVE, libm::sqrt, Some(|cx, x| cx.sqrt(x)))),
+    list("$pow", 2, 2, "`[base, exponent]`", power),
+    list("$exp", 1, 1, "e to this power", |args| unary(args, ANY, libm::exp, Some(|cx, x| cx.exp(x)))),
+    list("$ln", 1, 1, "The natural logarithm", |args| {
+        unary(args, positive("$ln:domain"), libm::log, Some(|cx, x| cx.ln(x)))
+    }),
+    list("$log10", 1, 1, "The logarithm to base 10", |args| {
+        unary(args, positive("$log10:domain"), libm::log10, Some(|cx, x| cx.log10(x)))
+    }),
+    list("$log", 2, 2, "`[number, base]`: the logarithm", logarithm),
+    list("$sin", 1, 1, "The sine of an angle in radians", |args| unary(args, FINITE, libm::sin, None)),
+    list("$cos", 1, 1, "The cosine", |args| unary(args, FINITE, libm::cos, None)),
+    list("$tan", 1, 1, "The tangent", |args| unary(args, FINITE, libm::tan, None)),
+    list("$asin", 1, 1, "The inverse sine, in radians", |args| unary(args, UNIT, libm::asin, None)),
+    list("$acos", 1, 1, "The inverse cosine", |args| unary(args, UNIT, libm::acos, None)),
+    list("$atan", 1, 1, "The inverse tangent", |args| unary(args, ANY, libm::atan, None)),
+    list("$atan2", 2, 2, "`[y, x]`: the angle of a point", angle),
+    list("$sinh", 1, 1, "The hyperbolic sine", |args| unary(args, ANY, libm::sinh, None)),
+    list("$cosh", 1, 1, "The hyperbolic cosine", |args| unary(args, ANY, libm::cosh, None)),
+    list("$tanh", 1, 1, "The hyperbolic tangent", |args| unary(args, ANY, libm::tanh, None)),
+    list("$asinh", 1, 1, "The inverse hyperbolic sine", |args| unary(args, ANY, libm::asinh, None)),
+    list("$acosh", 1, 1, "The inverse hyperbolic cosine", |args| unary(args, FROM_ONE, libm::acosh, None)),
+    list("$atanh", 1, 1, "The inverse hyperbolic tangent", |args| unary(args, UNIT, libm::atanh, None)),
+    list("$degreesToRadians", 1, 1, "Converts an angle to radians", |args| {
+        scaled(args, PI / 180.0, "0.01745329251994329576923690768488613")
+    }),
+    list("$radiansToDegrees", 1, 1, "Converts an angle to degrees", |args| {
+        scaled(args, 180.0 / PI, "57.29577951308232087679815481410517")
+    }),
+    named("$rand", &[], 0, "A new random number from 0 to below 1", |args| {
+        float(args, (u64::from_le_bytes(random::bytes()) >> 11) as f64 / (1_u64 << 53) as f64, &[])
+    }),
+];
+
+/// A decimal with 45 digits, for intermediate results.
+type Wide = dec::Decimal<15>;
+type DecimalFunction = fn(&mut Context<Wide>, &mut Wide);
+
+/// The numbers for which a function is defined, apart from NaN.
+#[derive(Clone, Copy)]
+struct Domain {
+    description: &'static str,
+    contains: fn(f64) -> bool,
+    fault: &'static str,
+}
+
+const ANY: Domain = Domain { description: "a number", contains: |_| true, fault: "trigonometry:domain" };
+const FINITE: Domain = Domain { description: "a finite number", contains: f64::is_finite, ..ANY };
+const UNIT: Domain = Domain { description: "a number from -1 to 1", contains: |x| x.abs() <= 1.0, ..ANY };
+const FROM_ONE: Domain = Domain { description: "a number of at least 1", contains: |x| x >= 1.0, ..ANY };
+const NOT_NEGATIVE: Domain =
+    Domain { description: "a non-negative number", contains: |x| x >= 0.0, fault: "$sqrt:domain" };
+const BASE: Domain =
+    Domain { description: "a positive base other than 1", contains: |x| x > 0.0 && x != 1.0, fault: "$log:base" };
+const EXPONENT_OF_ZERO: Domain =
+    Domain { description: "a non-negative exponent for the base 0", fault: "$pow:domain", ..NOT_NEGATIVE };
+
+const fn positive(fault: &'static str) -> Domain {
+    Domain { description: "a positive number", contains: |x| x > 0.0, fault }
+}
+
+impl Domain {
+    fn check(self, args: Arguments<'_, '_>, value: Numeric) -> Result<f64> {
+        let nearest = value.to_f64();
+        // A decimal may be too small for a double.
+        let is_tiny = nearest == 0.0 && !value.to_decimal().is_zero();
+        if nearest.is_nan() || (self.contains)(if is_tiny { f64::MIN_POSITIVE.copysign(nearest) } else { nearest }) {
+            return Ok(nearest);
+        }
+        let error = args.error(format_args!("takes {}, not {}", self.description, quoted(value.to_json())));
+        Err(caused_by(error, ValueFault::Argument(self.fault), args.model()))
+    }
+}
+
+fn has_decimal(operands: &[Numeric]) -> bool {
+    operands.iter().any(|operand| matches!(operand, Numeric::Decimal(_)))
+}
+
+/// A result with the precision of a double. It is a decimal128 if an operand is.
+fn float<'a>(args: Arguments<'a, '_>, value: f64, operands: &[Numeric]) -> Result<Evaluated<'a>> {
+    if has_decimal(operands) {
+        return number(Numeric::Decimal(format!("{value:e}").parse().unwrap_or(Decimal128::NAN)));
+    }
+    number(Numeric::of_f64(value, args.model()).ok_or_else(|| args.error("has no finite result"))?)
+}
+
+fn decimal(
+    args: Arguments<'_, '_>,
+    value: Numeric,
+    function: impl FnOnce(&mut Context<Wide>, &mut Wide),
+) -> Result<Numeric> {
+    /// The most that decNumber's functions allow.
+    const MAX_EXPONENT: isize = 999_999;
+    /// One call takes about as long as reading this many bytes.
+    const COST: usize = 16 << 10;
+    args.scope.note(COST)?;
+    let (mut context, mut value) = (Context::<Wide>::default(), Wide::from(value.to_decimal()));
+    let limited = context.set_max_exponent(MAX_EXPONENT).and_then(|()| context.set_min_exponent(-MAX_EXPONENT));
+    limited.map_err(|error| args.error(error))?;
+    function(&mut context, &mut value);
+    Ok(Numeric::Decimal(value.to_decimal128()))
+}
+
+fn unary<'a>(
+    args: Arguments<'a, '_>,
+    domain: Domain,
+    of_double: fn(f64) -> f64,
+    of_decimal: Option<DecimalFunction>,
+) -> Result<Evaluated<'a>> {
+    let Some(value) = args.number(0)? else { return null() };
+    let nearest = domain.check(args, value)?;
+    match of_decimal.filter(|_| has_decimal(&[value])) {
+        // In MongoDB the logarithm of any NaN is a double.
+        Some(_) if nearest.is_nan() && matches!(args.call.operator.name, "$ln" | "$log10") => float(args, nearest, &[]),
+        Some(function) => number(decimal(args, value, function)?),
+        None => float(args, of_double(nearest), &[value]),
+    }
+}
+
+fn scaled<'a>(args: Arguments<'a, '_>, factor: f64, decimal_factor: &str) -> Result<Evaluated<'a>> {
+    match args.number(0)? {
+        None => null(),
+        Some(Numeric::Decimal(value)) => {
+            number(Numeric::Decimal(value * decimal_factor.parse().unwrap_or(Decimal128::NAN)))
+        }
+        Some(value) => float(args, value.to_f64() * factor, &[]),
+    }
+}
+
+/// Both operands, unless one is null. `second_fault` names a wrong type of the second.
+fn pair(args: Arguments<'_, '_>, second_fault: &'static str) -> Result<Option<[Numeric; 2]>> {
+    let (Some(first), Some(second)) = (args.given(0)?, args.given(1)?) else { return Ok(None) };
+    let operand = |json: &[u8], fault| match args.model().value(json) {
+        value if value.kind() == Kind::Number => Numeric::of(value),
+        _ => Err(caused_by(args.wrong("numbers", Some(json)), ValueFault::Argument(fault), args.model())),
+    };
+    Ok(Some([operand(&first, args.call.operator.name)?, operand(&second, second_fault)?]))
+}
+
+fn angle<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    let Some([y, x]) = pair(args, "$atan2:second")? else { return null() };
+    float(args, libm::atan2(y.to_f64(), x.to_f64()), &[y, x])
+}
+
+fn logarithm<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    let Some([value, base]) = pair(args, "$log:second")? else { return null() };
+    let (x, b) = (positive("$log:domain").check(args, value)?, BASE.check(args, base)?);
+    if !has_decimal(&[value, base]) || x.is_nan() || b.is_nan() {
+        return float(args, libm::log(x) / libm::log(b), &[]);
+    }
+    number(decimal(args, value, |context, value| {
+        let mut base = Wide::from(base.to_decimal());
+        context.ln(value);
+        context.ln(&mut base);
+        context.div(value, &base);
+    })?)
+}
+
+fn power<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    let Some([base, exponent]) = pair(args, "$pow:second")? else { return null() };
+    if base.to_f64() == 0.0 {
+        EXPONENT_OF_ZERO.check(args, exponent)?;
+    }
+    if let Some(exact) = exact_power(base, exponent, args) {
+        return number(exact);
+    }
+    let nearest = libm::pow(base.to_f64(), exponent.to_f64());
+    if !has_decimal(&[base, exponent]) {
+        return float(args, nearest, &[]);
+    }
+    match decimal(args, base, |context, base| context.pow(base, &Wide::from(exponent.to_decimal())))? {
+        // decNumber leaves cases such as 0⁰ undefined that IEEE 754 defines.
+        Numeric::Decimal(result) if result.is_nan() => float(args, nearest, &[base, exponent]),
+        result => number(result),
+    }
+}
+
+/// An integer power of an integer, or of a number of a `json` database, if it needs no rounding.
+fn exact_power(base: Numeric, exponent: Numeric, args: Arguments<'_, '_>) -> Option<Numeric> {
+    let is_exact = |value: &Numeric| value.is_integer_type() || matches!(value, Numeric::Exact(_));
+    let count = exponent.to_i64().filter(|_| is_exact(&base) && is_exact(&exponent))?;
+    let count = match base.to_i64() {
+        Some(1 | -1) => count & 1,
+        Some(0) => count.min(1),
+        _ => Some(count).filter(|count| (0..128).contains(count))?,
+    };
+    let is_long = [base, exponent].iter().any(|operand| matches!(operand, Numeric::Long(_)));
+    let one = if is_long { Numeric::Long(1) } else { Numeric::of_i64(1, args.model()) };
+    (0..count).try_fold(one, |product, _| product.multiply(base).ok().filter(is_exact))
+}

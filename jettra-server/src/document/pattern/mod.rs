@@ -1,0 +1,241 @@
+//! Regular expressions, compiled within limits.
+//!
+//! Rules and schemas compile patterns inside `apply`, so the limits and the error texts here are replicated logic.
+//!
+//! In a `json` database a pattern has the meaning of the `regex` crate, and in a `bson` database that of PCRE2:
+//! - `syntax`, `classes`: from PCRE's syntax to a tree; `translate`: from the tree to the syntax of a matcher
+//! - `linear`: the matcher for most patterns; `backtracking`: the one for the rest
+
+mod backtracking;
+mod classes;
+mod linear;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod translate;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use regex::{Regex, RegexBuilder};
+
+use self::backtracking::Backtracking;
+use self::linear::Linear;
+use self::translate::Translation;
+use super::model::caused_by;
+use super::names::{shown, shown_in};
+use super::place::Place;
+use super::regex_cost::RegexCost;
+use super::value::{Kind, Value};
+use crate::error::{Error, Result, ValueFault};
+
+/// The byte ranges of a match and of its capturing groups.
+pub(crate) type Groups = Vec<Option<Range<usize>>>;
+
+/// A match was abandoned at its work limit.
+struct TooMuchWork;
+
+#[derive(Debug, Clone)]
+enum Matcher {
+    Native(Regex),
+    Linear(Linear),
+    Backtracking(Arc<Backtracking>),
+}
+
+/// A regular expression, as it was written and ready for use.
+#[derive(Debug, Clone)]
+pub(crate) struct Pattern {
+    pub text: Box<str>,
+    pub options: Box<str>,
+    matcher: Matcher,
+    prefix: Box<str>,
+    /// How much it takes once it is compiled, in bytes, about.
+    pub bytes: usize,
+}
+
+impl Pattern {
+    /// What is always looked through: a small expression, and as much work as takes some seconds at worst.
+    const SMALL: usize = 32 << 10;
+    const WORK: usize = 16 << 30;
+
+    /// The estimated memory of the compiled pattern and of the scratch space for ordinary matches.
+    pub fn memory_bytes(&self) -> u64 {
+        self.bytes as u64 + (32 << 10)
+    }
+
+    /// Whether it finds something in a text.
+    ///
+    /// # Errors
+    /// `too_large` where that could take minutes: there is no stopping in the middle.
+    pub fn finds(&self, text: &str) -> Result<bool> {
+        if self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
+            return Err(Error::too_large(format!(
+                "a text of {} bytes is too long for a regular expression as large as {}: use a simpler one",
+                text.len(),
+                shown(&self.text)
+            )));
+        }
+        match &self.matcher {
+            Matcher::Native(regex) => Ok(regex.is_match(text)),
+            Matcher::Linear(linear) => linear.is_match(text).map_err(|_| self.too_much_work(text)),
+            Matcher::Backtracking(_) => Ok(self.groups(text, 0)?.is_some()),
+        }
+    }
+
+    /// The first match at or after the byte `from`, in a text that [`Self::finds`] has accepted.
+    ///
+    /// # Errors
+    /// `too_large` if the search exceeds its work limit.
+    pub fn groups(&self, text: &str, from: usize) -> Result<Option<Groups>> {
+        let found = match &self.matcher {
+            Matcher::Native(regex) => {
+                Ok(regex.captures_at(text, from).map(|found| found.iter().map(|group| Some(group?.range())).collect()))
+            }
+            Matcher::Linear(linear) => linear.groups(text, from),
+            Matcher::Backtracking(backtracking) => backtracking.groups(text, from),
+        };
+        found.map_err(|_| self.too_much_work(text))
+    }
+
+    fn too_much_work(&self, text: &str) -> Error {
+        Error::too_large(format!(
+            "the regular expression {} exceeds the work limit for a text of {} bytes: anchor it with ^, or avoid lookaround and backreferences",
+            shown(&self.text),
+            text.len()
+        ))
+        .with_fault_id(ValueFault::PatternWork.id())
+    }
+
+    /// The worst-case cost of a match in `apply`.
+    pub(super) fn cost(&self) -> RegexCost {
+        match &self.matcher {
+            Matcher::Native(_) => RegexCost::of(&self.text, &self.options),
+            Matcher::Linear(linear) => RegexCost::of(linear.source(), ""),
+            Matcher::Backtracking(_) => RegexCost::backtracking(),
+        }
+    }
+
+    /// Whether a value is a text in which it finds something, or, where `elements` count, has such an element.
+    pub fn holds(&self, value: Value<'_>, elements: bool) -> Result<bool> {
+        match value.kind() {
+            Kind::String => self.finds(&value.text()),
+            Kind::Regex => Ok(literal_parts(value).is_some_and(|(text, options)| {
+                text.text() == *self.text && options.map(Value::text).unwrap_or_default() == *self.options
+            })),
+            Kind::Array if elements => {
+                for element in value.elements().filter(|element| element.kind() != Kind::Array) {
+                    if self.holds(element, false)? {
+                        return Ok(true);
+                    }
+                }
+                Ok(false)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// What every string begins with that it finds; empty where nothing is sure.
+    pub(crate) fn prefix(&self) -> String {
+        self.prefix.to_string()
+    }
+}
+
+/// Compiles a regular expression within bounds.
+pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
+    let limit = at.limits.pattern_bytes;
+    if text.len() > limit {
+        let message = format!("the regular expression has {} bytes and {limit} are the most", text.len());
+        return Err(at.error(message));
+    }
+    if let Some(other) =
+        options.chars().find(|option| !(if at.model.is_bson() { "imsxu" } else { "imsx" }).contains(*option))
+    {
+        let error = at.error(format!("the option {other:?} is none of i, m, s, x"));
+        return Err(caused_by(error, ValueFault::PatternOption, at.model));
+    }
+    let compiled = if at.model.is_bson() { compile_pcre(text, options, at) } else { compile_native(text, options, at) };
+    let ((matcher, bytes), prefix) = compiled.map_err(|reason| {
+        let verdict = if at.model.is_bson() {
+            "is not a valid regular expression"
+        } else {
+            "is no regular expression that is taken"
+        };
+        caused_by(
+            at.error(format!("{} {verdict}: {reason}", shown_in(text, at.model))),
+            ValueFault::PatternSyntax,
+            at.model,
+        )
+    })?;
+    at.count_pattern(bytes)?;
+    Ok(Pattern { text: text.into(), options: options.into(), matcher, prefix: prefix.into(), bytes })
+}
+
+/// A matcher and its size in bytes.
+type Compiled = (Matcher, usize);
+
+/// Returns the prefix too.
+fn compile_native(text: &str, options: &str, at: &Place) -> Result<(Compiled, String), String> {
+    let has = |option| options.contains(option);
+    let mut builder = RegexBuilder::new(text);
+    builder.case_insensitive(has('i')).multi_line(has('m')).dot_matches_new_line(has('s')).ignore_whitespace(has('x'));
+    builder.nest_limit(64);
+    let build = |bytes| builder.size_limit(bytes).dfa_size_limit(cache_bytes(bytes)).build().map(Matcher::Native);
+    Ok((smallest(at, build)?, native_prefix(text, options)))
+}
+
+fn native_prefix(text: &str, options: &str) -> String {
+    let plain = |c: &char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '-' | '@' | ':' | '/' | ',');
+    let Some(rest) = text.strip_prefix('^').filter(|rest| options.is_empty() && !rest.contains('|')) else {
+        return String::new();
+    };
+    let mut prefix: String = rest.chars().take_while(plain).collect();
+    // The last one may be there never.
+    if rest[prefix.len()..].starts_with(['*', '?', '{']) {
+        prefix.pop();
+    }
+    prefix
+}
+
+/// Returns the prefix too.
+fn compile_pcre(text: &str, options: &str, at: &Place) -> Result<(Compiled, String), String> {
+    let tree = syntax::parse(text, options)?;
+    let Translation { source, backtracks, needs, size, .. } = Translation::of(&tree)?;
+    if !backtracks {
+        return Ok((smallest(at, |bytes| Linear::new(&source, needs, bytes).map(Matcher::Linear))?, tree.prefix()));
+    }
+    // The crate limits each part of a pattern, but not their sum.
+    let bytes = size.saturating_mul(256).saturating_add(64 << 10);
+    let limit = at.limits.compiled_pattern_bytes.last().filter(|limit| bytes <= **limit).ok_or("it is too large")?;
+    let matcher = Matcher::Backtracking(Arc::new(Backtracking::new(&source, *limit, !at.limits.has_local_patterns)?));
+    Ok(((matcher, bytes), tree.prefix()))
+}
+
+/// Builds a matcher with the smallest size limit that suffices.
+fn smallest(at: &Place, mut build: impl FnMut(usize) -> Result<Matcher, regex::Error>) -> Result<Compiled, String> {
+    let mut reason = String::new();
+    for bytes in at.limits.compiled_pattern_bytes {
+        match build(*bytes) {
+            Ok(matcher) => return Ok((matcher, *bytes)),
+            Err(error) => reason = error.to_string(),
+        }
+    }
+    Err(reason.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned())
+}
+
+/// The size of the DFA cache for a matcher of this size.
+fn cache_bytes(matcher_bytes: usize) -> usize {
+    (16 * matcher_bytes).min(1 << 20)
+}
+
+/// The text and options of `{"$regex":"…","$options":"…"}`, which is how mongosh's `/text/options` arrives.
+pub(crate) fn literal_parts(json: Value<'_>) -> Option<(Value<'_>, Option<Value<'_>>)> {
+    if json.kind() == Kind::Regex {
+        let parts = json.model().value(super::json::Fields::of_object(json.bytes()).ok()?.find("$regularExpression")?);
+        return Some((parts.member("pattern")?, parts.member("options").filter(|options| *options != b"\"\"")));
+    }
+    let is_part = |(name, part): (std::borrow::Cow<'_, str>, Value<'_>)| {
+        matches!(&*name, "$regex" | "$options") && part.kind() == Kind::String
+    };
+    let text = json.member("$regex").filter(|_| json.members().all(is_part))?;
+    Some((text, json.member("$options")))
+}

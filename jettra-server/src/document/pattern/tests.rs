@@ -1,0 +1,84 @@
+use super::*;
+use crate::document::ValueModel;
+
+fn pcre(text: &str) -> Result<Pattern> {
+    regex(text, "", &Place::query(ValueModel::Bson))
+}
+
+#[test]
+fn both_matchers_have_the_meaning_of_pcre() {
+    for (pattern, matching, other) in [
+        (r"\<b\>", "<b>", "a b c"),
+        (r"^\w{3,30}$", "cafe", "café"),
+        (r"^\d+$", "3", "٣"),
+        (r"(?i)^\w$", "k", "\u{212a}"),
+        ("b$", "ab\n", "ab\n\n"),
+        (r"b$\s", "b\n", "b\nc"),
+        (r"b\z", "b", "b\n"),
+        ("(?m)^$", "a\n\n", "a\n"),
+        ("(?m)^b.$", "a\nb\r\nc", "a\rbc"),
+        (r"\bcaf\b", "café", "cafe"),
+        (r"\B", "aéé", "aéa"),
+        ("[a&&b]", "&", "c"),
+        (r"^\Qa.b\E+$", "a.bb", "axb"),
+        ("{name}a{", "{name}a{", "namea"),
+        ("[[][]]", "[]", "]["),
+        ("(?x) a [ ] b # c", "a b", "ab"),
+        ("(a(?i)b|c)d", "Cd", "CD"),
+        (r"\101\x42\x{43}\cJ\h", "ABC\n ", "ABC\na"),
+        (r"\p{Greek}[[:^alpha:]]", "αé", "αe"),
+        (r"^(?!.*bad)(?=.*\d)", "ok 1", "bad 1"),
+        (r"(?<=\$)\d", "$1", "1"),
+        (r"(?i)(?<x>.)\k<x>\g{-1}\1", "aAaA", "aaab"),
+        ("^a*+[ab]", "aab", "aa"),
+        ("^(<)?a(?(1)>)$", "<a>", "<a"),
+    ] {
+        for text in [pattern.to_owned(), format!("(?!~){pattern}")] {
+            let pattern = pcre(&text).unwrap();
+            assert_eq!([matching, other].map(|subject| pattern.finds(subject).unwrap()), [true, false], "{text}");
+        }
+    }
+    assert!(pcre(r"(*UCP)^\w+\b$").unwrap().finds("café").unwrap());
+}
+
+#[test]
+fn json_databases_keep_their_meaning() {
+    let native = |text| regex(text, "", &Place::query(ValueModel::Json));
+    assert!(native(r"^\w$").unwrap().finds("é").unwrap() && !native("b$").unwrap().finds("b\n").unwrap());
+    assert!(native("(?=a)").is_err());
+}
+
+#[test]
+fn invalid_and_unsupported_patterns_are_rejected() {
+    for text in
+        ["(", ")", "[a", "*", "a**", "a{2,1}", "[b-a]", r"\1", "\\", r"\X", "(?R)", "(?|a)", "(?=((a{999}){999}){999})"]
+    {
+        assert!(pcre(text).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn a_prefix_has_only_required_characters() {
+    for (text, prefix) in [
+        (r"^\Qa.b\E", "a.b"),
+        (r"\Aa\.b?", "a."),
+        (r"^ab\E*", "a"),
+        ("^a|b", ""),
+        ("^a(b|c)", "a"),
+        ("(?m)^a", ""),
+        ("(?i)^1a", "1"),
+    ] {
+        assert_eq!(pcre(text).unwrap().prefix(), prefix, "{text}");
+    }
+}
+
+#[test]
+fn only_backtracking_can_exceed_the_work_limit_and_that_is_an_error() {
+    let subject = "a".repeat(100) + "b";
+    assert!(!pcre("^(a|aa)+$").unwrap().finds(&subject).unwrap());
+    for at in [Place::query(ValueModel::Bson), Place::root(ValueModel::Bson)] {
+        let pattern = regex(r"^(a|aa)+\1$", "", &at).unwrap();
+        assert!(pattern.finds(&subject).unwrap_err().message().contains("work limit"));
+        assert!(pattern.finds("aa").unwrap());
+    }
+}
