@@ -58,6 +58,9 @@ pub const BSON_EVENTS: u64 = 9;
 /// From this level on, the updates that `apply` evaluates treat the fields of a DBRef as data.
 pub const DBREF_UPDATES: u64 = 9;
 
+/// From this level on, a `bson` database accepts every collection name that MongoDB accepts.
+pub const BSON_NAMES: u64 = 9;
+
 /// From this level on, the cluster can store a SCRAM verifier for each user.
 pub const SCRAM: u64 = 8;
 

@@ -16,10 +16,18 @@ pub const MAX_NAME: usize = 120;
 pub const MAX_NAME_BYTES: usize = 360;
 /// Bytes in the longest document id.
 pub const MAX_DOCUMENT_ID: usize = 512;
-/// Collections that every new database has, and the only ones starting with `_` that a user may create.
+/// Bytes in the longest collection name that only a `bson` database accepts, as in MongoDB.
+pub const MAX_BSON_NAME_BYTES: usize = 255;
+/// The collections that every new database has.
 pub const STANDARD_COLLECTIONS: [&str; 3] = ["_engine", "_info", "_rules"];
 /// The database in which the system keeps what it knows.
 pub const SYSTEM_DATABASE: &str = "_system";
+
+/// Whether a collection describes its database instead of holding application data. Such a collection is exempt from rules,
+/// hidden from drivers and from users who are not administrators, and writable only by owners.
+pub fn is_reserved(collection: &str) -> bool {
+    STANDARD_COLLECTIONS.contains(&collection)
+}
 
 macro_rules! names {
     ($($(#[$doc:meta])* $name:ident: $check:ident;)*) => {
@@ -103,7 +111,7 @@ names! {
     /// The name of a database: 1 to 120 letters, digits, marks, `_`, `.`, `-` and blanks inside, of any script, in
     /// normal form C, in 360 bytes at most; not starting with `.`.
     DatabaseName: check_database;
-    /// The name of a collection, like that of a database.
+    /// The name of a collection in either value model: like that of a database, or any that MongoDB accepts.
     CollectionName: check_collection;
     /// A node's name, its `NodeID`: `[A-Za-z0-9_.-]{1,120}`, not starting with `.`.
     NodeName: check_node;
@@ -132,9 +140,39 @@ impl NodeName {
 }
 
 impl CollectionName {
-    /// `invalid_name` where a user may not create a collection of this name.
+    /// Parses the name of a collection in a database of this model.
+    ///
+    /// # Errors
+    /// `invalid_name`.
+    pub(crate) fn parse_in(name: &str, model: ValueModel) -> Result<Self> {
+        let name = Self::parse(name)?;
+        name.check_in(model).map(|()| name)
+    }
+
+    /// See [`is_reserved`].
+    pub(crate) fn is_reserved(&self) -> bool {
+        is_reserved(self.as_str())
+    }
+
+    /// `invalid_name` if the name has characters or a length that this model does not accept.
+    pub(crate) fn check_in(&self, model: ValueModel) -> Result<()> {
+        if model.is_bson() { Ok(()) } else { check_name("collection", self.as_str()) }
+    }
+
+    /// `invalid_name` if a `json` database cannot have a collection of this name.
     pub fn check_creatable(&self) -> Result<()> {
-        if self.as_str().starts_with('_') && !STANDARD_COLLECTIONS.contains(&self.as_str()) {
+        self.check_creatable_in(ValueModel::Json)
+    }
+
+    /// `invalid_name` if a database of this model cannot have a collection of this name.
+    pub(crate) fn check_creatable_in(&self, model: ValueModel) -> Result<()> {
+        self.check_in(model)?;
+        self.check_prefix(model)
+    }
+
+    /// The part of [`Self::check_creatable_in`] that `apply` repeats, because it does not depend on Unicode's tables.
+    pub(crate) fn check_prefix(&self, model: ValueModel) -> Result<()> {
+        if model.is_json() && self.as_str().starts_with('_') && !self.is_reserved() {
             return Err(reserved("collection", self.as_str()));
         }
         Ok(())
@@ -242,7 +280,9 @@ fn check_database(name: &str) -> Result<()> {
 }
 
 fn check_collection(name: &str) -> Result<()> {
-    check_name("collection", name)
+    let is_valid_in_mongodb =
+        (1..=MAX_BSON_NAME_BYTES).contains(&name.len()) && !name.starts_with('.') && !name.contains(['$', '\0']);
+    if is_valid_in_mongodb { Ok(()) } else { check_name("collection", name) }
 }
 
 fn check_name(what: &str, name: &str) -> Result<()> {
@@ -313,7 +353,7 @@ mod tests {
             assert!(DatabaseName::parse(good).is_ok() && NodeName::parse(good).is_ok(), "{good}");
         }
         for bad in ["", ".a", "a/b", &"x".repeat(121)] {
-            assert!(CollectionName::parse(bad).is_err() && NodeName::parse(bad).is_err(), "{bad}");
+            assert!(CollectionName::parse_in(bad, ValueModel::Json).is_err() && NodeName::parse(bad).is_err(), "{bad}");
         }
         let message = NodeName::parse(&"ä".repeat(500)).unwrap_err().message().to_owned();
         assert!(message.len() < 300, "{message}");
@@ -341,7 +381,7 @@ mod tests {
             ("😀", "U+1F600"),
             (&"\u{20000}".repeat(91), "360 bytes"),
         ] {
-            let message = CollectionName::parse(bad).unwrap_err().message().to_owned();
+            let message = CollectionName::parse_in(bad, ValueModel::Json).unwrap_err().message().to_owned();
             assert!(message.contains(why), "{message}");
         }
     }
@@ -349,8 +389,21 @@ mod tests {
     #[test]
     fn users_may_not_create_the_systems_names() {
         assert!(DatabaseName::parse("_x").unwrap().check_creatable().is_err());
-        assert!(CollectionName::parse("_rules").unwrap().check_creatable().is_ok());
-        assert!(CollectionName::parse("_users").unwrap().check_creatable().is_err());
+        assert!(CollectionName::parse("_rules").unwrap().check_creatable_in(ValueModel::Json).is_ok());
+        assert!(CollectionName::parse("_users").unwrap().check_creatable_in(ValueModel::Json).is_err());
+    }
+
+    #[test]
+    fn a_bson_database_accepts_the_collection_names_of_mongodb() {
+        for name in ["_User", "_Join:users:_Role", "a/../b", " a\n", "e\u{301}", "😀", &"x".repeat(255)] {
+            let parsed = CollectionName::parse(name).unwrap();
+            assert!(parsed.check_creatable_in(ValueModel::Bson).is_ok() && !parsed.is_reserved(), "{name}");
+            assert!(parsed.check_creatable_in(ValueModel::Json).is_err(), "{name}");
+            assert_eq!(CollectionName::of_the_log(name).unwrap(), parsed);
+        }
+        for name in ["", ".a", "a$b", "a\0b", &"x".repeat(256)] {
+            assert!(CollectionName::parse(name).is_err(), "{name}");
+        }
     }
 
     #[test]

@@ -46,6 +46,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Extended JSON text of a document that meets `maxDocumentBytes` as BSON", Bytes(size(limits::DOCUMENT_TEXT))),
         ("Length of `_id`", Bytes(Reported("documentIdBytes"))),
         ("Characters in the name of a database, collection or node", Count(size(crate::document::names::MAX_NAME))),
+        ("Size of any other name that MongoDB accepts, for a collection of a `bson` database", Bytes(size(crate::document::names::MAX_BSON_NAME_BYTES))),
         ("Size of the name of a database or collection", Bytes(size(crate::document::names::MAX_NAME_BYTES))),
         ("Documents in a bulk write, or in an update or delete of many", Count(Reported("bulkDocuments"))),
         ("Stored documents that one write reads or replaces", Bytes(Constant(crate::state::TOUCHED))),

@@ -34,7 +34,7 @@ pub fn check_read(principal: &Principal, db: &DatabaseName) -> Result<()> {
 pub fn check_write(principal: &Principal, db: &DatabaseName, col: &CollectionName) -> Result<()> {
     principal.require(WRITE)?;
     principal.may_use(db.as_str())?;
-    if col.as_str().starts_with('_') {
+    if col.is_reserved() {
         principal.require(CHANGE_SCHEMA)?;
     }
     if db.is_system() {
@@ -42,8 +42,7 @@ pub fn check_write(principal: &Principal, db: &DatabaseName, col: &CollectionNam
             "_system is read-only: change the cluster with POST /api/cluster/register and the other cluster routes",
         ));
     }
-    db.check_creatable()?;
-    col.check_creatable()
+    db.check_creatable()
 }
 
 /// Checks that the user may drop a collection or change its indexes.

@@ -21,7 +21,7 @@ pub async fn databases(service: &Service, context: &Context) -> Result<(Vec<Data
     Ok((databases, index))
 }
 
-/// Lists a database's collections. Only administrators see those whose name begins with `_`, and those of `_system`.
+/// Lists a database's collections. Only administrators see the reserved ones, and those of `_system`.
 pub async fn collections(
     service: &Service,
     context: &Context,
@@ -34,7 +34,7 @@ pub async fn collections(
     }
     context.principal.may_use(db.as_str())?;
     let mut names = service.cluster.state()?.list_collections(db);
-    names.retain(|name| is_admin || !name.as_str().starts_with('_'));
+    names.retain(|name| is_admin || !name.is_reserved());
     Ok((names, index))
 }
 
@@ -96,7 +96,7 @@ pub struct CollectionSize {
     pub indexes: Vec<(String, u64)>,
 }
 
-/// The sizes of a database's collections, without those whose name begins with `_`.
+/// The sizes of a database's collections, without the reserved ones.
 ///
 /// # Errors
 /// `forbidden`, or no leader.
@@ -109,7 +109,7 @@ pub async fn sizes(service: &Service, context: &Context, db: &DatabaseName) -> R
             indexes.iter().map(|(index, _)| (index.definition.name.clone(), state.index_bytes(index))).collect();
         CollectionSize { name, documents: stats.count, bytes: stats.bytes, indexes }
     };
-    Ok(names.into_iter().filter(|name| !name.as_str().starts_with('_')).map(size).collect())
+    Ok(names.into_iter().filter(|name| !name.is_reserved() && !db.is_system()).map(size).collect())
 }
 
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<u64> {
@@ -135,7 +135,6 @@ pub async fn create_collection(
     name: CollectionName,
 ) -> Result<u64> {
     check_owner(context, &db)?;
-    name.check_creatable()?;
     change(service, context, Op::CreateCollection { db, name }).await
 }
 
@@ -156,7 +155,6 @@ pub async fn rename_collection(
     (from, to): (CollectionName, CollectionName),
 ) -> Result<u64> {
     check_owner(context, &db)?;
-    to.check_creatable()?;
     change(service, context, Op::RenameCollection { db, from, to }).await
 }
 

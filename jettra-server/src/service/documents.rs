@@ -135,6 +135,7 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
 /// Reads a document.
 pub async fn get(service: &Service, context: &Context, (db, col): Namespace, id: DocumentId) -> Result<Lookup> {
     access::check_read(&context.principal, &db)?;
+    service.check_name(context, &db, &col).await?;
     if let Some(owner) = relay::owner(service, context) {
         let operation = Operation::Get { db: db.to_string(), col: col.to_string(), id: id.to_string() };
         let RelayedDocument { index, document } = owner.call(service, context, operation).await?;
@@ -167,6 +168,7 @@ pub async fn versions(
     id: DocumentId,
 ) -> Result<(Vec<Version>, u64)> {
     access::check_read(&context.principal, &db)?;
+    service.check_name(context, &db, &col).await?;
     let index = service.wait_until_readable(context).await?;
     let versions = service.read_state(move |state| state.versions(&db, &col, &id)).await?;
     service.check_models(context)?;
@@ -182,6 +184,7 @@ pub async fn version(
     version: Version,
 ) -> Result<Lookup> {
     access::check_read(&context.principal, &db)?;
+    service.check_name(context, &db, &col).await?;
     let index = service.wait_until_readable(context).await?;
     let read = move |state: &State| state.version(&db, &col, &id, version);
     let document = read_within_budget(service, context, read).await?;

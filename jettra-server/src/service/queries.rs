@@ -52,6 +52,7 @@ pub async fn count(
     }
     if spec.filter.is_none() && spec.hint.is_none() && spec.at.is_none() && context.transaction.is_none() {
         access::check_read(&context.principal, &db)?;
+        service.check_name(context, &db, &col).await?;
         let position = Some(ReadPosition { index: service.wait_until_readable(context).await?, rev: None });
         return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
     }

@@ -81,7 +81,7 @@ pub(super) async fn create_needed_indexes(service: &Service, call: &Call, writes
     let check: fn(&[u8]) -> Result<()> = if call.is_step { |_| Ok(()) } else { Rules::check_schemas };
     for (write, all_needed) in compile(service, writes, check)? {
         for needed in all_needed {
-            let col = CollectionName::parse(&needed.collection)?;
+            let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;
             let known = service.cluster.state()?.indexes(&write.db, &col);
             if known.iter().any(|(index, _)| index.is_ready() && needed.is_served_by(&index.definition)) {
                 continue;

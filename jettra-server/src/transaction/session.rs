@@ -116,6 +116,7 @@ impl Session {
     fn write_one(&self, write: &Write) -> Result<WriteResult> {
         let (place, id) = ((write.db.clone(), write.col.clone()), write.action.id());
         let model = self.model(&write.db);
+        write.col.check_creatable_in(model)?;
         let shown_id = for_client(id.as_str(), write.action.document().map(|json| &json[..]), model).into_owned();
         let must_be_read = write.condition.is_some() || matches!(write.action, Action::Update { .. });
         let old = if must_be_read { self.document(&place, id.as_str())? } else { None };

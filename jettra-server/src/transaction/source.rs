@@ -33,7 +33,7 @@ impl Session {
         let written = work.lock().writes.documents();
         let write_count = work.lock().writes.count();
         Database::new(model, move |name| {
-            let Ok(col) = CollectionName::parse(name) else { return Arc::new(Held::new([], model)) };
+            let Ok(col) = CollectionName::parse_in(name, model) else { return Arc::new(Held::new([], model)) };
             let (view, place) = (state.collection_at(&db, col.as_str(), &pin), (db.clone(), col));
             let (mark, stored) = (view.mark(), Arc::new(Pinned::new(view, model)));
             let index = |index: &Index| Index {

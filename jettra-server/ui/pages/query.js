@@ -12,7 +12,7 @@ import { counted, duration } from "../format.js";
 import { newIndex } from "./data/index-form.js";
 import { namesOf } from "./data/names.js";
 import { idOf } from "./data/ids.js";
-import { databases, href, isBson, LOCAL } from "./data/store.js";
+import { databases, href, isBson, isReserved, LOCAL } from "./data/store.js";
 import { queryEditor } from "./query/editor.js";
 import { historyList, remember } from "./query/history.js";
 import { collectionsOf, kindOf, NAMES, placeOf, rangeOf } from "./query/language.js";
@@ -76,7 +76,7 @@ export function queryPage(main, { route }) {
   const choice = (name) => h("option", { value: name }, name);
   function offer() {
     const cols = names.collections(kept.db);
-    if (!cols.includes(kept.col)) kept.col = cols.find((name) => !name.startsWith("_")) ?? cols[0] ?? kept.col;
+    if (!cols.includes(kept.col)) kept.col = cols.find((name) => !isReserved(kept.db, name)) ?? cols[0] ?? kept.col;
     fill(col.field, cols.length ? cols.map(choice) : h("option", { value: "" }, "none"));
     col.field.value = kept.col ?? "";
     col.field.disabled = cols.length === 0;
@@ -232,7 +232,7 @@ export function queryPage(main, { route }) {
   // --- what would help
   function advise(asked, paths) {
     const [name = asked.col] = asked.kind === "filter" ? [] : collectionsOf(asked.text).values();
-    if (asked.db === "_system" || name.startsWith("_")) return null;
+    if (isReserved(asked.db, name)) return null;
     if (!session.may("owner")) return h("span", { class: "muted" }, "Creating an index requires the owner role.");
     return button("Create this index", async () => {
       const made = await newIndex({ db: asked.db, col: name }, { paths, fields: names.fields(asked.db, name) });

@@ -78,6 +78,11 @@ pub fn flags<'a, const N: usize>(arguments: &[&'a str], known: [&str; N]) -> (Ve
     (arguments.iter().copied().filter(|argument| !known.contains(argument)).collect(), given)
 }
 
+/// Whether a collection belongs to the system instead of an application.
+pub fn is_reserved(collection: &str) -> bool {
+    matches!(collection, "_engine" | "_info" | "_rules")
+}
+
 /// A name that may stand in the prompt. What else is to be said of it, the cluster says.
 pub fn checked_name(name: &str) -> Result<&str, Failure> {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '.' | '-');

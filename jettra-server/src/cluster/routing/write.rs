@@ -17,6 +17,7 @@ use super::write_fence::WriteFences;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
+use crate::document::ValueModel;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
@@ -131,7 +132,10 @@ impl Writer {
 
     /// Proposes `command` on the leader and waits until it is applied there, without an audit entry.
     pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
-        self.check_feature_level(call, &command.op).await?;
+        if command.op.check_names(&|_| ValueModel::Json).is_err() {
+            Box::pin(self.check_bson_names(call, &command.op)).await?;
+        }
+        self.check_feature_level(call, command.op.feature_level()).await?;
         let level = self.local.state()?.feature_level();
         let has_models = level >= feature::CARRIED_MODELS && command.op.depends_on_model();
         let models = if has_models { call.models.get() } else { Models::default() };
@@ -176,10 +180,23 @@ impl Writer {
         }
     }
 
+    /// Checks an operation with a collection name that only a `bson` database accepts.
+    async fn check_bson_names(&self, call: &Call, op: &Op) -> Result<()> {
+        let check = || {
+            let state = self.local.state()?;
+            op.check_names(&|db| state.value_model(db).unwrap_or(call.models.default_model()))
+        };
+        if check().is_err() {
+            // This node's catalog may be old.
+            self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
+            check()?;
+        }
+        self.check_feature_level(call, feature::BSON_NAMES).await
+    }
+
     /// Refuses what a member of the cluster's feature level could not read. The level only rises, so what this node's
     /// state has is enough; where that is too low, the state may be old.
-    async fn check_feature_level(&self, call: &Call, op: &Op) -> Result<()> {
-        let needed = op.feature_level();
+    async fn check_feature_level(&self, call: &Call, needed: u64) -> Result<()> {
         if needed == 1 || needed <= self.local.state()?.feature_level() {
             return Ok(());
         }

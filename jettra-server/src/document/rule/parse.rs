@@ -172,7 +172,7 @@ impl Rule {
             "referenced" => {
                 let target = text("collectionreferenced");
                 let target = target.ok_or_else(|| Error::bad_request("collectionreferenced is missing"))?;
-                CollectionName::parse(&target)?;
+                CollectionName::parse_in(&target, ValueModel::Json)?;
                 Test::Exists(
                     target,
                     Path::parse(&text("externalfield").unwrap_or_else(|| "_id".to_owned()), ValueModel::Json)?,

@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
-use crate::document::names::STANDARD_COLLECTIONS;
+use crate::document::names::{STANDARD_COLLECTIONS, is_reserved};
 use crate::document::{CollectionName, DocumentId, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
@@ -235,7 +235,7 @@ impl ChangeStream {
             Change::Dropped | Change::Renamed { .. } if changed.col == STANDARD_COLLECTIONS[0] => {
                 (event("dropDatabase", json!({ "db": changed.db }).to_string().into_bytes()), true)
             }
-            _ if changed.col.starts_with('_') => return Ok(Vec::new()),
+            _ if is_reserved(&changed.col) => return Ok(Vec::new()),
             Change::Dropped => (event("drop", own), self.col.is_some()),
             Change::Renamed { db, col } => {
                 ([event("rename", own), vec![("to", namespace(db, col))]].concat(), self.col.is_some())

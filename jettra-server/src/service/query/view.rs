@@ -145,6 +145,7 @@ pub async fn stream(
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {
     access::check_read(&context.principal, &scope.namespace.0)?;
+    service.check_name(context, &scope.namespace.0, &scope.namespace.1).await?;
     let operation = service.activity.register(context, &scope.namespace.0, subject);
     let query = pin!(admit_and_run(service, context, scope, operation.clone(), produce));
     operation.switch.unless_killed(query).await.inspect_err(|error| operation.end(Some(error)))

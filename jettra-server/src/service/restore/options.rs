@@ -73,7 +73,6 @@ impl RestoreOptions {
         let collection = match (collection, rename_to) {
             (Some(collection), name) => {
                 let name = CollectionName::parse(name.unwrap_or(collection))?;
-                name.check_creatable()?;
                 Some((CollectionName::parse(collection)?, name))
             }
             (None, Some(_)) => return Err(Error::bad_request("as: renames one collection, so col is required")),

@@ -98,6 +98,7 @@ impl Target {
         let expires = service.cluster.state()?.feature_level() < feature::VERIFIED_RESTORES;
         let staging = match &options.collection {
             Some((_, to)) => {
+                to.check_creatable_in(model)?;
                 Staging::Collection { db: options.db.clone(), from: CollectionName::parse(&name)?, to: to.clone() }
             }
             None => Staging::Database { from: DatabaseName::parse(&name)?, to: options.db.clone() },

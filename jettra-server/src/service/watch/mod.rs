@@ -68,6 +68,9 @@ impl Watches {
     /// Opens a change stream. Returns its events and the log index at which it was opened.
     pub async fn open(&self, service: &Service, context: &Context, spec: WatchSpec) -> Result<(ChunkStream, u64)> {
         access::check_read(&context.principal, &spec.db)?;
+        if let Some(col) = &spec.col {
+            service.check_name(context, &spec.db, col).await?;
+        }
         let filter = match &spec.filter {
             Some(text) => Some(WatchFilter::parse(text, service.model(context, &spec.db).await.unwrap_or_default())?),
             None => None,

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use super::namespaces::{collection_doc, collection_for_writing, database_doc, new_database, save_doc};
+use super::namespaces::{check_new_name, collection_doc, collection_for_writing, database_doc, new_database, save_doc};
 use super::{indexes, journal, rules, users};
 use crate::document::ValueModel;
-use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
@@ -50,7 +49,7 @@ fn drop_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<Answer> {
     let mut collections: Vec<_> = database.collections.iter().collect();
     if !database.model.is_json() && stage.core.feature_level >= feature::BSON_EVENTS {
         // A change stream ends with the standard collections, which stand for the database.
-        collections.sort_by_key(|(col, _)| STANDARD_COLLECTIONS.contains(&col.as_str()));
+        collections.sort_by_key(|(col, _)| col.is_reserved());
     }
     for (col, collection) in collections {
         drop_collection(stage, name, col, *collection)?;
@@ -109,8 +108,7 @@ pub(super) fn finish_restore(stage: &mut Stage<'_>, staging: &Staging, fingerpri
 }
 
 pub(super) fn create_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<Answer> {
-    db.check_creatable()?;
-    name.check_creatable()?;
+    check_new_name(stage, db, name)?;
     if stage.core.catalog.collection(db.as_str(), name.as_str()).is_some() {
         return Ok(UNCHANGED);
     }
@@ -137,8 +135,7 @@ pub(super) fn rename_collection(
     from: &CollectionName,
     to: &CollectionName,
 ) -> Result<Answer> {
-    db.check_creatable()?;
-    to.check_creatable()?;
+    check_new_name(stage, db, to)?;
     let database = stage.core.catalog.database(db.as_str());
     let (database, collection) =
         database.and_then(|database| Some((database.id, database.collections.get(from)?))).ok_or_else(|| {

@@ -8,6 +8,7 @@ use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
+use crate::feature;
 use crate::state::model::{AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, id_text, system};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -23,8 +24,7 @@ pub(super) fn collection_for_writing(
     if let Some(collection) = stage.core.catalog.collection(db.as_str(), name.as_str()) {
         return Ok(collection);
     }
-    db.check_creatable()?;
-    name.check_creatable()?;
+    check_new_name(stage, db, name)?;
     let database = match stage.core.catalog.database(db.as_str()) {
         Some(database) => database.id,
         None if !stage.makes_databases => {
@@ -38,6 +38,13 @@ pub(super) fn collection_for_writing(
         Some(collection) => Ok(collection),
         None => new_collection(stage, db, database, name),
     }
+}
+
+/// Rejects a name that a new collection of `db` cannot have.
+pub(super) fn check_new_name(stage: &Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<()> {
+    db.check_creatable()?;
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or(stage.default_model);
+    Ok(name.check_prefix(if stage.core.feature_level < feature::BSON_NAMES { ValueModel::Json } else { model })?)
 }
 
 pub(super) fn new_database(

@@ -8,7 +8,7 @@ use super::indexes;
 use super::rules::{ends_by_itself, rules_of};
 use crate::document::names::shown;
 use crate::document::rule::{Needed, Rules};
-use crate::document::{CollectionName, DatabaseName};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{AllRules, AnswerOrHalt, Envelope, Halt, Index, RESTORING, RULES, made_at};
@@ -36,7 +36,7 @@ pub(super) fn change(
     let rules = body.map(|body| Rules::parse_within(body, &stage.budget, &stage.core.rule_cache)).transpose()?;
     let holds = stage.core.feature_level >= feature::RULES_HOLD;
     for needed in rules.iter().flat_map(if holds { Rules::needed_in_turn } else { Rules::needed }) {
-        let col = CollectionName::parse(&needed.collection)?;
+        let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;
         let known = |stage: &Stage<'_>| {
             let id = stage.core.catalog.collection(db.as_str(), col.as_str());
             let indexes = id.map(|id| stage.core.catalog.indexes(id));
@@ -137,7 +137,7 @@ pub(super) fn create_missing_indexes(stage: &mut Stage<'_>) -> Result<()> {
 }
 
 fn create_missing_index(stage: &mut Stage<'_>, db: &DatabaseName, needed: &Needed) -> Result<()> {
-    let col = CollectionName::parse(&needed.collection)?;
+    let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;
     // A collection that does not exist yet gets the index with its first document.
     let Some(collection) = stage.core.catalog.collection(db.as_str(), col.as_str()) else { return Ok(()) };
     let existing = stage.core.catalog.indexes(collection);
@@ -155,7 +155,7 @@ fn create_missing_index(stage: &mut Stage<'_>, db: &DatabaseName, needed: &Neede
 
 /// Makes the indexes that rules need of a collection which has no documents: it may have been made anew.
 pub(super) fn index(stage: &mut Stage<'_>, db: &DatabaseName, col: &CollectionName) -> Result<()> {
-    if stage.core.feature_level < feature::RULES_HOLD || col.as_str().starts_with('_') {
+    if stage.core.feature_level < feature::RULES_HOLD || col.is_reserved() {
         return Ok(());
     }
     let all = rules_of(stage, db.as_str());

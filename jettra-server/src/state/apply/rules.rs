@@ -9,7 +9,7 @@ use jettra_client::wire::ErrorCode;
 
 use super::{LOOKUP_STEPS, charge_read};
 use crate::document::ValueModel;
-use crate::document::names::shown;
+use crate::document::names::{is_reserved, shown};
 use crate::document::path::Path;
 use crate::document::rule::{Rules, SIMPLE, Work, document_with};
 use crate::document::steps::{Shape, charge_path};
@@ -133,7 +133,7 @@ pub(super) fn keep(
     write: usize,
     references: &mut References,
 ) -> Result<()> {
-    if stage.core.rules.is_empty() || col.starts_with('_') {
+    if stage.core.rules.is_empty() || is_reserved(col) {
         return Ok(());
     }
     let of = || (col.to_owned(), id.to_owned());

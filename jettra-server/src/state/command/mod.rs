@@ -18,6 +18,7 @@ mod decode;
 mod encode;
 mod models;
 mod modify;
+mod names;
 mod op;
 mod properties;
 mod reads;

@@ -10,7 +10,7 @@ import { elementsOf, membersOf, seen } from "../../json.js";
 import { live } from "../../live.js";
 import { newIndex } from "./index-form.js";
 import { pathsIn } from "./names.js";
-import { count, LOCAL } from "./store.js";
+import { count, isReserved, LOCAL } from "./store.js";
 
 // While one is being built, and else.
 const [SOON_MS, LATER_MS] = [700, 5000];
@@ -21,7 +21,7 @@ const ID = { name: "_id", keys: [["_id", 1]], state: "ready", unique: true };
 const indexOf = (text) => ({ ...JSON.parse(text), filter: membersOf(text).filter });
 
 export function indexesView(place, context) {
-  const mayChange = session.may("owner") && !context.isReadOnly && !place.col.startsWith("_");
+  const mayChange = session.may("owner") && !context.isReadOnly && !isReserved(place.db, place.col);
   const list = h("tbody");
   const outcome = h("div");
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);

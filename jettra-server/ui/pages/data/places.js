@@ -6,7 +6,7 @@ import { copyButton, fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
 import { live } from "../../live.js";
 import { editRules } from "./rules.js";
-import { collections, count, databases, href, isBson, LOCAL } from "./store.js";
+import { collections, count, databases, href, isBson, isReserved, LOCAL } from "./store.js";
 
 const EVERY_MS = 5000;
 // Counts are asked for one by one, so not for more collections of a database than these.
@@ -43,7 +43,7 @@ export function placesPart(context) {
       keyed(list, found.sort((a, b) => (a.name === SYSTEM) - (b.name === SYSTEM)), (db) => `${db.name}/${db.model}`, makeDatabase, (item, db) => {
         item.querySelector("button").setAttribute("aria-expanded", String(open.has(db.name)));
         current(item, db.name === place.db && !place.col);
-        const cols = (inside.get(db.name) ?? []).sort((a, b) => a.startsWith("_") - b.startsWith("_"));
+        const cols = (inside.get(db.name) ?? []).sort((a, b) => isReserved(db.name, a) - isReserved(db.name, b));
         keyed(item.lastChild, cols, (col) => col, (col) => h("li", { class: "data-place" }, h("a", { href: href(db.name, col) }, col), h("span", { class: "muted" })),
           (row, col) => current(row, db.name === place.db && col === place.col));
       });
@@ -92,7 +92,7 @@ export function databaseView(db, context) {
     h("div", { class: "command" }, h("pre", null, curl), copyButton(curl)), button("Create a database", () => newDatabase(context), "primary"));
 }
 
-export const collectionActions = (place, context) => (place.col.startsWith("_") ? null : [
+export const collectionActions = (place, context) => (isReserved(place.db, place.col) ? null : [
   button("Rename", () => rename(context, place.col, "/api/cols/rename", { database: place.db }, (name) => [place.db, name])),
   button("Drop", () => drop(context, place.col, "all its documents", "/api/cols", { database: place.db, collection: place.col }, [place.db]))]);
 

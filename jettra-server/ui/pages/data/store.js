@@ -102,3 +102,11 @@ export async function undo(place, id, { bar }) {
     bar.fail(error);
   }
 }
+
+/**
+ * Whether a collection belongs to the system instead of an application.
+ * @param {string} db
+ * @param {string} col
+ * @returns {boolean}
+ */
+export const isReserved = (db, col) => db === "_system" || ["_engine", "_info", "_rules"].includes(col);

@@ -1,6 +1,6 @@
 // The notice that a query names a collection that does not exist. Such a query succeeds, as if the collection were empty.
 
-import { collections, LOCAL } from "../data/store.js";
+import { collections, isReserved, LOCAL } from "../data/store.js";
 
 /**
  * One sentence for each of `names` that is not a collection of `db`, with the nearest name.
@@ -11,7 +11,7 @@ import { collections, LOCAL } from "../data/store.js";
  */
 export async function missingNotices(db, names, isCertain) {
   /** @type {(existing: string[]) => string[]} */
-  const absent = (existing) => names.filter((name) => name && !name.startsWith("_") && !existing.includes(name));
+  const absent = (existing) => names.filter((name) => name && !isReserved(db, name) && !existing.includes(name));
   try {
     // The local list needs no leader, but may lack a new collection.
     if (absent([]).length === 0 || absent(await collections(db, LOCAL)).length === 0) return [];

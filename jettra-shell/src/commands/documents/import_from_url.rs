@@ -6,6 +6,7 @@ use jettra_client::wire::IndexView;
 use jettra_client::{Error, ErrorCode, IndexOptions, JettraClient};
 use serde_json::json;
 
+use crate::commands::command::is_reserved;
 use crate::commands::files::save_download;
 use crate::config::{Connections, TlsFiles};
 use crate::failure::Failure;
@@ -106,7 +107,7 @@ async fn copy(
         output::note(&format!("{place}: {}", text::plain(&error.message)));
     }
     // Each database has collections of its own, most of them empty.
-    if !collection.starts_with('_') || done.count + done.failed > 0 {
+    if !is_reserved(collection) || done.count + done.failed > 0 {
         output::print_progress(&format!("{place}: {}", counted(done.count, "document")));
         copied.collections += 1;
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jettra_client::{JettraClient, nearest};
 
+use crate::commands::command::is_reserved;
 use crate::output;
 use crate::shell::Shell;
 
@@ -14,9 +15,9 @@ impl Shell {
     /// Prints a notice for each of these collections that does not exist. Unless the query found nothing (`is_empty`), collections
     /// that existed at the last check are not checked again.
     pub async fn note_missing(&mut self, names: &[impl AsRef<str>], is_empty: bool) {
-        let Some(database) = self.database.clone() else { return };
+        let Some(database) = self.database.clone().filter(|name| name != "_system") else { return };
         // System collections appear only with their first document.
-        let names: Vec<&str> = names.iter().map(AsRef::as_ref).filter(|name| !name.starts_with('_')).collect();
+        let names: Vec<&str> = names.iter().map(AsRef::as_ref).filter(|name| !is_reserved(name)).collect();
         let (listed_database, listed) = &self.listed_collections;
         let is_known =
             |name: &&str| !is_empty && *listed_database == database && listed.iter().any(|known| known == name);

@@ -1,6 +1,6 @@
 //! `create col <name>`
 
-use crate::commands::command::{Argument, Command, checked_name, exactly};
+use crate::commands::command::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
@@ -18,6 +18,6 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
     let database = shell.database()?;
-    shell.client.create_collection(database, checked_name(name)?).await?;
+    shell.client.create_collection(database, name).await?;
     Ok(Report::status(format!("Created collection {database}.{name}"), "created"))
 }

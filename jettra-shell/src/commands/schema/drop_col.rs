@@ -1,6 +1,6 @@
 //! `drop col <name>`
 
-use crate::commands::command::{Argument, Command, checked_name, exactly};
+use crate::commands::command::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
@@ -20,6 +20,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
     let database = shell.database()?;
     shell.confirm(&format!("Delete the collection {} and its documents?", text::plain(name)))?;
-    shell.client.delete_collection(database, checked_name(name)?).await?;
+    shell.client.delete_collection(database, name).await?;
     Ok(Report::status(format!("Deleted collection {database}.{name}"), "deleted"))
 }

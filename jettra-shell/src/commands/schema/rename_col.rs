@@ -1,6 +1,6 @@
 //! `rename col <old> <new>`
 
-use crate::commands::command::{Argument, Command, checked_name, exactly};
+use crate::commands::command::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
@@ -17,6 +17,6 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [old, new] = exactly(arguments, &COMMAND)?;
-    shell.client.rename_collection(shell.database()?, old, checked_name(new)?).await?;
+    shell.client.rename_collection(shell.database()?, old, new).await?;
     Ok(Report::status(format!("Renamed to {new}"), "renamed"))
 }

@@ -72,7 +72,7 @@ pub fn name(parameter: &'static str, example: &str, description: &'static str) -
 pub fn shared() -> Vec<Parameter> {
     vec![
         name("db", "shop", "The database."),
-        name("col", "users", "The collection."),
+        name("col", "users", "The collection.").max_length(crate::document::names::MAX_BSON_NAME_BYTES),
         text("id", "ada", "The `_id` of the document. In a `bson` database it is Extended JSON, such as `5` or `{\"$oid\":\"…\"}`; a string \
              needs quotes only if it would be JSON without them.").max_length(crate::document::names::MAX_DOCUMENT_ID),
         text("tx", TRANSACTION, "Run the request in the transaction with this id."),
