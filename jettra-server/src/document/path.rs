@@ -28,12 +28,23 @@ struct Name {
     place: Option<usize>,
 }
 
+/// Whether a name begins with `$` but is neither a positional operator nor reserved for Extended JSON.
+pub(crate) fn is_dollar_field(name: &str) -> bool {
+    name.strip_prefix('$').is_some_and(|rest| !rest.is_empty() && !rest.starts_with('['))
+        && super::extended::check_name(name, ValueModel::Bson).is_ok()
+}
+
 impl Path {
     /// Parses a path.
     ///
     /// # Errors
     /// `bad_request` where it is empty, has an empty name or one that starts with `$`, or is too long.
     pub fn parse(text: &str, model: ValueModel) -> Result<Path> {
+        Self::parse_with(text, model, false)
+    }
+
+    /// With `allows_dollars`, a name after the first may begin with `$` in a `bson` database, as in MongoDB's filters and updates.
+    pub(crate) fn parse_with(text: &str, model: ValueModel, allows_dollars: bool) -> Result<Path> {
         let wrong = |what: &str| Err(Error::bad_request(format!("{} is no path: {what}", shown_in(text, model))));
         if text.is_empty() {
             return wrong("it is empty");
@@ -45,7 +56,10 @@ impl Path {
             return wrong("there is no name between two dots, or at an end");
         }
         let is_reference = |name: &str| model.is_bson() && super::extended::is_dbref_field(name);
-        if text.split('.').any(|name| name.starts_with('$') && !is_reference(name)) {
+        let is_data = |n: usize, name: &str| {
+            is_reference(name) || (allows_dollars && n > 0 && model.is_bson() && is_dollar_field(name))
+        };
+        if text.split('.').enumerate().any(|(n, name)| name.starts_with('$') && !is_data(n, name)) {
             return wrong("a name in it starts with $");
         }
         let names = text.split('.').map(|name| Name { text: name.into(), place: place(name) });

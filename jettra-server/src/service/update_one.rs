@@ -7,6 +7,7 @@ use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Service};
 use crate::dialect::Change;
 use crate::document::extended::is_dbref_field;
+use crate::document::path::is_dollar_field;
 use crate::document::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Filter, json, zero_names};
 use crate::error::{Cause, Result};
@@ -120,6 +121,11 @@ fn command(
 /// Whether a part of an update has field names that `apply` does not check, or does not understand at this feature level.
 fn has_special_names(part: &[u8], limit: &DocumentLimit) -> bool {
     (limit.needs_bson_names() && zero_names::may_add(limit.model.value(part)))
-        || (limit.feature_level < feature::DBREF_UPDATES
-            && json::names(part).any(|name| name.split('.').any(is_dbref_field)))
+        || (limit.feature_level < feature::DBREF_UPDATES && has_newer_syntax(part))
+}
+
+/// Whether a part of an update may have syntax that requires [`feature::DBREF_UPDATES`].
+fn has_newer_syntax(part: &[u8]) -> bool {
+    json::names(part).any(|name| name.split('.').any(is_dbref_field) || name.split('.').skip(1).any(is_dollar_field))
+        || ["$all", "$elemMatch"].into_iter().all(|operator| json::names(part).any(|name| name == operator))
 }

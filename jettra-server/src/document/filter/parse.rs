@@ -73,7 +73,11 @@ static FIELD: &[FieldOperator] = &[
     entry("$options", "The flags of the adjacent `$regex`: `i`, `m`, `s`, `x`", |_, op| {
         Err(op.here.error(format!("$options{} requires a $regex in the same object", op.at.said())))
     }),
-    entry("$all", "`[value or /regex/, …]`: the array contains all of them", |_, op| all_of(op)),
+    entry(
+        "$all",
+        "`[value or /regex/, …]`: the array contains all of them. `[{$elemMatch}, …]`: it satisfies each",
+        all_of,
+    ),
     entry("$size", "The array has this many elements", |_, op| size(op)),
     entry("$elemMatch", "One element satisfies all of the conditions", |parser, op| match op.operand.kind() {
         Kind::Object => Ok(Condition::Element(Box::new(parser.element(op.operand, op.here)?))),
@@ -190,7 +194,8 @@ impl Parser {
                     return Err(unknown(name, at, &here, &table::names(LOGICAL)));
                 }
                 name => {
-                    let path = Path::parse(name, at.model).map_err(|error| here.error(error.message()))?;
+                    let path = Path::parse_with(name, at.model, !at.is_replicated)
+                        .map_err(|error| here.error(error.message()))?;
                     let condition = self.condition(operand, &here)?;
                     let condition = if at.has_text_ids && path.is_id() { on_id(condition, &here)? } else { condition };
                     Test::At(path, condition)
@@ -446,11 +451,15 @@ fn any_of(Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
     std::iter::once(values).chain(patterns).collect::<Result<_>>().map(Condition::Any)
 }
 
-fn all_of(Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
+fn all_of(parser: &mut Parser, Use { operand, here, .. }: Use<'_>) -> Result<Condition> {
     let values = list(operand, here, "values")?;
     if values.is_empty() {
         // As in MongoDB, an empty list matches nothing.
         return Ok(Condition::In([].into()));
+    }
+    let is_element_test = |json: &Value<'_>| json.members().map(|(name, _)| name).eq(["$elemMatch"]);
+    if !here.is_replicated && values.iter().all(is_element_test) {
+        return values.into_iter().map(|json| parser.operators(json, here)).collect::<Result<_>>().map(Condition::All);
     }
     let one = |json| if is_pattern(json, here) { pattern(json, None, here) } else { equal(json, here) };
     values.into_iter().map(one).collect::<Result<_>>().map(Condition::All)

@@ -60,6 +60,9 @@ fn show_condition(condition: &Condition, out: &mut Vec<u8>) {
 /// The operators that stand in one object.
 fn parts(condition: &Condition) -> Vec<&Condition> {
     match condition {
+        Condition::All(conditions) if conditions.iter().all(|part| matches!(part, Condition::Element(_))) => {
+            vec![condition]
+        }
         Condition::All(conditions) if !conditions.iter().all(|condition| matches!(condition, Condition::Equal(_))) => {
             conditions.iter().flat_map(parts).collect()
         }
@@ -102,10 +105,9 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
             ElementTest::Object(test) => show(test, out),
         }),
         Condition::All(conditions) => member("$all", out, |out| {
-            list(conditions, out, |condition, out| {
-                if let Condition::Equal(value) = condition {
-                    out.extend_from_slice(value.bytes());
-                }
+            list(conditions, out, |condition, out| match condition {
+                Condition::Equal(value) => out.extend_from_slice(value.bytes()),
+                element => show_condition(element, out),
             });
         }),
         Condition::Any(conditions) => member("$in", out, |out| {

@@ -9,11 +9,11 @@ use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays};
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
-use crate::document::extended::is_dbref_field;
 use crate::document::filter::{Filter, quoted};
 use crate::document::json::Fields;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
+use crate::document::path::is_dollar_field;
 use crate::document::path::place;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
@@ -198,7 +198,7 @@ impl Change {
             Change::Inside(changes) => changes,
         };
         let is_positional =
-            |name: &str| name.starts_with('$') && (context.update.rejects_dbref_paths || !is_dbref_field(name));
+            |name: &str| name.starts_with('$') && (context.update.rejects_dbref_paths || !is_dollar_field(name));
         if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| old.kind() != Kind::Array))
             && changes.list.iter().any(|(name, _)| is_positional(name))
         {

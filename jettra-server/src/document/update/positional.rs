@@ -66,7 +66,7 @@ impl ArrayFilters {
             used.insert(name.to_owned());
         }
         let plain: Vec<&str> = path.split('.').map(|name| if is_positional(name) { "0" } else { name }).collect();
-        Path::parse(&plain.join("."), model).map(drop)
+        Path::parse_with(&plain.join("."), model, true).map(drop)
     }
 
     /// Whether `apply` may evaluate all of them.
