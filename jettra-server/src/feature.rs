@@ -55,11 +55,14 @@ pub const ESTIMATED_BUILDS: u64 = 9;
 /// From this level on, a `bson` database records each write of a transaction, with the versions that the same command
 /// supersedes, and records the end of its collections before its own.
 pub const BSON_EVENTS: u64 = 9;
-/// From this level on, the updates that `apply` evaluates treat the fields of a DBRef as data.
+/// From this level on, the updates that `apply` evaluates treat the fields of a DBRef and other nested `$` names as data, and
+/// may have `$elemMatch` in `$all`.
 pub const DBREF_UPDATES: u64 = 9;
 
 /// From this level on, a `bson` database accepts every collection name that MongoDB accepts.
 pub const BSON_NAMES: u64 = 9;
+/// From this level on, every member understands the cluster times of drivers that contain the wall clock.
+pub const WALL_CLOCK_TIMES: u64 = 9;
 
 /// From this level on, the cluster can store a SCRAM verifier for each user.
 pub const SCRAM: u64 = 8;

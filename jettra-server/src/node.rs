@@ -239,6 +239,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
         backup_dir: config.backup_dir.clone().unwrap_or_else(|| config.data_dir.join("backups")),
         url: config.advertise_url.as_str().to_owned(),
         port: config.port,
+        driver_address: config.mongo_advertise.clone(),
         allowed_hosts: config.allowed_hosts.clone(),
         distributed: config.distributed,
         bootstrap: config.bootstrap,

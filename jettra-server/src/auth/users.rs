@@ -26,6 +26,8 @@ pub struct UserChange {
     pub databases: Option<Vec<String>>,
     /// The password.
     pub password: Option<String>,
+    /// The revision of the user from which the change was computed, if it was.
+    pub expected_rev: Option<u64>,
 }
 
 impl UserChange {
@@ -103,7 +105,8 @@ impl Auth {
             None => password_hash,
         };
         let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
-        self.run(asked, Op::SetUser { user, only_if_no_admin: false, expected: Some(rev) }).await?;
+        self.run(asked, Op::SetUser { user, only_if_no_admin: false, expected: change.expected_rev.or(Some(rev)) })
+            .await?;
         if let Some(secret) = &change.password {
             self.store_verifier(name, secret, password_hash).await;
         }

@@ -427,6 +427,7 @@ impl Importer<'_> {
                 continue;
             }
             let change = UserChange {
+                expected_rev: None,
                 role: user["role"].as_str().map(str::to_owned),
                 databases: serde_json::from_value(user["allowed_dbs"].clone()).ok(),
                 password: user["password"].as_str().map(str::to_owned),

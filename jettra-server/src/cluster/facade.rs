@@ -402,6 +402,12 @@ impl Cluster {
         self.status.machines.own().await
     }
 
+    /// The recent reports of the members that respond, by Raft id.
+    pub async fn reports(&self, consensus: &Consensus) -> HashMap<u64, Report> {
+        let all = self.status.reports.all(consensus, &consensus.state().members()).await;
+        all.into_iter().filter_map(|(id, peer)| Some((id, peer.report?))).collect()
+    }
+
     /// This node's health report.
     pub async fn report(&self) -> Report {
         self.status.reports.own().await

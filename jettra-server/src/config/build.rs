@@ -48,6 +48,8 @@ pub(super) fn defaults() -> Config {
         host: "0.0.0.0".to_owned(),
         port: DEFAULT_PORT,
         mongo_port: None,
+        mongo_replica_set: None,
+        mongo_advertise: None,
         data_dir: PathBuf::from("data"),
         backup_dir: None,
         distributed: false,
@@ -102,8 +104,12 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
     let max_body_bytes = values.number(keys::MAX_BODY_BYTES, default.max_body_bytes)?;
     let max_connections = values.number(keys::MAX_CONNECTIONS, default.max_connections)?;
     let default_drain = if values.switch(keys::DISTRIBUTED)? == Some(true) { CLUSTER_DRAIN } else { default.drain };
+    let mongo_port = Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0);
+    let (mongo_replica_set, mongo_advertise) = replica_set(values, &advertise_url, mongo_port)?.unzip();
     Ok(Config {
-        mongo_port: Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0),
+        mongo_port,
+        mongo_replica_set,
+        mongo_advertise,
         data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
             .unwrap_or(default.data_dir),
         backup_dir: path(values, keys::BACKUP_DIR, "a directory, such as /mnt/backups")?,
@@ -149,6 +155,24 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         advertise_url,
         max_body_bytes,
     })
+}
+
+/// The name of the replica set, and this member's address.
+fn replica_set(values: &Values, url: &NodeUrl, port: Option<u16>) -> Result<Option<(String, String)>, ConfigError> {
+    let address = values.text(keys::MONGO_ADVERTISE)?;
+    let Some(name) = values.text(keys::MONGO_REPLICA_SET)? else {
+        return address
+            .map_or(Ok(None), |_| Err(values.wrong(keys::MONGO_ADVERTISE, "no value unless MongoReplicaSet is set")));
+    };
+    if name.is_empty() || name.contains(|c: char| c.is_whitespace() || c.is_control() || c == '/') {
+        return Err(values.wrong(keys::MONGO_REPLICA_SET, "a name without spaces or slashes, such as rs0"));
+    }
+    let port = port.ok_or_else(|| values.wrong(keys::MONGO_REPLICA_SET, "no value unless MongoPort is set"))?;
+    let address = address.unwrap_or_else(|| format!("{}:{port}", url.host())).to_lowercase();
+    if !format!("http://{address}").parse::<NodeUrl>().is_ok_and(|url| url.authority() == address) {
+        return Err(values.wrong(keys::MONGO_ADVERTISE, "a host and a port, such as db1.example.com:27017"));
+    }
+    Ok(Some((name, address)))
 }
 
 fn host(values: &Values) -> Result<Option<String>, ConfigError> {

@@ -52,6 +52,10 @@ keys! {
         "Port for clients, other nodes, the web UI and probes [default: 8080]";
     MONGO_PORT = "MongoPort", "JETTRA_MONGO_PORT", Some("mongo-port"), Kind::Number(1..=65_535),
         "Port for MongoDB's drivers and tools, usually 27017 [default: none, the protocol is off]";
+    MONGO_REPLICA_SET = "MongoReplicaSet", "JETTRA_MONGO_REPLICA_SET", Some("mongo-replica-set"), Kind::Text,
+        "Name of the replica set that MongoDB's drivers see, the same on all nodes [default: none, each node is a router]";
+    MONGO_ADVERTISE = "MongoAdvertise", "JETTRA_MONGO_ADVERTISE", Some("mongo-advertise"), Kind::Text,
+        "host:port at which drivers reach this member of the replica set [default: the host of AdvertiseUrl, and MongoPort]";
     DATA_DIR = "DataDir", "JETTRA_DATA_DIR", Some("data-dir"), Kind::Text,
         "Data directory; a relative path starts at the working directory [default: data]";
     BACKUP_DIR = "BackupDir", "JETTRA_BACKUP_DIR", Some("backup-dir"), Kind::Text,

@@ -48,6 +48,10 @@ pub struct Config {
     pub port: u16,
     /// The port for MongoDB's wire protocol; `None` turns the protocol off.
     pub mongo_port: Option<u16>,
+    /// The name of the replica set that drivers see; with `None`, the node is a router.
+    pub mongo_replica_set: Option<String>,
+    /// The `host:port` that drivers discover, if the node is a member of a replica set.
+    pub mongo_advertise: Option<String>,
     /// Where everything is kept. Absolute once loaded by [`Config::load`].
     pub data_dir: PathBuf,
     /// Directory of the node's backups; none: one in the data directory.

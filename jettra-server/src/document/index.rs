@@ -314,6 +314,25 @@ fn pairs(json: Value<'_>) -> Result<Vec<SortPart>> {
     Ok(parts)
 }
 
+/// The error for the document `id`, whose key in a unique index belongs to `other`. `apply` stores its text.
+pub(crate) fn unique_violation(index: &IndexDefinition, id: &str, other: &str, document: Option<&[u8]>) -> Error {
+    let (name, model) = (&index.name, index.model);
+    let message = format!(
+        "document {} has the same {} as {}, and the index {} is unique: change one of them",
+        super::names::shown_in(id, model),
+        index.field(),
+        super::names::shown_in(other, model),
+        super::names::shown(name)
+    );
+    let error = Error::conflict(message)
+        .because(crate::error::Cause::IndexConflict, name.clone())
+        .with("id", super::extended::id::for_client(other, None, model));
+    match document.filter(|_| model.is_bson()) {
+        Some(document) => duplicate_key(error, &index.keys, model.value(document)),
+        None => error,
+    }
+}
+
 /// Adds to an error the key that a unique index on `parts` already has: the details `keyPattern` and `keyValue`, as JSON
 /// text. Long values are omitted, since the error is stored for retries.
 pub(crate) fn duplicate_key(error: Error, parts: &[SortPart], document: Value<'_>) -> Error {

@@ -110,6 +110,7 @@ pub(crate) enum ValueFault {
     PatternWork,
     StartsInsideCharacter,
     TypeMismatch,
+    UnknownStage,
     UnknownTimeZone,
     /// The named operator cannot take one of its arguments. A suffix such as `:domain` tells several causes apart.
     Argument(&'static str),
@@ -136,6 +137,7 @@ impl ValueFault {
             Self::PatternWork => "pattern_work",
             Self::StartsInsideCharacter => "starts_inside_character",
             Self::TypeMismatch => "type_mismatch",
+            Self::UnknownStage => "unknown_stage",
             Self::UnknownTimeZone => "unknown_time_zone",
             Self::Argument(operator) => operator,
         }

@@ -37,6 +37,8 @@ pub async fn serve(
     id: i64,
     stop: CancellationToken,
 ) {
+    server.counters.accepted.add(1);
+    let _open = server.counters.connections.enter();
     let connection = slot.connection().clone();
     let wire = Wire::new(stream, connection.clone(), server.service.config.send_timeout);
     let client = Client { id, origin: Origin::direct(FarEnd::new(peer, local)), connection, login: Mutex::default() };
@@ -78,6 +80,8 @@ async fn converse(
         };
         let mut body = vec![0; header.body_bytes];
         timeout(limits::BODY, stream.read_exact(&mut body)).await??;
+        server.counters.requests.add(1);
+        server.counters.bytes_in.add(head.len() + body.len());
         let message = match Message::parse(&header, &body) {
             Ok(message) => message,
             Err(error) => return reject(&mut stream, &header, error).await,
@@ -94,6 +98,7 @@ async fn converse(
         if message.wants_reply {
             let copied = reply.len().min(COPIED_REPLY_BYTES);
             let frame = header.reply_start(&reply[..copied], reply.len());
+            server.counters.bytes_out.add(frame.len() + reply.len() - copied);
             let mut reply = Some(reply).filter(|reply| reply.len() > copied).unwrap_or_default();
             reply.shrink_to_fit();
             drop((body, memory));
@@ -118,7 +123,7 @@ async fn converse(
     Ok(())
 }
 
-/// Replies to an awaitable `hello` after `interval` or when the node drains, and repeatedly if the client allows it.
+/// Replies to an awaitable `hello` after `interval`, a change of the topology or the start of a drain, and repeatedly if the client allows it.
 async fn serve_monitor(
     server: &Server,
     client: &Client,
@@ -127,14 +132,17 @@ async fn serve_monitor(
     message: &Message<'_>,
     interval: Duration,
 ) -> io::Result<()> {
+    let mut version = monitoring::topology_version(message.body.as_bytes());
     loop {
         tokio::select! {
+            () = monitoring::topology_changed(server, version) => {}
             () = tokio::time::sleep(interval) => {}
             () = server.service.cluster.draining() => {}
             // The client has closed the connection.
             Ok(true) = async { stream.fill_buf().await.map(<[u8]>::is_empty) } => return Ok(()),
         }
         let reply = dispatch::execute(server, client, message).await;
+        version = monitoring::topology_version(&reply);
         let continues = message.allows_stream && monitoring::is_success(&reply);
         stream.write_all(&if continues { header.streamed_reply(&reply) } else { header.reply(&reply) }).await?;
         stream.flush().await?;

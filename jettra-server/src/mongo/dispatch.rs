@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 use bson::RawBsonRef;
 
 use super::client::Client;
-use super::cluster_time::{index_of, timestamp};
+use super::cluster_time::ClusterTime;
 use super::commands::{self, Command, Kind};
+use super::counters::Class;
 use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, recast, unsupported};
 use super::fields::{Fields, GENERIC};
@@ -24,15 +25,15 @@ use crate::limits;
 use crate::service::{Context, ReadLevel, ReadOptions, transactions};
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
-fn write_times(out: &mut Writer, operation_index: u64, latest_index: u64) {
+fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
     out.document("$clusterTime");
-    out.scalar("clusterTime", timestamp(latest_index));
+    out.scalar("clusterTime", latest.max(operation).typed());
     out.document("signature");
     out.scalar("hash", Typed::Binary { subtype: 0, bytes: [0; 20].as_slice().into() });
     out.scalar("keyId", Typed::Long(0));
     out.end();
     out.end();
-    out.scalar("operationTime", timestamp(operation_index));
+    out.scalar("operationTime", operation.typed());
 }
 
 /// What is known about a command for its reply, whether it succeeds or not.
@@ -75,10 +76,12 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
     };
     if let Some(consensus) = server.service.cluster.running() {
         // A change stream that starts at the time of a write must include it. Other replies may reflect anything applied.
-        let latest = index.max(consensus.applied_index());
-        write_times(&mut body, if is_complete && index > 0 { index } else { latest }, latest);
+        let latest = ClusterTime::recent(&consensus.state(), index.max(consensus.applied_index()));
+        let own =
+            if is_complete && index > 0 { ClusterTime::of_entry(&server.service, index).await.ok() } else { None };
+        write_times(&mut body, own.unwrap_or(latest), latest);
     }
-    if let Some(id) = progress.transaction {
+    if let Some(id) = progress.transaction.filter(|_| server.replica_set.is_none()) {
         body.document("recoveryToken");
         body.string("transaction", &id);
         body.end();
@@ -99,8 +102,8 @@ async fn run(
     let name = fields.first().map_or("", |(name, _)| name);
     let command = commands::find(name)
         .ok_or_else(|| fail(Cause::COMMAND_NOT_FOUND, format!("no such command: '{}'", cut(name))))?;
-    if message.is_legacy && !commands::is_hello(name) {
-        return Err(unsupported("OP_QUERY for a command other than isMaster"));
+    if message.is_legacy && command.kind != Kind::Public {
+        return Err(unsupported("OP_QUERY for a command outside the handshake"));
     }
     let session = Session::parse(fields)?;
     let is_transaction = session.as_ref().is_some_and(|session| session.is_transaction);
@@ -119,8 +122,8 @@ async fn run(
     // Covers `hello` and the buffered rows of a cursor, which need no state.
     service.cluster.check_not_fenced()?;
     let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
-    // The other fields of `currentOp` are a filter.
-    if command.kind != Kind::Public && command.name != "currentOp" {
+    // The other fields of `currentOp` are a filter; those of the other two select parts of the reply.
+    if command.kind != Kind::Public && !matches!(command.name, "currentOp" | "serverStatus" | "getParameter") {
         check_options(command, fields)?;
     }
     if let Some((name, _)) =
@@ -145,7 +148,7 @@ async fn run(
         (Some(_), _) => return Err(fail(Cause::INVALID_OPTIONS, format!("{} is not a retryable write", command.name))),
     }
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
-    let result = service.with_current_models(&request.context, || (command.run)(&request)).await;
+    let result = run_counted(command, &request).await;
     if let Some(id) =
         request.context.transaction.as_ref().filter(|_| !result.as_ref().is_ok_and(|reply| !reply.has_write_errors))
     {
@@ -153,6 +156,28 @@ async fn run(
     }
     let is_late = |error: &_| request.context.has_timeout && Cause::of(error) == Cause::TIMEOUT;
     result.map_err(|error| if is_late(&error) { recast(&error, Cause::MAX_TIME_EXPIRED) } else { error })
+}
+
+/// Calls the handler, and updates the counters.
+async fn run_counted(command: &Command, request: &Request<'_>) -> Result<Reply> {
+    let (counters, fields) = (&request.server.counters, request.fields);
+    counters.count(command.name, || {
+        let inline = command.options.first().and_then(|name| fields.get(name)?.as_array());
+        let sequences = request.message.sequences.iter().map(|(_, documents)| documents.len());
+        inline.map_or(sequences.sum(), |array| array.into_iter().count())
+    });
+    let class = match command.kind {
+        Kind::Read => Class::Read,
+        Kind::Write => Class::Write,
+        _ => Class::Command,
+    };
+    let (started, _active) = (Instant::now(), counters.active[class as usize].enter());
+    let reply = request.service.with_current_models(&request.context, || (command.run)(request)).await?;
+    let collection = fields.first().and_then(|(_, name)| name.as_str()).filter(|_| command.kind != Kind::Public);
+    if let Some(namespace) = fields.get("$db").and_then(RawBsonRef::as_str).zip(collection) {
+        counters.record_latency(namespace, class, started.elapsed());
+    }
+    Ok(reply)
 }
 
 /// Rejects the unknown arguments of a command, and of the command that it explains.
@@ -194,8 +219,11 @@ fn context(
         models: AssumedModels::with_default(ValueModel::Bson),
     };
     check_read_arguments(fields)?;
-    let read_options =
-        if command.kind == Kind::Read && !is_transaction { read_options(fields)? } else { ReadOptions::default() };
+    let read_options = if command.kind == Kind::Read && !is_transaction {
+        read_options(server, fields)?
+    } else {
+        ReadOptions::default()
+    };
     Ok(Context {
         principal,
         call,
@@ -222,7 +250,7 @@ fn check_read_arguments(fields: &Fields<'_>) -> Result<()> {
 }
 
 /// A read is linearizable unless the client prefers a secondary.
-fn read_options(fields: &Fields<'_>) -> Result<ReadOptions> {
+fn read_options(server: &Server, fields: &Fields<'_>) -> Result<ReadOptions> {
     let concern = fields.nested("readConcern")?;
     let level = concern.text("level")?;
     if level == Some("snapshot") {
@@ -232,9 +260,10 @@ fn read_options(fields: &Fields<'_>) -> Result<ReadOptions> {
     if !matches!(mode, Some("secondary" | "secondaryPreferred" | "nearest")) || level == Some("linearizable") {
         return Ok(ReadOptions::default());
     }
+    let applied = server.service.cluster.consensus()?.applied_index();
     Ok(ReadOptions {
         level: ReadLevel::Local,
-        min_index: concern.get("afterClusterTime").map(index_of).transpose()?,
+        min_index: concern.get("afterClusterTime").map(ClusterTime::parse).transpose()?.map(|time| time.index(applied)),
         max_lag: None,
     })
 }

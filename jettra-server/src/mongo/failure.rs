@@ -3,8 +3,7 @@
 use jettra_client::wire::ErrorCode;
 
 use super::encode::Writer;
-use super::expression_codes;
-use crate::document::ValueModel;
+use super::{duplicate_key, expression_codes};
 use crate::document::extended::Typed;
 use crate::error::{self, Error, ValueFault};
 use crate::state::KeyRejection;
@@ -34,14 +33,17 @@ causes! {
     INTERNAL = "internal", 1, "InternalError";
     BAD_VALUE = ValueFault::BadValue.id(), 2, "BadValue";
     FAILED_TO_PARSE = ValueFault::FailedToParse.id(), 9, "FailedToParse";
+    USER_NOT_FOUND = "user_not_found", 11, "UserNotFound";
     UNAUTHORIZED = "unauthorized", 13, "Unauthorized";
     TYPE_MISMATCH = ValueFault::TypeMismatch.id(), 14, "TypeMismatch";
     OVERFLOW = "overflow", 15, "Overflow";
     AUTHENTICATION_FAILED = "authentication_failed", 18, "AuthenticationFailed";
     INVALID_BSON = "invalid_bson", 22, "InvalidBSON";
+    ALREADY_INITIALIZED = "already_initialized", 23, "AlreadyInitialized";
     NAMESPACE_NOT_FOUND = "namespace_not_found", 26, "NamespaceNotFound";
     INDEX_NOT_FOUND = "index_not_found", 27, "IndexNotFound";
     PATH_NOT_VIABLE = ValueFault::PathNotViable.id(), 28, "PathNotViable";
+    ROLE_NOT_FOUND = "role_not_found", 31, "RoleNotFound";
     CONFLICTING_OPERATORS = ValueFault::ConflictingOperators.id(), 40, "ConflictingUpdateOperators";
     CURSOR_NOT_FOUND = "cursor_not_found", 43, "CursorNotFound";
     NAMESPACE_EXISTS = "namespace_exists", 48, "NamespaceExists";
@@ -75,11 +77,14 @@ causes! {
     HISTORY_LOST = "history_lost", 286, "ChangeStreamHistoryLost";
     MECHANISM_UNAVAILABLE = "mechanism_unavailable", 334, "MechanismUnavailable";
     BUSY = "busy", 365, "TemporarilyUnavailable";
+    NOT_PRIMARY = "not_primary", 10107, "NotWritablePrimary";
     TOO_LARGE = "too_large", 10334, "BSONObjectTooLarge";
     DUPLICATE_KEY = "duplicate_key", 11000, "DuplicateKey";
     INTERRUPTED = "interrupted", 11601, "Interrupted";
     OUT_OF_DISK = "out_of_disk", 14031, "OutOfDiskSpace";
+    UNKNOWN_STAGE = ValueFault::UnknownStage.id(), 40324, "Location40324";
     NO_RECOVERY_TOKEN = "no_recovery_token", 50940, "Location50940";
+    USER_EXISTS = "user_exists", 51003, "Location51003";
 }
 
 /// An error with one of MongoDB's codes.
@@ -174,27 +179,19 @@ impl Recovery {
 /// Writes the code and the message of an error into the open document.
 pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
     let cause = Cause::of(error);
-    let detail = |name| error.detail(name).and_then(|value| value.as_str());
     out.scalar("code", Typed::Int(cause.code));
     match cause.name {
         LOCATION => out.string("codeName", &format!("{LOCATION}{}", cause.code)),
         name => out.string("codeName", name),
     }
-    if cause != Cause::DUPLICATE_KEY {
-        return out.string("errmsg", error.message());
-    }
-    // Applications and tools match the beginning of this message.
-    let (index, key) = (detail("index").unwrap_or("_id_"), detail("keyValue").unwrap_or(error.message()));
-    match error.detail("ids") {
-        Some(_) => out.string("errmsg", &format!("E11000 duplicate key error collection: {namespace}: {key}")),
-        None => out.string(
-            "errmsg",
-            &format!("E11000 duplicate key error collection: {namespace} index: {index} dup key: {key}"),
-        ),
-    }
-    for (name, json) in ["keyPattern", "keyValue"].into_iter().filter_map(|name| Some((name, detail(name)?))) {
-        // Only a `bson` database adds these. A key that BSON cannot represent is omitted.
-        out.json(name, json.as_bytes(), ValueModel::Bson).ok();
+    // Applications and tools match the beginning of these messages.
+    match cause {
+        Cause::DUPLICATE_KEY => duplicate_key::write(out, error, namespace),
+        Cause::UNKNOWN_STAGE => {
+            let stage = error.location().and_then(|path| path.rsplit('.').next()).unwrap_or_default();
+            out.string("errmsg", &format!("Unrecognized pipeline stage name: '{stage}' ({})", error.message()));
+        }
+        _ => out.string("errmsg", error.message()),
     }
 }
 

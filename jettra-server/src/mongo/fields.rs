@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 const MAX_FIELDS: usize = 64;
 
 /// The arguments that every command accepts. Every write is on a majority's disks, whatever its `writeConcern`.
-pub const GENERIC: [&str; 14] = [
+pub const GENERIC: [&str; 16] = [
     "$db",
     "lsid",
     "txnNumber",
@@ -23,6 +23,8 @@ pub const GENERIC: [&str; 14] = [
     "writeConcern",
     "maxTimeMS",
     "comment",
+    "readOnce",
+    "bypassEmptyTsReplacement",
     "apiVersion",
     "apiStrict",
     "apiDeprecationErrors",
@@ -52,6 +54,10 @@ impl<'a> Fields<'a> {
         self.0.first().copied()
     }
 
+    pub fn without(&self, name: &str) -> Fields<'a> {
+        Fields(self.0.iter().copied().filter(|(known, _)| *known != name).collect())
+    }
+
     pub fn names(&self) -> impl Iterator<Item = &'a str> {
         self.0.iter().map(|(name, _)| *name)
     }
@@ -63,9 +69,20 @@ impl<'a> Fields<'a> {
             RawBsonRef::Document(collation) if name == "collation" => {
                 collation.is_empty() || collation.get_str("locale").is_ok_and(|locale| locale == "simple")
             }
+            // They tune MongoDB's storage engines.
+            RawBsonRef::Document(_) if matches!(name, "storageEngine" | "indexOptionDefaults") => true,
+            RawBsonRef::Document(empty) if empty.is_empty() => matches!(name, "min" | "max" | "customData" | "filter"),
+            RawBsonRef::Array(empty) if empty.is_empty() => name == "authenticationRestrictions",
             RawBsonRef::Boolean(false) => matches!(
                 name,
-                "capped"
+                "showPrivileges"
+                    | "showCredentials"
+                    | "showAuthenticationRestrictions"
+                    | "stayTemp"
+                    | "includeBuildUUIDs"
+                    | "snapshot"
+                    | "rawData"
+                    | "capped"
                     | "tailable"
                     | "awaitData"
                     | "returnKey"

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::connection;
 use super::server::Server;
+use super::topology::ReplicaSet;
 use crate::net::acceptor::Acceptor;
 use crate::service::Service;
 
@@ -22,7 +24,8 @@ pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: Cancellation
             connections.spawn(connection::serve(server.clone(), accepted, id, stop.child_token()));
         }
     };
-    let run = async { tokio::join!(accept, server.maintain(), server.service.auth.enable_verifiers()) };
+    let discover = OptionFuture::from(server.replica_set.as_ref().map(ReplicaSet::discover));
+    let run = async { tokio::join!(accept, discover, server.maintain(), server.service.auth.enable_verifiers()) };
     stop.run_until_cancelled(run).await;
     drop(acceptor);
     if tokio::time::timeout(grace, async { while connections.join_next().await.is_some() {} }).await.is_err() {

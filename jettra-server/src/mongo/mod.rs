@@ -1,21 +1,24 @@
 //! MongoDB's wire protocol: parses a command, calls the service, and renders the reply.
 //!
-//! Each node presents itself as a router, since it forwards writes and serves linearizable reads.
+//! Each node presents itself as a router, since it forwards writes and serves linearizable reads, or as a member of a
+//! replica set (`topology`).
 //!
 //! - `listener`, `connection`: accepting connections, and the messages of one
-//! - `server`, `client`, `stream_state`: the state of the node, of a connection and of a change stream
+//! - `server`, `client`, `stream_state`: the state of the node, of a connection and of a change stream; `counters`: statistics
 //! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`; `cluster_time`: log indexes as times
 //! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
-//! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`: error codes and labels
+//! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`, `duplicate_key`: error codes and labels
 
 mod batch;
 mod client;
 mod cluster_time;
 mod commands;
 mod connection;
+mod counters;
 mod decode;
 mod dispatch;
+mod duplicate_key;
 mod encode;
 mod expression_codes;
 mod failure;
@@ -30,6 +33,7 @@ mod stream_state;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+mod topology;
 
 #[cfg(test)]
 pub(crate) use commands::reference;

@@ -29,3 +29,16 @@ pub fn reply_interval(server: &Server, message: &Message<'_>) -> Option<Duration
 pub fn is_success(reply: &[u8]) -> bool {
     bson::RawDocument::from_bytes(reply).is_ok_and(|reply| reply.get_f64("ok").is_ok_and(|ok| ok > 0.0))
 }
+
+/// The version of the topology that a request or a reply describes.
+pub fn topology_version(document: &[u8]) -> Option<i64> {
+    bson::RawDocument::from_bytes(document).ok()?.get_document("topologyVersion").ok()?.get_i64("counter").ok()
+}
+
+/// Completes once a monitor that knows this version needs a new reply. A router's topology never changes.
+pub async fn topology_changed(server: &Server, version: Option<i64>) {
+    match server.replica_set.as_ref().zip(version) {
+        Some((set, version)) => set.changed_since(version).await,
+        None => std::future::pending().await,
+    }
+}

@@ -112,3 +112,8 @@ impl Reply {
         Ok(reply)
     }
 }
+
+/// An int64 in Extended JSON.
+pub fn long(number: u64) -> serde_json::Value {
+    serde_json::json!({ "$numberLong": number.to_string() })
+}

@@ -6,8 +6,10 @@ use std::time::{Duration, Instant};
 use bson::oid::ObjectId;
 use parking_lot::Mutex;
 
+use super::counters::Counters;
 use super::sessions::Transactions;
 use super::stream_state::ChangeStream;
+use super::topology::ReplicaSet;
 use crate::service::Service;
 use crate::service::cursors::Registry;
 
@@ -23,6 +25,9 @@ const MAX_DOCUMENT_BYTES: usize = 16 << 20;
 /// The protocol's state on one node.
 pub struct Server {
     pub service: Arc<Service>,
+    /// `None` if the node is a router.
+    pub replica_set: Option<ReplicaSet>,
+    pub counters: Counters,
     pub transactions: Transactions,
     pub streams: Registry<ChangeStream>,
     pub started: Instant,
@@ -34,6 +39,8 @@ pub struct Server {
 impl Server {
     pub fn new(service: Arc<Service>) -> Server {
         Server {
+            replica_set: ReplicaSet::of(&service),
+            counters: Counters::default(),
             service,
             transactions: Transactions::default(),
             streams: Registry::default(),
@@ -73,6 +80,10 @@ impl Server {
         for tick in 0_u64.. {
             interval.tick().await;
             self.has_leader();
+            if let Some(set) = &self.replica_set {
+                // It fails until the node has joined a cluster.
+                set.refresh().ok();
+            }
             if tick.is_multiple_of(EXPIRY_TICKS) {
                 self.streams.expire(false);
                 self.transactions.expire();

@@ -1,7 +1,7 @@
 //! Logical sessions: the idempotency keys of retryable writes, and the transactions that sessions run on this node.
 //!
 //! Drivers send all statements of a transaction to one node. Only a commit or an abort may reach another one, with the
-//! `recoveryToken` that names the transaction.
+//! `recoveryToken` that names the transaction. In a replica set there is no such token, and the commit has the session's key.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -106,7 +106,9 @@ impl Transactions {
         if let Some(last) = self.last(context, &session.id) {
             transactions::abandon(service, context, &last.id).await;
         }
-        let id = transactions::begin(service, context).await?.id;
+        let commit_key = service.config.mongo_replica_set.is_some().then(|| session.key(&context.principal));
+        let options = transaction::Options { checks_statements: true, commit_key };
+        let id = transactions::begin(service, context, options).await?.id;
         let mut all = self.0.lock();
         if all.len() >= MAX_SESSIONS {
             // A forgotten transaction can still be committed by its recovery token.

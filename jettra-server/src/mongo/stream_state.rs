@@ -2,6 +2,7 @@
 
 use jettra_client::wire::Position;
 
+use super::cluster_time::ClusterTime;
 use super::failure::{Cause, fail};
 use super::fields::Fields;
 use crate::document::{CollectionName, DatabaseName};
@@ -60,4 +61,8 @@ pub struct ChangeStream {
     pub full_document: FullDocument,
     /// The last event that was returned or skipped.
     pub token: Token,
+    /// The time of that event, unless the stream has just been opened.
+    pub time: Option<ClusterTime>,
+    /// Changes before this second are skipped: `startAtOperationTime` may lie in the future.
+    pub start_second: u64,
 }

@@ -23,6 +23,20 @@ pub async fn now(service: &Service, context: &Context, db: &DatabaseName) -> Res
     Ok(Position::after(service.cluster.state()?.applied().rev))
 }
 
+/// The second of cluster time in which a revision was applied.
+pub async fn second_of(service: &Service, rev: u64) -> Result<u64> {
+    match service.cluster.state()?.recent_second(rev) {
+        Some(second) => Ok(second),
+        None => service.read_state(move |state| state.second_of(rev)).await,
+    }
+}
+
+/// The position before the first change from `second` on, omitting those of that second before revision `rev`.
+pub async fn position_at(service: &Service, second: u64, rev: u64) -> Result<Position> {
+    let first = service.read_state(move |state| state.first_rev_at(second, rev)).await?;
+    Ok(Position::after(first.saturating_sub(1)))
+}
+
 /// The next changes of a collection or a whole database, and the position up to which there are no others. Waits for one
 /// until `until`.
 ///

@@ -13,8 +13,8 @@ use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, Result};
 use crate::planted::{self, Bug};
-use crate::state::{Command, KeyRejection, Models, Op};
-use crate::transaction::{self, Commit, Entered, key};
+use crate::state::{Answer, Command, KeyRejection, Models, Op, RequestKey};
+use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
 
 /// The interval between two checks for expired transactions.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -88,12 +88,13 @@ fn in_use() -> Error {
 }
 
 /// Begins a transaction that this node owns.
-pub async fn begin(service: &Arc<Service>, context: &Context) -> Result<Started> {
+pub async fn begin(service: &Arc<Service>, context: &Context, options: Options) -> Result<Started> {
     service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
     let consensus = service.cluster.consensus()?;
     let (shared, by, state) = (service.clone(), context.call.by.clone(), consensus.state());
     let begun =
         blocking(move || shared.transactions.begin(state, by, consensus.id(), shared.cluster.time_ms())).await?;
+    begun.configure(options);
     let expires_ms = service.cluster.time_ms() + transaction::LONGEST.as_millis() as u64;
     Ok(Started { id: begun.id.clone(), rev: begun.rev(), expires_ms })
 }
@@ -116,6 +117,47 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
             None => return outcome(service, context, id, true).await?.ok_or(error)?.map(CommitResult::at),
         },
     };
+    commit_open(service, context, &transaction).await
+}
+
+/// Commits a transaction that has an [`Options::commit_key`]. `id` is known if it began on this node. If it is not open here,
+/// this returns the result of an earlier commit, or ensures that there will be none.
+///
+/// # Errors
+/// As [`commit`].
+pub async fn commit_by_key(
+    service: &Service,
+    context: &Context,
+    id: Option<&str>,
+    key: RequestKey,
+) -> Result<CommitResult> {
+    if let Some(transaction) = id.and_then(|id| service.transactions.find(id, context.call.by.as_ref()).ok()) {
+        return commit_open(service, context, &transaction).await;
+    }
+    if let Some(rev) = id.and_then(|id| service.transactions.read_at(id)) {
+        return Ok(CommitResult::at(rev));
+    }
+    // Whichever reaches the log first, this fence or the commit, takes the key, and the other gets its outcome.
+    let fence = Command { request: Some(key), op: Op::Batch(Vec::new()) };
+    let outcome = service.cluster.write(&context.call, &fence).await?.outcome;
+    match outcome.result? {
+        Answer::Written(_) => {
+            Err(transaction::not_found(id.unwrap_or_default(), "it was aborted, or began on another node"))
+        }
+        _ => Ok(CommitResult::at(outcome.rev)),
+    }
+}
+
+/// Whether the result of a commit shows that a fence has taken its key.
+fn is_fenced(result: &Result<Answer>) -> bool {
+    match result {
+        Ok(answer) => matches!(answer, Answer::Written(_)),
+        Err(error) => KeyRejection::of(error) == Some(KeyRejection::Reused),
+    }
+}
+
+async fn commit_open(service: &Service, context: &Context, transaction: &Transaction) -> Result<CommitResult> {
+    let id = transaction.id.as_str();
     let command = match tokio::time::timeout(context.call.left(), transaction.commit())
         .await
         .map_err(|_| in_use())??
@@ -128,7 +170,7 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
         Commit::Write(command) => command,
         Commit::Retry(command) => {
             // Without the record of an earlier attempt, the log would apply the command a second time.
-            if may_be_forgotten(service, id).await? {
+            if matches!(command.request, Some(RequestKey::Key { .. })) && may_be_forgotten(service, id).await? {
                 outcome(service, context, id, false).await?;
             }
             command
@@ -139,6 +181,11 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
         Call { models: Models { default: context.call.models.default_model(), of }.into(), ..context.call.clone() };
     // If the outcome is unknown, the transaction stays open so that the commit can be retried.
     let committed = service.cluster.write(&call, &command).await?;
+    if is_fenced(&committed.outcome.result) {
+        let reason = "another node aborted it because this node did not respond";
+        service.transactions.end_undone(id, reason);
+        return Err(transaction::not_found(id, reason));
+    }
     match committed.outcome.result {
         Ok(_) => {
             service.transactions.end_written(id, committed.outcome.rev);
@@ -146,11 +193,6 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
         }
         // The caller's credentials were revoked, or are newer than the state that checked them.
         Err(error) if error.has_cause(Cause::UserChanged) => Err(error),
-        Err(error) if KeyRejection::of(&error) == Some(KeyRejection::Reused) => {
-            let reason = "another node aborted it because this node did not respond";
-            service.transactions.end_undone(id, reason);
-            Err(transaction::not_found(id, reason))
-        }
         Err(error) => {
             service.transactions.end_undone(id, format!("it was not committed: {}", error.message()));
             Err(error)

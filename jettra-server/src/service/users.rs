@@ -15,6 +15,8 @@ pub struct UserSummary {
     pub role: Role,
     /// The databases that the user may use; `*` stands for all.
     pub databases: Vec<String>,
+    /// The revision of the last change.
+    pub rev: u64,
 }
 
 /// Lists the users, with the log index that the list reflects.
@@ -25,6 +27,7 @@ pub async fn list(service: &Service, context: &Context) -> Result<(Vec<UserSumma
     let summaries = users.iter().map(|(name, user)| UserSummary {
         name: name.clone(),
         role: user.role,
+        rev: user.rev,
         databases: user.databases.clone(),
     });
     Ok((summaries.collect(), index))

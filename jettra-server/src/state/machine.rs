@@ -14,6 +14,7 @@ use super::pins::{Pin, Pins};
 use super::positions::DirectoryCache;
 use super::stage::Gaps;
 use super::stage::Stage;
+use super::timeline::Timeline;
 use super::view::View;
 use crate::document::steps::StepBudget;
 use crate::document::{DatabaseName, ValueModel};
@@ -40,6 +41,7 @@ struct Inner {
     writer: Mutex<()>,
     pins: Arc<Pins>,
     directories: DirectoryCache,
+    timeline: Mutex<Timeline>,
     /// The digests that the last `digest_check`s asked for, oldest first.
     checks: Mutex<VecDeque<DigestCheck>>,
     /// How far the scrub is; taken after `writer`.
@@ -66,12 +68,15 @@ impl State {
         check_format(&store)?;
         let view = View::load(&store)?;
         let is_behind = AtomicBool::new(view.meta.index.is_some());
+        let mut timeline = Timeline::default();
+        timeline.record(view.rev(), view.meta.time_ms / 1000);
         Ok(State(Arc::new(Inner {
             store,
             view: RwLock::new(Arc::new(view)),
             writer: Mutex::new(()),
             pins: Arc::default(),
             directories: DirectoryCache::default(),
+            timeline: Mutex::new(timeline),
             checks: Mutex::default(),
             scrub: Mutex::default(),
             fronts: Mutex::default(),
@@ -155,6 +160,7 @@ impl State {
                         allowance = allowance.saturating_sub(stage.budget.used());
                     }
                     stage.commit();
+                    self.record_second(stage.rev, stage.now_ms() / 1000);
                     outcome_bytes += outcome.memory_bytes();
                     outcomes.push(outcome);
                     is_deferred = outcome_bytes > OUTCOME_BYTES;
@@ -269,6 +275,10 @@ impl State {
     /// Whether somebody has pinned a view; under [`State::writer`] none comes.
     pub(super) fn is_pinned(&self) -> bool {
         self.0.pins.oldest().is_some()
+    }
+
+    pub(super) fn timeline(&self) -> parking_lot::MutexGuard<'_, Timeline> {
+        self.0.timeline.lock()
     }
 
     pub(super) fn directories(&self) -> &DirectoryCache {

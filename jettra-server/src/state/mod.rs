@@ -56,6 +56,7 @@ mod stage;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+mod timeline;
 mod upkeep;
 mod view;
 

@@ -105,8 +105,17 @@ pub fn memory_limit() -> Option<usize> {
 
 /// Bytes of this process in memory; `None` where the system does not tell.
 pub fn resident_bytes() -> Option<u64> {
+    status_bytes("VmRSS:")
+}
+
+/// The size of this process's address space, if the system reports it.
+pub fn virtual_bytes() -> Option<u64> {
+    status_bytes("VmSize:")
+}
+
+fn status_bytes(label: &str) -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix(label))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kib << 10)
 }

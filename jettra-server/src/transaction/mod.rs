@@ -9,7 +9,7 @@
 //! - `work`: what one has read and written; `writes`: its uncommitted documents and their index entries
 //! - `id`: what an id says
 //! - `source`: a collection as one sees it
-//! - `session`: one request within one
+//! - `session`: one request within one; `unique`: its check of unique indexes
 
 mod id;
 mod session;
@@ -17,6 +17,7 @@ mod source;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+mod unique;
 mod work;
 mod writes;
 
@@ -33,7 +34,7 @@ pub use self::session::Session;
 #[cfg(test)]
 pub use self::work::BSON_WRITE_BYTES;
 use self::work::Work;
-pub use self::work::{READS, WRITE_BYTES, WRITES, end_key, key};
+pub use self::work::{Options, READS, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
@@ -287,6 +288,11 @@ impl Transactions {
 }
 
 impl Transaction {
+    /// Sets the options, before the first statement.
+    pub fn configure(&self, options: Options) {
+        self.work.lock().options = options;
+    }
+
     /// The revision that it reads at.
     pub fn rev(&self) -> u64 {
         self.pin.rev()

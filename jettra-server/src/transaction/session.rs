@@ -81,14 +81,17 @@ impl Session {
     /// Carries writes out for the transaction alone: all of them, or none.
     ///
     /// # Errors
-    /// As they would have outside; what only `apply` knows, such as unique indexes, shows when it is committed.
+    /// As outside a transaction. Rules, and by default unique indexes, are checked at the commit.
     pub fn write(&self, writes: &[Write]) -> Result<Vec<WriteResult>> {
         let before = self.work.lock().writes.count();
         let written = writes.iter().enumerate().map(|(n, write)| {
             let done = self.write_one(write);
             done.map_err(|error| if writes.len() > 1 { error.with_operation(n as u64) } else { error })
         });
-        let written = written.collect::<Result<Vec<_>>>();
+        let written = written.collect::<Result<Vec<_>>>().and_then(|results| {
+            let checks_statements = self.work.lock().options.checks_statements;
+            if checks_statements { self.check_unique(writes).map(|()| results) } else { Ok(results) }
+        });
         let mut work = self.work.lock();
         if written.is_err() {
             work.take_back(before);
@@ -109,7 +112,7 @@ impl Session {
     }
 
     /// A database that was created after the transaction began counts too, since the commit will write to it.
-    fn model(&self, db: &DatabaseName) -> ValueModel {
+    pub(super) fn model(&self, db: &DatabaseName) -> ValueModel {
         self.state.value_model_at(db, &self.pin).or_else(|| self.state.value_model(db)).unwrap_or_default()
     }
 

@@ -30,9 +30,19 @@ const ENTRY: usize = 200;
 /// How many documents a write was about, and what became of those that were written.
 type Answered = (u64, Vec<WriteResult>);
 
+/// The behaviour of a transaction that depends on its client's protocol.
+#[derive(Debug, Default)]
+pub struct Options {
+    /// Whether each statement must satisfy the unique indexes. Otherwise only the final documents must.
+    pub checks_statements: bool,
+    /// The key of the commit, for a client that retries it on another node without the transaction's id.
+    pub commit_key: Option<RequestKey>,
+}
+
 /// What a transaction has done so far.
 #[derive(Debug, Default)]
 pub(super) struct Work {
+    pub options: Options,
     pub writes: Writes,
     /// The value model of the first write to each database.
     pub models: BTreeMap<String, ValueModel>,
@@ -226,7 +236,8 @@ impl Work {
         }
         if self.command.is_none() && self.writes.count() > 0 {
             self.check_reads()?;
-            let command = Command { request: Some(key(id, by)), op: self.op(since, level) };
+            let key = self.options.commit_key.clone().unwrap_or_else(|| key(id, by));
+            let command = Command { request: Some(key), op: self.op(since, level) };
             self.command = Some(command);
         }
         Ok(self.command.clone())

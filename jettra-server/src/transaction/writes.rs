@@ -105,8 +105,12 @@ impl Writes {
         self.log.push(write);
     }
 
-    /// Undoes all writes after the first `count`. No query may have run since they were made.
+    /// Undoes all writes after the first `count`. Only [`Self::entries`] may have been derived since they were made.
     pub fn truncate(&mut self, count: usize) {
+        if self.entries.values().any(|entries| entries.position > count) {
+            self.entries.clear();
+            self.entry_bytes = 0;
+        }
         for write in self.log.drain(count..).rev() {
             self.bytes -= write.bytes();
             let documents = Arc::make_mut(self.documents.entry(write.place).or_default());

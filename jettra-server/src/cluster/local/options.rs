@@ -17,6 +17,8 @@ pub struct Options {
     pub url: String,
     /// The port that it listens on.
     pub port: u16,
+    /// `MongoAdvertise`, which the other members learn from this node's report.
+    pub driver_address: Option<String>,
     /// Further names under which it is reached, as name or name:port.
     pub allowed_hosts: Vec<String>,
     /// Whether membership calls are open.

@@ -125,7 +125,7 @@ impl Writer {
         let (state, key, now_ms) = (self.local.state().ok()?, command.request.clone()?, self.clock.time_ms());
         let read = tokio::task::spawn_blocking(move || {
             let outcome = state.outcome_of(&key, now_ms).ok()??;
-            Some(Committed { index: state.index_of(outcome.rev), outcome })
+            Some(Committed { index: state.index_of(outcome.rev), outcome, second: None })
         });
         read.await.ok()?
     }
@@ -175,7 +175,12 @@ impl Writer {
         };
         match self.forwarder.at_leader(call, repeatable, here, work).await? {
             Reached::Here(committed) => Ok(committed),
-            Reached::There(Forwarded::Committed(committed)) => Ok(committed),
+            Reached::There(Forwarded::Committed(committed)) => {
+                if let Some((second, state)) = committed.second.zip(self.local.state().ok()) {
+                    state.record_second(committed.outcome.rev, second);
+                }
+                Ok(committed)
+            }
             Reached::There(_) => Err(wrong_answer()),
         }
     }

@@ -30,6 +30,9 @@ pub struct Report {
     pub version: String,
     /// The highest feature level that it supports.
     pub feature_level: u64,
+    /// Its `MongoAdvertise`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver_address: Option<String>,
     /// Its clock, in milliseconds since 1970.
     pub clock_ms: u64,
     /// Free bytes of the data directory's disk.
@@ -151,6 +154,7 @@ impl Reports {
         Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: crate::feature::supported(),
+            driver_address: self.local.options().driver_address.clone(),
             clock_ms: now_ms(),
             disk_free: machine.disk_free,
             disk_total: machine.disk_total,

@@ -19,7 +19,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn begin(app: &Arc<App>, request: Request) -> Result<Response> {
-    let started = transactions::begin(&app.service, &request.context).await?;
+    let started = transactions::begin(&app.service, &request.context, crate::transaction::Options::default()).await?;
     Response::json(&json!({ "txID": started.id, "rev": started.rev, "expires": started.expires_ms }))
 }
 

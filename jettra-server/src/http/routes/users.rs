@@ -44,7 +44,7 @@ struct Body {
 
 impl Body {
     fn change(self) -> UserChange {
-        UserChange { role: self.role, databases: self.allowed_dbs, password: self.password }
+        UserChange { role: self.role, databases: self.allowed_dbs, password: self.password, expected_rev: None }
     }
 }
 

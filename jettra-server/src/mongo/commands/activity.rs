@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, GENERIC, missing};
-use crate::mongo::request::{Reply, Request};
+use crate::mongo::request::{Reply, Request, long};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
@@ -22,12 +22,8 @@ use crate::service::parsing::off_runtime;
 
 const SLOW_LOG: &str = "read the slow-query log at GET /api/slow-queries or on the web UI's Activity page";
 
-fn long(number: u64) -> Value {
-    json!({ "$numberLong": number.to_string() })
-}
-
 /// Extended JSON in the normal form that filters and pipelines expect.
-fn document(row: &Value) -> Result<Bytes> {
+pub fn document(row: &Value) -> Result<Bytes> {
     let text = row.to_string();
     let normal =
         json::compact(text.as_bytes(), ValueModel::Bson).map_err(|error| Error::internal(error.to_string()))?;

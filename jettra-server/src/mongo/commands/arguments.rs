@@ -1,18 +1,16 @@
-//! The arguments that several commands share: filters, pipelines, sorts and hints.
+//! The arguments that several commands share: filters, pipelines and sorts.
 
 use bson::{RawBsonRef, RawDocument};
 
 use crate::document::json::MAX_DEPTH;
-use crate::document::{CollectionName, Filter, Sort, ValueModel};
-use crate::error::{Error, Result};
+use crate::document::{Filter, Sort, ValueModel};
+use crate::error::Result;
 use crate::mongo::decode::Target;
-use crate::mongo::failure::unsupported;
 use crate::mongo::fields::Fields;
 use crate::mongo::request::Request;
-use crate::query::logical::{IndexChoice, Scan, Variables};
+use crate::query::logical::Variables;
 use crate::service::parsing::{ParseCost, off_runtime};
 use crate::service::response_budget::BudgetPermit;
-use crate::service::{Namespace, indexes};
 
 /// Parses arguments in the value model of a database, with the variables of a command's `let`.
 pub struct Parser {
@@ -50,32 +48,6 @@ impl Parser {
         // The directions are BSON numbers in either model.
         Ok(Sort::new(Sort::of_json(ValueModel::Bson.value(&json))?.parts, self.model))
     }
-}
-
-/// The name of the index in the field `hint`. A plan never changes a result, so a hint that would omit documents is rejected.
-pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: &Fields<'_>) -> Result<Option<String>> {
-    let Some(hint) = fields.json("hint", Target::Bson)?.filter(|hint| hint != b"{}") else { return Ok(None) };
-    let hint = ValueModel::Bson.value(&hint);
-    let keys = Sort::of_json(hint).ok();
-    if hint == br#""_id_""# || hint.member("$natural").is_some() || keys.as_ref().is_some_and(Sort::is_by_id) {
-        return Ok(Some("_id".to_owned()));
-    }
-    let list = indexes::list(request.service, &request.context, namespace).await?;
-    let mut definitions = list.indexes.iter().map(|(index, _)| &index.definition);
-    match definitions
-        .find(|index| keys.as_ref().map_or_else(|| index.name == hint.text(), |keys| keys.parts == index.keys))
-    {
-        Some(index) if index.sparse || index.filter.is_some() => {
-            Err(unsupported("a hint that names a sparse or partial index"))
-        }
-        None if list.documents > 0 => Err(Error::bad_request("hint provided does not correspond to an existing index")),
-        index => Ok(index.map(|index| index.name.clone())),
-    }
-}
-
-/// A scan that uses the hinted index if that can serve it.
-pub fn hinted_scan(collection: &CollectionName, filter: Filter, hint: Option<String>) -> Scan {
-    Scan { hint: hint.map(IndexChoice::Name), is_hint_optional: true, ..Scan::new(collection.as_str(), filter) }
 }
 
 /// The cost of parsing a command, or one statement of a bulk write.

@@ -17,7 +17,7 @@ use crate::document::names::{STANDARD_COLLECTIONS, is_reserved};
 use crate::document::{CollectionName, DocumentId, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
-use crate::mongo::cluster_time::{index_of, timestamp};
+use crate::mongo::cluster_time::ClusterTime;
 use crate::mongo::failure::{Cause, fail, recast, unsupported};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
@@ -60,6 +60,7 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
     if request.model(&db).await.is_json() {
         return Err(unsupported("a change stream on a json database, which GET /api/watch serves,"));
     }
+    let start_time = options.get("startAtOperationTime").map(ClusterTime::parse).transpose()?;
     let mut stream = ChangeStream {
         col: request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?,
         db,
@@ -75,7 +76,9 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
                 ));
             }
         },
-        token: start(request, options, now)?,
+        token: start(request, options, now).await?,
+        time: None,
+        start_second: start_time.map_or(0, |time| time.seconds.into()),
     };
     let batch = stream.next_events(request, Batch::first(request.server), size, Instant::now()).await?;
     let (token, name) = (stream.token, stream.name());
@@ -85,16 +88,14 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
     reply(&name, id, batch, token)
 }
 
-fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Result<Token> {
+async fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Result<Token> {
     let open = |position| Token { position, phase: Phase::Open };
     let token = match (options.get("resumeAfter"), options.get("startAfter"), options.get("startAtOperationTime")) {
         (None, None, None) => open(now),
         (Some(_), None, None) => Token::parse(&options.nested("resumeAfter")?)?,
         (None, Some(_), None) => Token::parse(&options.nested("startAfter")?)
             .map(|token| if token.phase == Phase::Invalidated { open(token.position) } else { token })?,
-        (None, None, Some(time)) => open(Position::after(
-            request.service.cluster.state()?.rev_of(index_of(time)?.min(u64::MAX / 2)).saturating_sub(1),
-        )),
+        (None, None, Some(time)) => open(ClusterTime::parse(time)?.position(request.service).await?),
         _ => {
             return Err(fail(
                 Cause::INVALID_OPTIONS,
@@ -106,7 +107,7 @@ fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Result<T
         Phase::Invalidated => {
             Err(fail(Cause::INVALID_RESUME_TOKEN, "a stream cannot resume after invalidate: use startAfter"))
         }
-        // A wall-clock time would be far ahead of the log, and the stream would stay empty.
+        // The stream would stay empty.
         _ if token.position.rev > now.rev.saturating_add(u32::MAX.into()) => Err(Error::bad_request(
             "the start lies in the future: use a resume token or an operationTime of this cluster",
         )),
@@ -181,7 +182,7 @@ impl ChangeStream {
                 (pending, through) = (changes.into(), Some(position));
                 continue;
             };
-            let Some(row) = self.event(request, fields)?.pop() else { continue };
+            let Some(row) = self.event(request, fields).await?.pop() else { continue };
             match batch.add(&row, ValueModel::Bson) {
                 Ok(true) => bytes += row.len(),
                 Err(error) if batch.rows() == 0 => return Err(error),
@@ -196,14 +197,19 @@ impl ChangeStream {
     }
 
     /// The event at the current token, unless it has no fields or the pipeline drops it.
-    fn event(&self, request: &Request<'_>, fields: Vec<(&str, Vec<u8>)>) -> Result<Vec<Bytes>> {
+    async fn event(&self, request: &Request<'_>, fields: Vec<(&str, Vec<u8>)>) -> Result<Vec<Bytes>> {
         if fields.is_empty() {
             return Ok(Vec::new());
         }
+        let index = request.service.cluster.state()?.index_of(self.token.position.rev);
+        let time = match self.time {
+            Some(time) => time,
+            None => ClusterTime::of_entry(request.service, index).await?,
+        };
         let (mut out, token) = (Vec::new(), self.token.to_json());
         let mut object = ObjectWriter::new(&mut out);
         object.key("_id").extend(token.bytes());
-        timestamp(request.service.cluster.state()?.index_of(self.token.position.rev)).write(object.key("clusterTime"));
+        time.typed().write(object.key("clusterTime"));
         fields.into_iter().for_each(|(name, json)| object.key(name).extend(json));
         object.end();
         let rows = run_on_documents(
@@ -223,6 +229,15 @@ impl ChangeStream {
     /// Advances to a change, and returns the fields of its event; none if clients do not see it.
     async fn describe(&mut self, request: &Request<'_>, changed: &Changed) -> Result<Vec<(&'static str, Vec<u8>)>> {
         self.token.position = changed.position;
+        let (state, rev) = (request.service.cluster.state()?, changed.position.rev);
+        let second = match changed.second() {
+            Some(second) => second,
+            None => changes::second_of(request.service, rev).await?,
+        };
+        if second < self.start_second {
+            return Ok(Vec::new());
+        }
+        self.time = Some(ClusterTime::new(&state, state.index_of(rev), second));
         let namespace = |db: &str, col: &str| json!({ "db": db, "coll": col }).to_string().into_bytes();
         let event = |operation: &str, namespace: Vec<u8>| {
             let mut name = Vec::new();

@@ -2,8 +2,9 @@
 
 use bson::RawBsonRef;
 
-use super::arguments::{Parser, admit, hinted_index};
+use super::arguments::{Parser, admit};
 use super::handshake::VERSION;
+use super::hint::{Hint, hinted_index};
 use super::plan_stages::{Stages, count};
 use super::{read, write};
 use crate::dialect::{Operation, Statement};
@@ -20,7 +21,7 @@ use crate::mongo::request::{self, Reply, Request};
 use crate::query::logical::Operator;
 use crate::service::indexes;
 
-/// Release 0.2.0 explained these commands even with an unknown option or an invalid hint, so neither is an error.
+/// Release 0.2.0 explained these commands even with an unknown option, or an invalid hint or projection, so none is an error.
 pub fn is_lenient(command: &str) -> bool {
     matches!(command, "find" | "count")
 }
@@ -50,7 +51,7 @@ async fn run(request: &Request<'_>, command: &Fields<'_>, wants_statistics: bool
         (statement.as_ref().unwrap_or(command), (request.database()?, request::collection(command)?));
     let indexes = indexes::list(request.service, &request.context, &namespace).await?.indexes;
     let hint = hinted_index(request, &namespace, fields).await;
-    let hint = if is_lenient(&name) { hint.unwrap_or(None) } else { hint? };
+    let hint = if is_lenient(&name) { hint.unwrap_or_default() } else { hint? };
     let parser = Parser::new(request.model(&namespace.0).await, command)?;
     let (cost, _permit) = admit(request).await?;
     let statement = cost.run(|| parse(&name, &parser, &namespace.1, fields, hint))?;
@@ -95,13 +96,18 @@ fn parse(
     parser: &Parser,
     collection: &CollectionName,
     fields: &Fields<'_>,
-    hint: Option<String>,
+    hint: Hint,
 ) -> Result<Statement> {
     let mut modification = match name {
-        "find" => return read::parse_find(parser, collection, fields, hint),
+        "find" => {
+            let parse = |fields: &Fields<'_>| read::parse_find(parser, collection, fields, hint.clone());
+            return parse(fields).or_else(|_| parse(&fields.without("projection")));
+        }
         "count" => return read::parse_count(parser, collection, fields, hint),
         "distinct" => return read::parse_distinct(parser, collection, fields, hint),
-        "aggregate" => return read::parse_aggregate(parser, collection, &read::pipeline_json(parser, fields)?, hint),
+        "aggregate" => {
+            return read::parse_aggregate(parser, collection, (&read::pipeline_json(parser, fields)?, fields), hint);
+        }
         "update" => write::parse_update(parser, fields)?,
         "delete" => write::parse_delete(parser, fields)?,
         _ => write::parse_find_and_modify(parser, fields)?,
@@ -109,7 +115,7 @@ fn parse(
     if let Some(change) = &modification.change {
         change.editor(parser.model)?;
     }
-    modification.condition.hint = hint;
+    hint.steer(&mut modification);
     Ok(Operation::Modify { collection: collection.clone(), modification: Box::new(modification) })
 }
 

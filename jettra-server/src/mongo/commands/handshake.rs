@@ -2,16 +2,17 @@
 
 use serde_json::{Value, json};
 
+use crate::document::ValueModel;
 use crate::error::{Error, Result};
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::frame::MAX_DOCUMENTS;
-use crate::mongo::request::{Reply, Request};
+use crate::mongo::request::{Reply, Request, long};
 use crate::sys::clock::now_ms;
 
 /// The version of MongoDB whose protocol the node speaks.
 pub const VERSION: &str = "7.0.0";
 const WIRE_VERSION: u32 = 21;
-const SESSION_MINUTES: u32 = 30;
+pub const SESSION_MINUTES: u32 = 30;
 /// The room that a reply needs for the error or the generated id of one statement.
 const REPLY_BYTES_PER_WRITE: usize = 128;
 
@@ -23,16 +24,24 @@ pub async fn hello(request: &Request<'_>) -> Result<Reply> {
     if request.service.cluster.is_draining() {
         return Err(fail(Cause::SHUTTING_DOWN, "this node is shutting down: use another node"));
     }
-    if !request.server.has_leader() {
-        return Err(Error::no_leader("this node has no leader or is catching up: use another node, or try again"));
+    let (version, mut role) = match &request.server.replica_set {
+        Some(set) => {
+            let (version, topology) = set.refresh()?;
+            (version, super::replica_set::describe(request, set, &topology)?)
+        }
+        // A router's successful reply always describes the same role.
+        None if request.server.has_leader() => (0, json!({ "isWritablePrimary": true, "msg": "isdbgrid" })),
+        None => {
+            return Err(Error::no_leader("this node has no leader or is catching up: use another node, or try again"));
+        }
+    };
+    if request.fields.first().is_some_and(|(name, _)| !name.eq_ignore_ascii_case("hello")) {
+        role["ismaster"] = role["isWritablePrimary"].clone();
     }
-    let is_legacy = request.fields.first().is_some_and(|(name, _)| !name.eq_ignore_ascii_case("hello"));
     let mut fields = json!({
-        if is_legacy { "ismaster" } else { "isWritablePrimary" }: true,
         "helloOk": true,
-        "msg": "isdbgrid",
-        // A successful reply always describes the same role, so the counter never changes.
-        "topologyVersion": { "processId": { "$oid": request.server.process_id.to_hex() }, "counter": { "$numberLong": "0" } },
+        "readOnly": false,
+        "topologyVersion": { "processId": { "$oid": request.server.process_id.to_hex() }, "counter": long(version.unsigned_abs()) },
         "maxBsonObjectSize": request.server.max_document_bytes(),
         "maxMessageSizeBytes": request.server.max_message_bytes(),
         "maxWriteBatchSize": MAX_DOCUMENTS.min(request.server.max_message_bytes() / REPLY_BYTES_PER_WRITE),
@@ -45,7 +54,9 @@ pub async fn hello(request: &Request<'_>) -> Result<Reply> {
     if request.fields.get("saslSupportedMechs").is_some() {
         fields["saslSupportedMechs"] = json!([super::login::MECHANISM]);
     }
-    Reply::of(&fields)
+    let mut reply = Reply::of(&role)?;
+    reply.body.members(fields.to_string().as_bytes(), ValueModel::Bson)?;
+    Ok(reply)
 }
 
 pub async fn ping(_: &Request<'_>) -> Result<Reply> {
@@ -63,13 +74,6 @@ pub async fn build_info(request: &Request<'_>) -> Result<Reply> {
     }))
 }
 
-pub async fn server_status(request: &Request<'_>) -> Result<Reply> {
-    let (host, uptime) = (request.service.cluster.url(), request.server.started.elapsed().as_secs());
-    Reply::of(
-        &json!({ "host": host, "version": VERSION, "process": "jettra-server", "uptime": uptime, "localTime": now() }),
-    )
-}
-
 pub async fn host_info(request: &Request<'_>) -> Result<Reply> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let system = json!({ "currentTime": now(), "hostname": request.service.cluster.url(), "cpuArch": std::env::consts::ARCH, "numCores": cores });
@@ -77,8 +81,12 @@ pub async fn host_info(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn get_parameter(request: &Request<'_>) -> Result<Reply> {
-    if request.fields.get("featureCompatibilityVersion").is_none() {
-        return Err(fail(Cause::INVALID_OPTIONS, "the only parameter is featureCompatibilityVersion"));
+    let wants_all = request.fields.first().is_some_and(|(_, selector)| selector.as_str() == Some("*"));
+    if !wants_all && request.fields.get("featureCompatibilityVersion").is_none() {
+        return Err(fail(
+            Cause::INVALID_OPTIONS,
+            "no option found to get: the only parameter is featureCompatibilityVersion",
+        ));
     }
     Reply::of(&json!({ "featureCompatibilityVersion": { "version": "7.0" } }))
 }

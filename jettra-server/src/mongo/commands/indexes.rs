@@ -6,7 +6,9 @@ use bson::RawBsonRef;
 use serde_json::{Value, json};
 
 use crate::dialect::Index;
+use crate::document::DocumentId;
 use crate::document::compose::ObjectWriter;
+use crate::document::index::duplicate_key;
 use crate::document::json::push_string;
 use crate::document::{Filter, IndexDefinition, Sort, ValueModel, value};
 use crate::error::{Error, Result};
@@ -16,7 +18,7 @@ use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request, find_collection};
 use crate::service::indexes::{self, CreationStatus};
-use crate::service::{Context, Namespace, access};
+use crate::service::{Context, Namespace, access, catalog, documents};
 use crate::state::IndexBy;
 use crate::{feature, limits};
 
@@ -107,6 +109,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let wanted =
         specifications.into_iter().map(|index| definition(&Fields::of(index)?, model)).collect::<Result<Vec<_>>>()?;
     let before = existing(request, &request.context, &namespace).await?;
+    let is_new = !request.service.cluster.state()?.list_collections(&namespace.0).contains(&namespace.1);
     let mut context = request.context.clone();
     if !context.has_timeout {
         context.call.deadline = Instant::now() + limits::TIMEOUT;
@@ -124,19 +127,75 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
             }
             definition = other.clone();
         }
-        // Drivers expect the index to be ready when the command returns. Asking again waits for the same build.
-        while indexes::create(request.service, &context, namespace.clone(), Some(definition.clone()), false)
-            .await?
-            .status
-            == CreationStatus::Building
-        {
-            if context.call.left().is_zero() {
-                return Err(Error::timeout(format!("the index {} is still being built", definition.name)));
-            }
+        // In MongoDB, the expiry is not part of an index's identity.
+        let differs_in_expiry = |other: &IndexDefinition| {
+            other.expire_after != definition.expire_after
+                && IndexDefinition { expire_after: definition.expire_after, ..other.clone() } == definition
+        };
+        if before.iter().any(differs_in_expiry) {
+            let message = format!(
+                "An equivalent index already exists with the same name but different options: {} has another expireAfterSeconds",
+                definition.name
+            );
+            return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
         }
+        build(request, &context, &namespace, &definition).await?;
     }
     let after = existing(request, &context, &namespace).await?;
-    Reply::of(&json!({ "numIndexesBefore": before.len() + 1, "numIndexesAfter": after.len() + 1 }))
+    if is_new && after.is_empty() {
+        catalog::create_collection(request.service, &context, namespace.0, namespace.1).await?;
+    }
+    let mut reply = Reply::of(&json!({
+        "numIndexesBefore": before.len() + 1, "numIndexesAfter": after.len() + 1, "createdCollectionAutomatically": is_new,
+    }))?;
+    if before.len() == after.len() {
+        reply.body.string("note", "all indexes already exist");
+    }
+    Ok(reply)
+}
+
+/// Drivers expect the index to be ready when the command returns, or else to be absent.
+async fn build(
+    request: &Request<'_>,
+    context: &Context,
+    namespace: &Namespace,
+    definition: &IndexDefinition,
+) -> Result<()> {
+    let name = &definition.name;
+    loop {
+        // Asking again waits for the same build.
+        match indexes::create(request.service, context, namespace.clone(), Some(definition.clone()), false).await {
+            Ok(creation) if creation.status != CreationStatus::Building => return Ok(()),
+            Ok(_) if context.call.left().is_zero() => {
+                return Err(Error::timeout(format!("the index {name} is still being built")));
+            }
+            Ok(_) => {}
+            Err(error) if error.is_duplicate_key() => {
+                indexes::drop(request.service, context, namespace.clone(), name.clone(), IndexBy::Name).await?;
+                return Err(explain_failure(request, context, namespace, definition, error).await);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// A failed build names the documents that share a key, or one that cannot be indexed.
+async fn explain_failure(
+    request: &Request<'_>,
+    context: &Context,
+    namespace: &Namespace,
+    definition: &IndexDefinition,
+    error: Error,
+) -> Error {
+    let (model, ids) = (definition.model, error.detail("ids").and_then(Value::as_array).cloned().unwrap_or_default());
+    let [Value::String(id), _, ..] = &ids[..] else { return fail(Cause::CANNOT_CREATE_INDEX, error.message()) };
+    let error = error.with("index", definition.name.as_str());
+    let found =
+        async { documents::get(request.service, context, namespace.clone(), DocumentId::of_text(id, model)?).await };
+    match found.await.ok().and_then(|found| found.document).filter(|_| model.is_bson()) {
+        Some(document) => duplicate_key(error, &definition.keys, model.value(&document.body)),
+        None => error,
+    }
 }
 
 pub async fn drop(request: &Request<'_>) -> Result<Reply> {

@@ -4,14 +4,20 @@ mod activity;
 mod arguments;
 mod catalog;
 mod change_stream;
+mod diagnostics;
 mod explain;
 mod handshake;
+mod hint;
 mod indexes;
 mod login;
 mod plan_stages;
 mod read;
+mod replica_set;
+mod roles;
 mod statistics;
+mod timestamps;
 mod transactions;
+mod users;
 mod write;
 
 use futures_util::future::BoxFuture;
@@ -39,7 +45,6 @@ pub struct Command {
     pub kind: Kind,
     /// Its arguments, apart from the generic ones. Any other is rejected by name.
     pub options: &'static [&'static str],
-    #[cfg_attr(not(test), allow(dead_code))]
     summary: &'static str,
     pub run: for<'a> fn(&'a Request<'a>) -> BoxFuture<'a, Result<Reply>>,
 }
@@ -64,7 +69,7 @@ commands! {
     "insert", Write, write::insert, ["documents", "ordered", "bypassDocumentValidation"], "";
     "update", Write, write::update, ["updates", "ordered", "let", "bypassDocumentValidation"],
         "A statement takes `q`, `u`, `upsert`, `multi`, `arrayFilters`, `sort` and `hint`";
-    "delete", Write, write::delete, ["deletes", "ordered", "let"], "A statement takes `q`, `limit` and `hint`";
+    "delete", Write, write::delete, ["deletes", "ordered", "let", "bypassDocumentValidation"], "A statement takes `q`, `limit` and `hint`";
     "findAndModify", Write, write::find_and_modify,
         ["query", "sort", "update", "remove", "new", "fields", "upsert", "arrayFilters", "hint", "let",
          "bypassDocumentValidation"], "";
@@ -79,6 +84,8 @@ commands! {
         "For `find`, `count`, `distinct`, `aggregate`, `findAndModify`, and one statement of `update` or `delete`. It runs the search at every verbosity, and writes nothing";
     "commitTransaction", EndTransaction, transactions::commit, ["recoveryToken"], "Works on any node";
     "abortTransaction", EndTransaction, transactions::abort, ["recoveryToken"], "Works on any node";
+    "startSession", Other, transactions::start_session, [], "";
+    "refreshSessions", Other, handshake::ping, [], "Does not extend the life of a cursor or a transaction";
     "endSessions", Public, transactions::end_sessions, [], "Aborts the open transactions of the sessions";
     "create", Other, catalog::create, ["idIndex", "autoIndexId"], "";
     "drop", Other, catalog::drop_collection, [], "";
@@ -91,12 +98,25 @@ commands! {
     "dropIndexes", Other, indexes::drop, ["index"], "";
     "listIndexes", Other, indexes::list, ["cursor"], "";
     "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
-    "collStats", Other, statistics::collection, ["scale"], "";
+    "collStats", Other, statistics::collection, ["scale", "verbose"], "";
     "currentOp", Other, activity::current_op, ["$ownOps"], "Covers all nodes and shows queries without their values. Other fields are a filter";
     "killOp", Other, activity::kill_op, ["op"], "Works on any node. The id is a string, as on `mongos`";
     "profile", Other, activity::profile, ["slowms"], "Reports level 0 and `SlowQueryMs`, and cannot change them";
     "top", Other, activity::top, [], "Rejected, with a pointer to the slow-query log";
-    "hello", Public, handshake::hello, [], "Fails while the node has no leader, is catching up or is draining, so that drivers use another node";
+    "createUser", Other, users::create, ["pwd", "roles", "mechanisms", "digestPassword"], "";
+    "updateUser", Other, users::update, ["pwd", "roles", "mechanisms", "digestPassword"], "Not for one's own password";
+    "grantRolesToUser", Other, users::grant, ["roles"], "";
+    "revokeRolesFromUser", Other, users::revoke, ["roles"], "";
+    "dropUser", Other, users::drop, [], "";
+    "dropAllUsersFromDatabase", Other, users::drop_all, [], "Drops the users who can use only this database";
+    "usersInfo", Other, users::info, ["showCustomData"], "Lists the users with a role on this database; in `admin`, all";
+    "rolesInfo", Other, users::roles_info, ["showBuiltinRoles"], "";
+    "replSetGetStatus", Other, replica_set::status, ["initialSync", "forShell"], "The figures of other members may be 2 s old";
+    "replSetGetConfig", Other, replica_set::configuration, [], "";
+    "replSetInitiate", Other, replica_set::initiate, [], "Fails with `AlreadyInitialized`";
+    "replSetStepDown", Other, replica_set::step_down, ["secondaryCatchUpPeriodSecs", "force"],
+        "Transfers leadership. The node stays electable";
+    "hello", Public, handshake::hello, [], "Fails while the node is draining, and on a router without a leader or catching up, so that drivers use another node";
     "isMaster", Public, handshake::hello, [], "";
     "ping", Public, handshake::ping, [], "";
     "buildInfo", Public, handshake::build_info, [], "Reports MongoDB 7.0, and JettraDB's version as `jettradb`";
@@ -104,7 +124,10 @@ commands! {
     "saslContinue", Public, login::proceed, [], "";
     "logout", Public, login::logout, [], "";
     "connectionStatus", Public, login::status, [], "";
-    "serverStatus", Other, handshake::server_status, [], "Only the name, version and uptime";
+    "serverStatus", Other, diagnostics::server_status, [], "The operations, connections and traffic of this node's port, and its memory";
+    "listCommands", Public, diagnostics::list_commands, [], "";
+    "getCmdLineOpts", Other, diagnostics::command_line, [], "Only the address, data directory and replica set";
+    "getDefaultRWConcern", Other, diagnostics::default_concerns, ["inMemory"], "";
     "hostInfo", Other, handshake::host_info, [], "Only the name, architecture and cores";
     "getParameter", Other, handshake::get_parameter, ["featureCompatibilityVersion"], "";
     "getLog", Other, handshake::get_log, [], "Only `startupWarnings`, of which there are none";

@@ -3,10 +3,12 @@
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 
-use super::arguments::{Parser, admit, hinted_index, hinted_scan};
+use super::arguments::{Parser, admit};
+use super::hint::{Hint, hinted_index, hinted_scan};
 use super::{activity, change_stream, statistics};
 use crate::dialect::{Find, Operation, Statement};
 use crate::document::extended::Typed;
+use crate::document::field_set::FieldSet;
 use crate::document::path::Path;
 use crate::document::size::bson_bytes_over;
 use crate::document::{CollectionName, Filter, ValueModel};
@@ -18,7 +20,7 @@ use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::sessions::session_id;
-use crate::query::logical::{FindProjection, Pipeline, Scan};
+use crate::query::logical::{FindProjection, Operator, Pipeline, Scan};
 use crate::service::Namespace;
 use crate::service::cursors::{self, FirstBatch};
 use crate::service::execute::{Delivery, Outcome, execute};
@@ -38,17 +40,12 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
     open(request, namespace, parser.model, operation, size, is_single_batch).await
 }
 
-pub fn parse_find(
-    parser: &Parser,
-    collection: &CollectionName,
-    fields: &Fields<'_>,
-    hint: Option<String>,
-) -> Result<Statement> {
+pub fn parse_find(parser: &Parser, collection: &CollectionName, fields: &Fields<'_>, hint: Hint) -> Result<Statement> {
     let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
     let filter = parser.filter(fields, "filter")?;
     let projection = FindProjection::of_json(parser.model.value(&projection))?;
     let scan = Scan {
-        sort: parser.sort(fields)?,
+        sort: hint.order_or(parser.sort(fields)?),
         offset: fields.count("skip")?.unwrap_or(0),
         limit: fields.count("limit")?.filter(|limit| *limit > 0),
         ..hinted_scan(collection, filter, hint)
@@ -93,7 +90,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         Some((name @ "$indexStats", stage)) => {
             return activity::index_stats(request, &stage.nested(name)?, &json).await;
         }
-        Some(("$collStats", _)) => return statistics::stage(request, &json).await,
+        Some((name @ "$collStats", stage)) => return statistics::stage(request, &stage.nested(name)?, &json).await,
         _ if fields.first().is_some_and(|(_, target)| target.as_str().is_none()) => {
             return Err(unsupported("aggregate without a collection, other than for $changeStream and $currentOp,"));
         }
@@ -101,7 +98,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     }
     let namespace = request.namespace()?;
     let hint = hinted_index(request, &namespace, fields).await?;
-    let operation = cost.run(|| parse_aggregate(&parser, &namespace.1, &json, hint))?;
+    let operation = cost.run(|| parse_aggregate(&parser, &namespace.1, (&json, fields), hint))?;
     open(request, namespace, parser.model, operation, size, false).await
 }
 
@@ -114,11 +111,24 @@ pub fn pipeline_json(parser: &Parser, fields: &Fields<'_>) -> Result<Vec<u8>> {
 pub fn parse_aggregate(
     parser: &Parser,
     collection: &CollectionName,
-    pipeline: &[u8],
-    hint: Option<String>,
+    (pipeline, fields): (&[u8], &Fields<'_>),
+    hint: Hint,
 ) -> Result<Statement> {
-    let scan = hinted_scan(collection, Filter::all(parser.model), hint);
-    Ok(Operation::Aggregate { scan, pipeline: Pipeline::parse(pipeline, parser.model)? })
+    let (pipeline, order) = (Pipeline::parse(pipeline, parser.model)?, hint.order_or(parser.sort(fields)?));
+    let mut scan = hinted_scan(collection, Filter::all(parser.model), hint);
+    if shows_input_order(&pipeline) {
+        scan.sort = order;
+    }
+    Ok(Operation::Aggregate { scan, pipeline })
+}
+
+/// A pipeline that only counts or sorts its matches does not pay for the order of a hint.
+fn shows_input_order(pipeline: &Pipeline) -> bool {
+    match pipeline.stages.iter().map(|stage| &stage.operator).find(|operator| !matches!(operator, Operator::Match(_))) {
+        Some(Operator::Sort { .. } | Operator::Count(_)) => false,
+        Some(Operator::Group(group)) => group.inputs() != FieldSet::EMPTY,
+        _ => true,
+    }
 }
 
 pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
@@ -163,7 +173,7 @@ pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
 }
 
 /// The namespace of `count` or `distinct`, a parser for it, and the hinted index.
-async fn prepare(request: &Request<'_>) -> Result<(Namespace, Parser, Option<String>)> {
+async fn prepare(request: &Request<'_>) -> Result<(Namespace, Parser, Hint)> {
     let namespace = request.namespace()?;
     let hint = hinted_index(request, &namespace, request.fields).await?;
     let parser = Parser::new(request.model(&namespace.0).await, request.fields)?;
@@ -180,12 +190,7 @@ pub async fn count(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-pub fn parse_count(
-    parser: &Parser,
-    collection: &CollectionName,
-    fields: &Fields<'_>,
-    hint: Option<String>,
-) -> Result<Statement> {
+pub fn parse_count(parser: &Parser, collection: &CollectionName, fields: &Fields<'_>, hint: Hint) -> Result<Statement> {
     let offset = fields.count("skip")?.unwrap_or(0);
     let limit =
         fields.integer("limit")?.filter(|limit| *limit != 0).and_then(|limit| limit.unsigned_abs().try_into().ok());
@@ -206,7 +211,7 @@ pub fn parse_distinct(
     parser: &Parser,
     collection: &CollectionName,
     fields: &Fields<'_>,
-    hint: Option<String>,
+    hint: Hint,
 ) -> Result<Statement> {
     let path = Path::parse(fields.text("key")?.ok_or_else(|| missing("key"))?, parser.model)?;
     Ok(Operation::Distinct { scan: hinted_scan(collection, parser.filter(fields, "query")?, hint), path })

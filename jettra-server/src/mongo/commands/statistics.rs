@@ -3,18 +3,21 @@
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
+use super::diagnostics::host;
 use crate::document::ValueModel;
 use crate::error::Result;
 use crate::mongo::batch::Batch;
-use crate::mongo::request::{Reply, Request, find_collection};
+use crate::mongo::fields::Fields;
+use crate::mongo::request::{Reply, Request, find_collection, long};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::catalog::{self, CollectionSize};
 use crate::service::parsing::{ParseCost, off_runtime};
+use crate::sys::clock::now_ms;
 
-fn scale(request: &Request<'_>) -> Result<u64> {
-    Ok(request.fields.count("scale")?.unwrap_or(1).max(1) as u64)
+fn scale(options: &Fields<'_>) -> Result<u64> {
+    Ok(options.count("scale")?.unwrap_or(1).max(1) as u64)
 }
 
 fn index_bytes(collection: &CollectionSize) -> u64 {
@@ -22,7 +25,7 @@ fn index_bytes(collection: &CollectionSize) -> u64 {
 }
 
 pub async fn database(request: &Request<'_>) -> Result<Reply> {
-    let (db, scale) = (request.database()?, scale(request)?);
+    let (db, scale) = (request.database()?, scale(request.fields)?);
     let collections = catalog::sizes(request.service, &request.context, &db).await?;
     let sum = |of: fn(&CollectionSize) -> u64| collections.iter().map(of).sum::<u64>();
     let (documents, bytes, index_bytes) = (sum(|one| one.documents), sum(|one| one.bytes), sum(index_bytes));
@@ -42,8 +45,8 @@ pub async fn database(request: &Request<'_>) -> Result<Reply> {
 }
 
 /// Documents are stored in the order of `_id`, so that index takes no space of its own.
-async fn describe(request: &Request<'_>) -> Result<Value> {
-    let (namespace, scale) = (request.namespace()?, scale(request)?);
+async fn describe(request: &Request<'_>, options: &Fields<'_>) -> Result<Value> {
+    let (namespace, scale) = (request.namespace()?, scale(options)?);
     let collection = find_collection(request, &namespace).await?;
     let indexes = collection.indexes.iter().map(|(name, bytes)| (name.clone(), json!(bytes / scale)));
     Ok(json!({
@@ -62,14 +65,31 @@ async fn describe(request: &Request<'_>) -> Result<Value> {
 }
 
 pub async fn collection(request: &Request<'_>) -> Result<Reply> {
-    Reply::of(&describe(request).await?)
+    Reply::of(&describe(request, request.fields).await?)
 }
 
 /// A pipeline that begins with `$collStats`.
-pub async fn stage(request: &Request<'_>, stages: &[u8]) -> Result<Reply> {
-    let stats = describe(request).await?;
-    let row = json!({ "ns": stats["ns"], "count": stats["count"], "storageStats": stats });
-    run_later_stages(request, row["ns"].as_str().unwrap_or_default(), &[row.to_string().into()], stages)
+pub async fn stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
+    options.check_known("$collStats", |name| matches!(name, "count" | "storageStats" | "latencyStats"))?;
+    let stats = describe(request, &options.nested("storageStats")?).await?;
+    let mut row = json!({ "ns": stats["ns"], "host": host(request), "localTime": { "$date": long(now_ms()) }, "count": stats["count"], "storageStats": stats });
+    if options.get("latencyStats").is_some() {
+        row["latencyStats"] = latencies(request, options.nested("latencyStats")?.is_set("histograms")?)?;
+    }
+    run_later_stages(request, row["ns"].as_str().unwrap_or_default(), &[super::activity::document(&row)?], stages)
+}
+
+fn latencies(request: &Request<'_>, has_histograms: bool) -> Result<Value> {
+    let (db, col) = request.namespace()?;
+    let [reads, writes, commands] = request.server.counters.latencies((db.as_str(), col.as_str())).map(|latency| {
+        let mut fields = json!({ "latency": long(latency.micros), "ops": long(latency.histogram.values().sum()) });
+        if has_histograms {
+            let bucket = |(micros, count)| json!({ "micros": long(micros), "count": long(count) });
+            fields["histogram"] = latency.histogram.into_iter().map(bucket).collect();
+        }
+        fields
+    });
+    Ok(json!({ "reads": reads, "writes": writes, "commands": commands }))
 }
 
 /// Passes the rows that a pipeline's first stage has produced through its other stages.

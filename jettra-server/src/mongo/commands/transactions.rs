@@ -5,6 +5,8 @@ use std::collections::HashSet;
 use bson::RawBsonRef;
 use jettra_client::wire::ErrorCode;
 
+use super::handshake::SESSION_MINUTES;
+use crate::document::extended::Typed;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::request::{Reply, Request};
@@ -24,15 +26,32 @@ fn transaction(request: &Request<'_>) -> Result<Option<String>> {
 }
 
 pub async fn commit(request: &Request<'_>) -> Result<Reply> {
+    match run_commit(request).await {
+        Ok(committed) => {
+            Ok(Reply { index: request.service.cluster.state()?.index_of(committed.rev), ..Reply::empty() })
+        }
+        // The duplicate is newer than the snapshot. The next attempt sees it, and fails at the statement.
+        Err(error) if Cause::of(&error) == Cause::DUPLICATE_KEY => Err(recast(&error, Cause::WRITE_CONFLICT)),
+        Err(error) => Err(error),
+    }
+}
+
+async fn run_commit(request: &Request<'_>) -> Result<transactions::CommitResult> {
+    let (id, context) = (transaction(request)?, &request.context);
+    // Only routers issue tokens, which may arrive while the nodes are being reconfigured.
+    let has_session_key = request.server.replica_set.is_some() && request.fields.get("recoveryToken").is_none();
+    if let Some(session) = request.session.filter(|_| has_session_key) {
+        return transactions::commit_by_key(request.service, context, id.as_deref(), session.key(&context.principal))
+            .await;
+    }
     // Without a token, another node may have committed it, so this must not be `NoSuchTransaction`.
-    let id = transaction(request)?.ok_or_else(|| {
+    let id = id.ok_or_else(|| {
         fail(
             Cause::NO_RECOVERY_TOKEN,
             "the transaction did not begin on this node, and its outcome cannot be found without a recoveryToken",
         )
     })?;
-    let committed = transactions::commit(request.service, &request.context, &id).await?;
-    Ok(Reply { index: request.service.cluster.state()?.index_of(committed.rev), ..Reply::empty() })
+    transactions::commit(request.service, context, &id).await
 }
 
 pub async fn abort(request: &Request<'_>) -> Result<Reply> {
@@ -42,6 +61,15 @@ pub async fn abort(request: &Request<'_>) -> Result<Reply> {
         Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::TRANSACTION_COMMITTED)),
         done => done.map(|()| Reply::empty()),
     }
+}
+
+/// A session needs no state until it is used.
+pub async fn start_session(_: &Request<'_>) -> Result<Reply> {
+    let mut reply = Reply::of(&serde_json::json!({ "timeoutMinutes": SESSION_MINUTES }))?;
+    reply.body.document("id");
+    reply.body.scalar("id", Typed::Binary { subtype: 4, bytes: uuid::Uuid::new_v4().as_bytes().to_vec().into() });
+    reply.body.end();
+    Ok(reply)
 }
 
 /// A client that has not logged in has no sessions.

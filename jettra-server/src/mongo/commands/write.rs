@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use bson::{RawBsonRef, RawDocument};
 
-use super::arguments::{Parser, admit, hinted_index, parse_cost};
+use super::arguments::{Parser, admit, parse_cost};
+use super::hint::hinted_index;
+use super::timestamps;
 use crate::dialect::{BulkOperation, BulkOperations, Change, Modification, Operation};
 use crate::document::ValueModel;
 use crate::document::extended::id;
@@ -43,9 +45,9 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
     let documents = request.documents("documents")?;
     let (namespace, parser) = target(request, true).await?;
     let parse = |n: usize| {
-        Ok(BulkOperation::Insert(
-            decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model))?.into(),
-        ))
+        let mut json = decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model))?;
+        timestamps::fill(request, documents[n], &mut json)?;
+        Ok(BulkOperation::Insert(json.into()))
     };
     // Documents stay text, which needs no admission.
     let operations = BulkOperations { costs: vec![ParseCost::default(); documents.len()], parse: Arc::new(parse) };
@@ -111,7 +113,8 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     let hint = hinted_index(request, &namespace, fields).await?;
     let (cost, _permit) = admit(request).await?;
     let (mut modification, model) = (cost.run(|| parse_find_and_modify(&parser, fields))?, parser.model);
-    modification.condition.hint = hint;
+    hint.steer(&mut modification);
+    timestamps::fill_replacement(request, fields.get("update"), &mut modification)?;
     let projection = parser.variables.bind_projection(fields.object("fields", Target::query(model))?)?;
     let operation = Operation::FindAndModify {
         collection: namespace.1,
@@ -173,7 +176,8 @@ async fn modify(
     }
     let parse = |n: usize| {
         let (hint, mut modification) = (hints[n].clone()?, parse(parser, &statements[n].0)?);
-        modification.condition.hint = hint;
+        hint.steer(&mut modification);
+        timestamps::fill_replacement(request, statements[n].0.get("u"), &mut modification)?;
         Ok(BulkOperation::Modify(Box::new(modification)))
     };
     run(request, namespace, parser.model, BulkOperations { costs, parse: Arc::new(parse) }).await

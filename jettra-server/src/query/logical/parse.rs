@@ -302,6 +302,7 @@ fn unknown(name: &str, at: &Place) -> Error {
         (_, Some(near)) => format!("unknown stage {}; did you mean {near}?", shown(name)),
         _ => format!("unknown stage {}; expected one of {}", shown(name), table::names(STAGES).join(" ")),
     })
+    .with_fault_id(crate::error::ValueFault::UnknownStage.id())
 }
 
 /// A filter's error, with its place in the pipeline.

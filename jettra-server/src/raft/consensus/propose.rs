@@ -25,6 +25,9 @@ pub struct Committed {
     pub index: u64,
     /// What it came to.
     pub outcome: Outcome,
+    /// The second of cluster time of the outcome's revision, for a node that has not applied it yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second: Option<u64>,
 }
 
 /// This node does not lead.
@@ -67,7 +70,7 @@ impl Consensus {
             Ok(done) => {
                 self.commits.record(began.elapsed());
                 let outcome = done.data.0.ok_or_else(|| Error::internal("a command was applied without an outcome"))?;
-                Ok(Ok(Committed { index: done.log_id.index, outcome }))
+                Ok(Ok(Committed { index: done.log_id.index, second: self.state().recent_second(outcome.rev), outcome }))
             }
             Err(e) => self.not_leader(RaftError::APIError(e)).map(Err),
         }

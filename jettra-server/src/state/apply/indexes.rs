@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::{rules, size_limits};
 use crate::document::extended::id::for_client;
-use crate::document::index::duplicate_key;
+use crate::document::index::unique_violation;
 use crate::document::index_contents::Contents;
 use crate::document::names::{shown, shown_in};
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
@@ -326,23 +326,8 @@ impl Claims {
                 fail(stage, &now, vec![other, id], id_model)?;
                 continue;
             }
-            let name = &index.definition.name;
-            let model = index.definition.model;
-            let message = format!(
-                "document {} has the same {} as {}, and the index {} is unique: change one of them",
-                shown_in(&id, model),
-                index.definition.field(),
-                shown_in(&other, model),
-                shown(name)
-            );
-            let mut error = Error::conflict(message)
-                .because(Cause::IndexConflict, name.clone())
-                .with("id", for_client(&other, None, model));
-            if model.is_bson()
-                && let Some(body) = stage.live(index.collection, &id)?.and_then(Envelope::into_body)
-            {
-                error = duplicate_key(error, &index.definition.keys, model.value(&body));
-            }
+            let body = stage.live(index.collection, &id)?.and_then(Envelope::into_body);
+            let error = unique_violation(&index.definition, &id, &other, body.as_deref());
             return Err(if is_batch { error.with_operation(write as u64) } else { error }.into());
         }
         Ok(())

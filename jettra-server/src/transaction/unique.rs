@@ -1,0 +1,57 @@
+//! Checks unique indexes against the snapshot and the writes of a transaction. The commit checks them again.
+
+use super::session::Session;
+use super::writes::Place;
+use crate::document::index::unique_violation;
+use crate::error::Result;
+use crate::query::Pinned;
+use crate::query::source::{Index, Source};
+use crate::state::Write;
+use crate::storage::Order;
+
+impl Session {
+    /// Fails if a document of a finished statement shares a unique key with another. No read is recorded.
+    pub(super) fn check_unique(&self, writes: &[Write]) -> Result<()> {
+        for run in writes.chunk_by(|a, b| a.db == b.db && a.col == b.col) {
+            let (place, model) = ((run[0].db.clone(), run[0].col.clone()), self.model(&run[0].db));
+            let stored = Pinned::new(self.state.collection_at(&place.0, place.1.as_str(), &self.pin), model);
+            for index in stored.indexes().iter().filter(|index| index.is_ready && index.definition.unique) {
+                run.iter()
+                    .try_for_each(|write| self.check_keys((&place, &stored), index, write.action.id().as_str()))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_keys(&self, collection: (&Place, &Pinned), index: &Index, id: &str) -> Result<()> {
+        let Some(body) = self.work.lock().writes.document(collection.0, id).flatten() else { return Ok(()) };
+        for key in index.definition.keys_of(&body)? {
+            if let Some(other) = self.other_holder(collection, index, &key, id)? {
+                return Err(unique_violation(&index.definition, id, &other, Some(&body)));
+            }
+        }
+        Ok(())
+    }
+
+    fn other_holder(
+        &self,
+        (place, stored): (&Place, &Pinned),
+        index: &Index,
+        key: &[u8],
+        id: &str,
+    ) -> Result<Option<String>> {
+        let own = self.work.lock().own_entries(place, index);
+        let start = (bytes::Bytes::copy_from_slice(key), String::new());
+        if let Some((_, other)) = own.range(start..).take_while(|entry| entry.0 == key).find(|entry| entry.1 != id) {
+            return Ok(Some(other.clone()));
+        }
+        let end = crate::storage::keys::after_prefix(key);
+        for entry in stored.entries(index.id, key, end.as_deref(), Order::Ascending) {
+            let entry = entry?;
+            if entry.key == key && self.work.lock().writes.document(place, &entry.id).is_none() {
+                return Ok(Some(entry.id));
+            }
+        }
+        Ok(None)
+    }
+}
