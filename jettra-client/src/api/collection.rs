@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 use crate::import::ImportReport;
 use crate::options::{IndexOptions, ReadOptions, WatchOptions, WriteOptions};
 use crate::spec::{ExportOptions, ImportOptions, IndexSpec};
-use crate::wire::{BulkSaved, CommandAnswer, IndexReport, IndexView, Position, Saved, StatusAnswer};
+use crate::wire::{BulkSaved, CommandAnswer, IndexDetails, IndexReport, IndexView, Position, Saved, StatusAnswer};
 
 /// A collection whose documents are read and written as `T`: your own type, `serde_json::Value`, or
 /// [`Document`](crate::Document), which preserves the stored bytes.
@@ -179,6 +179,14 @@ impl<T> Collection<T> {
     /// See [`Error`].
     pub async fn indexes(&self) -> Result<Vec<IndexView>> {
         self.client.get_indexes(&self.database, &self.name).await
+    }
+
+    /// Lists the secondary indexes with the types of their keys and their options.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn index_details(&self) -> Result<Vec<IndexDetails>> {
+        self.client.get_index_details(&self.database, &self.name).await
     }
 
     /// Drops the index with this name, if it exists.

@@ -12,7 +12,7 @@ use crate::options::IndexOptions;
 use crate::request::{Request, place};
 use crate::retry::Safety;
 use crate::spec::IndexSpec;
-use crate::wire::{IndexReport, IndexView, StatusAnswer};
+use crate::wire::{IndexDetails, IndexReport, IndexView, StatusAnswer};
 
 const INDEX: &str = "/api/index";
 /// A node waits up to 30 s until the index is ready.
@@ -73,7 +73,9 @@ impl JettraClient {
         (database, collection): (&str, &str),
         index: &IndexSpec,
     ) -> Result<IndexReport> {
-        self.call_json(creation(database, collection, index.keys.clone().into(), &index.options)?).await
+        let mut body = json!({"database": database, "collection": collection, "keys": index.keys});
+        index.extended.iter().for_each(|(name, value)| body[name] = value.clone());
+        self.call_json(with_options(body, &index.options)?).await
     }
 
     /// Reports the effect of a TTL index on the existing documents, without creating it.
@@ -98,6 +100,14 @@ impl JettraClient {
         self.call_json(place(Request::read(INDEX), database, collection)).await
     }
 
+    /// As [`get_indexes`](JettraClient::get_indexes), with the types of the keys and their options.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn get_index_details(&self, database: &str, collection: &str) -> Result<Vec<IndexDetails>> {
+        self.call_json(place(Request::read(INDEX), database, collection)).await
+    }
+
     /// Deletes an index, given by its name. It may be absent.
     ///
     /// # Errors
@@ -110,7 +120,10 @@ impl JettraClient {
 
 /// The request that creates an index.
 fn creation(database: &str, collection: &str, keys: Value, options: &IndexOptions) -> Result<Request> {
-    let mut body = json!({"database": database, "collection": collection, "keys": keys});
+    with_options(json!({"database": database, "collection": collection, "keys": keys}), options)
+}
+
+fn with_options(mut body: Value, options: &IndexOptions) -> Result<Request> {
     if options.unique {
         body["unique"] = true.into();
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::options::IndexOptions;
 
@@ -15,24 +15,37 @@ use crate::options::IndexOptions;
 /// let email = IndexSpec::ascending("email").unique();
 /// let newest_by_city = IndexSpec::ascending("address.city").then_descending("joined");
 /// let sessions = IndexSpec::ascending("lastUsed").expire_after(Duration::from_secs(3600));
+/// let search = IndexSpec::text("title").then_text("body").weight("title", 5).language("german");
+/// let nearby = IndexSpec::ascending("category").then_sphere("location");
 /// ```
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct IndexSpec {
-    /// Pairs of a path and 1 or -1.
+    /// Pairs of a path and its direction or type.
     pub(crate) keys: Vec<Value>,
     pub(crate) options: IndexOptions,
+    /// The options that `options` has no field for.
+    pub(crate) extended: Map<String, Value>,
 }
 
 impl IndexSpec {
-    /// Starts an index whose first key is `path` in ascending order.
+    fn empty() -> Self {
+        Self { keys: Vec::new(), options: IndexOptions::new(), extended: Map::new() }
+    }
+
+    fn then_typed(mut self, path: &str, kind: &str) -> Self {
+        self.keys.push(json!([path, kind]));
+        self
+    }
+
+    /// Starts an index whose first key is `path` in ascending order. `$**` or `a.$**` makes it a wildcard index.
     pub fn ascending(path: &str) -> Self {
-        Self { keys: Vec::new(), options: IndexOptions::new() }.then_ascending(path)
+        Self::empty().then_ascending(path)
     }
 
     /// Starts an index whose first key is `path` in descending order.
     pub fn descending(path: &str) -> Self {
-        Self { keys: Vec::new(), options: IndexOptions::new() }.then_descending(path)
+        Self::empty().then_descending(path)
     }
 
     /// Adds a key in ascending order.
@@ -44,6 +57,64 @@ impl IndexSpec {
     /// Adds a key in descending order.
     pub fn then_descending(mut self, path: &str) -> Self {
         self.keys.push(json!([path, -1]));
+        self
+    }
+
+    /// Starts a text index on `path`, or with `$**` on all strings.
+    pub fn text(path: &str) -> Self {
+        Self::empty().then_typed(path, "text")
+    }
+
+    /// Adds a `text` key.
+    pub fn then_text(self, path: &str) -> Self {
+        self.then_typed(path, "text")
+    }
+
+    /// Starts a `2dsphere` index on points of the earth.
+    pub fn sphere(path: &str) -> Self {
+        Self::empty().then_typed(path, "2dsphere")
+    }
+
+    /// Adds a `2dsphere` key.
+    pub fn then_sphere(self, path: &str) -> Self {
+        self.then_typed(path, "2dsphere")
+    }
+
+    /// Starts a `2d` index on points of a plane.
+    pub fn plane(path: &str) -> Self {
+        Self::empty().then_typed(path, "2d")
+    }
+
+    /// Starts a hashed index.
+    pub fn hashed(path: &str) -> Self {
+        Self::empty().then_typed(path, "hashed")
+    }
+
+    /// Adds a `hashed` key.
+    pub fn then_hashed(self, path: &str) -> Self {
+        self.then_typed(path, "hashed")
+    }
+
+    /// Sets the weight of a text field, from 1 (the default) to 99,999.
+    pub fn weight(mut self, path: &str, weight: u32) -> Self {
+        let mut weights = self.extended.remove("weights").filter(Value::is_object).unwrap_or_default();
+        weights[path] = weight.into();
+        self.option("weights", weights)
+    }
+
+    /// Sets the default language of a text index. `none` turns off stemming and stop words.
+    pub fn language(self, language: &str) -> Self {
+        self.option("default_language", language)
+    }
+
+    /// Makes queries ignore the index. Writes still maintain and enforce it.
+    pub fn hidden(self) -> Self {
+        self.option("hidden", true)
+    }
+
+    /// Sets an option by its name in the HTTP API, such as `wildcardProjection` or `language_override`.
+    pub fn option(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.extended.insert(name.to_owned(), value.into());
         self
     }
 

@@ -4,6 +4,8 @@
 //! {"field":"email","unique":true,"sequential":false,"name":"email","state":"ready","keys":[["email",1]],"entries":812}
 //! ```
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -112,6 +114,37 @@ pub struct IndexView {
     /// For a TTL index, the seconds after the indexed date at which a document is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expire_after_seconds: Option<u64>,
+}
+
+/// An index with the types of its keys and their options.
+#[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct IndexDetails {
+    /// The properties that every index has.
+    #[serde(flatten)]
+    pub index: IndexView,
+    /// `text`, `2dsphere`, `2d` or `hashed`, for each path that has such a type.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub types: BTreeMap<String, String>,
+    /// Further options, such as `hidden` and `weights`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub options: BTreeMap<String, serde_json::Value>,
+}
+
+// A flattened struct cannot read a `RawValue`.
+impl<'de> Deserialize<'de> for IndexDetails {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(Default, Deserialize)]
+        #[serde(default)]
+        struct Additions {
+            types: BTreeMap<String, String>,
+            options: BTreeMap<String, serde_json::Value>,
+        }
+        let json = Box::<RawValue>::deserialize(deserializer)?;
+        let Additions { types, options } = serde_json::from_str(json.get()).map_err(serde::de::Error::custom)?;
+        Ok(IndexDetails { index: serde_json::from_str(json.get()).map_err(serde::de::Error::custom)?, types, options })
+    }
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ pub use doctor::{Diagnosis, Finding};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
 pub use import::{ImportError, Imported};
-pub use index::{IndexReport, IndexState, IndexView, TtlReport};
+pub use index::{IndexDetails, IndexReport, IndexState, IndexView, TtlReport};
 pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation, PlanReport, RejectedPlan, ScanPlan};
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};

@@ -9,9 +9,12 @@ use super::change::Change;
 use super::scalar::{Scalar, superset};
 use super::select::{Select, Subqueries};
 use crate::document::ValueModel;
+use crate::document::compose::ObjectWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
+use crate::document::index_pattern::KeyPattern;
+use crate::document::json::push_string;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
@@ -360,7 +363,7 @@ impl Returning {
 /// What an index is like.
 #[derive(Debug, Clone)]
 pub struct Index {
-    pub keys: Sort,
+    pub keys: KeyPattern,
     /// `None`: named after its keys.
     pub name: Option<String>,
     pub is_unique: bool,
@@ -370,11 +373,21 @@ pub struct Index {
     pub filter: Option<Filter>,
     /// Documents are deleted so long after the time that they name.
     pub expire_after_seconds: Option<u64>,
+    /// The [extended options](crate::document::index::EXTENDED_OPTIONS), with their values as JSON.
+    pub options: Vec<(&'static str, Vec<u8>)>,
 }
 
 impl Index {
-    pub(super) fn of(keys: Sort) -> Index {
-        Index { keys, name: None, is_unique: false, is_sparse: false, filter: None, expire_after_seconds: None }
+    pub(super) fn of(keys: KeyPattern) -> Index {
+        Index {
+            keys,
+            name: None,
+            is_unique: false,
+            is_sparse: false,
+            filter: None,
+            expire_after_seconds: None,
+            options: Vec::new(),
+        }
     }
 }
 
@@ -384,17 +397,19 @@ impl Index {
     /// # Errors
     /// `bad_request` for what no index can be.
     pub fn definition(&self, model: ValueModel) -> Result<Option<IndexDefinition>> {
-        let definition = IndexDefinition {
-            name: self.name.clone().unwrap_or_else(|| IndexDefinition::name_of(&self.keys.parts)),
-            keys: self.keys.parts.clone(),
-            unique: self.is_unique,
-            sparse: self.is_sparse,
-            filter: self.filter.clone(),
-            expire_after: self.expire_after_seconds,
-            sequential: false,
-            model,
-        };
+        let mut json = Vec::new();
+        let mut object = ObjectWriter::new(&mut json);
+        self.keys.push_pairs(object.key("keys"));
+        self.name.iter().for_each(|name| push_string(object.key("name"), name));
+        object.key("unique").extend(self.is_unique.to_string().bytes());
+        object.key("sparse").extend(self.is_sparse.to_string().bytes());
+        self.filter.iter().for_each(|filter| object.key("filter").extend(filter.to_json()));
+        if let Some(seconds) = self.expire_after_seconds {
+            object.key("expireAfterSeconds").extend(seconds.to_string().bytes());
+        }
+        self.options.iter().for_each(|(name, value)| object.key(name).extend(value));
+        object.end();
         // One place knows what an index can be.
-        IndexDefinition::asked(model.value(&definition.to_json()))
+        IndexDefinition::asked(model.value(&json))
     }
 }

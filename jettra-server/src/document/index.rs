@@ -1,21 +1,28 @@
 //! What an index is: which documents it has, and under which keys.
 
+use std::sync::Arc;
+
 use super::compose::ObjectWriter;
 use super::expiry::date_ms;
 use super::filter::Filter;
 use super::index_key::{self, Missing};
+use super::index_pattern::KeyPattern;
 use super::json::push_string;
 use super::model::ValueModel;
 use super::names::shown;
-use super::path::Path;
-use super::sort::{MOST, Sort, SortPart};
+use super::sort::{Sort, SortPart};
+use super::special_index::text::TextIndex;
+use super::special_index::{Layout, SpecialIndex};
+use super::text::ANALYZER;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The name of the index that every collection has, by `_id`.
 pub const PRIMARY: &str = "_id";
 /// What a definition may say, and where its index goes.
-const MEMBERS: [&str; 13] = [
+const MEMBERS: &[&str] = &[
+    "analyzer",
+    "background",
     "model",
     "keys",
     "field",
@@ -30,6 +37,19 @@ const MEMBERS: [&str; 13] = [
     "collection",
     "col",
 ];
+/// The options that have MongoDB's name and form at every entry point.
+pub const EXTENDED_OPTIONS: &[&str] = &[
+    "hidden",
+    "weights",
+    "default_language",
+    "language_override",
+    "textIndexVersion",
+    "2dsphereIndexVersion",
+    "bits",
+    "min",
+    "max",
+    "wildcardProjection",
+];
 /// Characters in the longest name of an index.
 const LONGEST_NAME: usize = 360;
 
@@ -38,8 +58,14 @@ const LONGEST_NAME: usize = 360;
 pub struct IndexDefinition {
     /// Its name, unique in its collection.
     pub name: String,
-    /// By which paths it is in order.
+    /// The paths by which it is ordered. A wildcard, text or geospatial index has none.
     pub keys: Vec<SortPart>,
+    /// Present for a hashed, wildcard, text or geospatial index.
+    pub special: Option<Arc<SpecialIndex>>,
+    /// Whether queries ignore it. Writes still maintain and enforce it.
+    pub hidden: bool,
+    /// MongoDB's obsolete option. It is only listed, because ODMs compare it.
+    pub background: Option<bool>,
     /// Whether no two documents may have an equal key.
     pub unique: bool,
     /// Whether documents are left out in which every path is missing.
@@ -68,7 +94,8 @@ impl IndexDefinition {
 
     fn secondary(json: Value<'_>) -> Result<IndexDefinition> {
         let index = IndexDefinition::read(json)?;
-        if index.name == PRIMARY || (index.keys.len() == 1 && index.keys.iter().any(|part| part.path.is_id())) {
+        if index.name == PRIMARY || (index.special.is_none() && matches!(&index.keys[..], [part] if part.path.is_id()))
+        {
             return Err(Error::conflict("every collection has the index _id already"));
         }
         Ok(index)
@@ -82,7 +109,8 @@ impl IndexDefinition {
         let index = IndexDefinition::read(json)?;
         let is_primary =
             index.name == PRIMARY && matches!(&index.keys[..], [part] if part.path.is_id() && !part.is_descending);
-        if is_primary && !index.sparse && index.filter.is_none() && index.expire_after.is_none() {
+        if is_primary && !index.is_extended() && !index.sparse && index.filter.is_none() && index.expire_after.is_none()
+        {
             return Ok(None);
         }
         IndexDefinition::secondary(json).map(Some)
@@ -115,8 +143,9 @@ impl IndexDefinition {
         let model = json.member("model").map(|name| ValueModel::parse(&name.text())).transpose()?;
         let model = model.unwrap_or(json.model());
         let json = model.value(json.bytes());
-        if let Some((unknown, _)) = json.members().find(|(name, _)| !MEMBERS.contains(&&**name)) {
-            let nearest = jettra_client::nearest(&unknown, MEMBERS.into_iter());
+        let known = || MEMBERS.iter().chain(EXTENDED_OPTIONS).copied();
+        if let Some((unknown, _)) = json.members().find(|(name, _)| !known().any(|known| known == name)) {
+            let nearest = jettra_client::nearest(&unknown, known());
             let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
             return Err(Error::bad_request(format!("unknown index option {}{nearest}", shown(&unknown))));
         }
@@ -126,11 +155,12 @@ impl IndexDefinition {
             Some(b"true") => Ok(true),
             Some(_) => Err(Error::bad_request(format!("{name} must be true or false"))),
         };
-        let keys = match (given("keys"), given("field")) {
-            (Some(keys), None) => pairs(keys)?,
+        let pattern = match (given("keys"), given("field")) {
+            (Some(keys), None) => KeyPattern::of_pairs(keys)?,
             (None, Some(field)) if field.kind() == Kind::String => {
                 let keys = Sort::parse(&field.text(), model);
-                keys.map_err(|error| Error::bad_request(error.message().replacen("sort:", "field:", 1)))?.parts
+                let keys = keys.map_err(|error| Error::bad_request(error.message().replacen("sort:", "field:", 1)))?;
+                KeyPattern::of_parts(&keys.parts)
             }
             (Some(_), Some(_)) => return Err(Error::bad_request("specify field or keys, not both")),
             _ => {
@@ -139,9 +169,14 @@ impl IndexDefinition {
                 ));
             }
         };
-        if keys.is_empty() {
+        if pattern.0.is_empty() {
             return Err(Error::bad_request("an index needs at least one path"));
         }
+        let special = SpecialIndex::parse(&pattern, json)?.map(Arc::new);
+        let keys: Vec<SortPart> = match special.as_ref().map(|special| &special.layout) {
+            None | Some(Layout::Hashed(_)) => pattern.0.iter().map(|key| key.to_part(model)).collect::<Result<_>>()?,
+            Some(_) => Vec::new(),
+        };
         let filter = given("filter").map(|filter| Filter::parse_replicated(&filter, crate::feature::LEVEL, model));
         let filter = filter.transpose()?.filter(|filter| !filter.is_all());
         if filter.as_ref().is_some_and(Filter::has_expression) {
@@ -169,11 +204,26 @@ impl IndexDefinition {
         let name = match given("name") {
             Some(name) if name.kind() == Kind::String => name.text().into_owned(),
             Some(_) => return Err(Error::bad_request("name must be a string")),
+            None if special.is_some() => pattern.driver_name(),
             None => field(&keys),
         };
         check_name(&name)?;
         let (unique, sparse, sequential) = (flag("unique")?, flag("sparse")?, flag("sequential")?);
-        Ok(IndexDefinition { name, keys, unique, sparse, filter, expire_after, sequential, model })
+        let hidden = flag("hidden")?;
+        let background = given("background").map(|_| flag("background")).transpose()?;
+        Ok(IndexDefinition {
+            name,
+            keys,
+            special,
+            hidden,
+            background,
+            unique,
+            sparse,
+            filter,
+            expire_after,
+            sequential,
+            model,
+        })
     }
 
     /// The name of an index on these paths that was given none.
@@ -183,7 +233,59 @@ impl IndexDefinition {
 
     /// Its paths with commas between them, as old clients read it.
     pub fn field(&self) -> String {
-        field(&self.keys)
+        self.declared_pattern().0.into_iter().map(|key| key.path).collect::<Vec<_>>().join(",")
+    }
+
+    /// Its keys as MongoDB lists them.
+    pub fn pattern(&self) -> KeyPattern {
+        self.special.as_ref().map_or_else(|| KeyPattern::of_parts(&self.keys), |special| special.pattern.clone())
+    }
+
+    /// Its keys, with the fields of a text index by name.
+    pub fn declared_pattern(&self) -> KeyPattern {
+        self.text().map_or_else(|| self.pattern(), |text| text.pattern())
+    }
+
+    /// Whether `pattern` names its keys, in either form.
+    pub fn has_pattern(&self, pattern: &KeyPattern) -> bool {
+        let is_declared =
+            |own: KeyPattern| own.0.len() == pattern.0.len() && own.0.iter().all(|key| pattern.0.contains(key));
+        self.pattern() == *pattern || self.text().is_some_and(|text| is_declared(text.pattern()))
+    }
+
+    /// The layout of a special index.
+    pub fn layout(&self) -> Option<&Layout> {
+        self.special.as_ref().map(|special| &special.layout)
+    }
+
+    /// The fields and languages of a text index.
+    pub fn text(&self) -> Option<&Arc<TextIndex>> {
+        if let Layout::Text(text) = self.layout()? { Some(text) } else { None }
+    }
+
+    /// Those of [`EXTENDED_OPTIONS`] that it has, with their values as JSON. They are stored and listed.
+    pub fn extended_options(&self) -> Vec<(&'static str, Vec<u8>)> {
+        let mut options = Vec::from_iter(self.hidden.then(|| ("hidden", b"true".to_vec())));
+        options.extend(self.background.map(|flag| ("background", flag.to_string().into_bytes())));
+        options.extend(self.special.iter().flat_map(|special| special.options()));
+        options
+    }
+
+    /// Whether it needs [`crate::feature::INDEX_TYPES`].
+    pub fn is_extended(&self) -> bool {
+        self.special.is_some() || !self.extended_options().is_empty()
+    }
+
+    /// Writes all of its options as `createIndex` takes them.
+    pub(crate) fn write_options(&self, object: &mut ObjectWriter<'_>) {
+        let common = [
+            ("unique", self.unique.then(|| b"true".to_vec())),
+            ("sparse", self.sparse.then(|| b"true".to_vec())),
+            ("partialFilterExpression", self.filter.as_ref().map(Filter::to_json)),
+            ("expireAfterSeconds", self.expire_after.map(|seconds| seconds.to_string().into_bytes())),
+        ];
+        let common = common.into_iter().filter_map(|(name, json)| Some((name, json?)));
+        common.chain(self.extended_options()).for_each(|(name, json)| object.key(name).extend(json));
     }
 
     /// The keys under which it has a document (checked, compact JSON), in order; none where it does not have it.
@@ -191,17 +293,33 @@ impl IndexDefinition {
     /// # Errors
     /// `bad_request` where the document cannot be in it: see [`index_key::of`].
     pub(crate) fn keys_of(&self, document: &[u8]) -> Result<Vec<Vec<u8>>> {
+        self.keys_at(document, crate::feature::LEVEL)
+    }
+
+    /// [`IndexDefinition::keys_of`] with the limits of a feature level, for `apply`.
+    pub(crate) fn keys_at(&self, document: &[u8], level: u64) -> Result<Vec<Vec<u8>>> {
         let document = self.model.value(document);
         if let Some(filter) = &self.filter
             && !filter.matches(&document)?
         {
             return Ok(Vec::new());
         }
+        if let Some(special) = &self.special
+            && let Some(keys) = special.keys_of(document)?
+        {
+            return Ok(keys);
+        }
         if self.sparse && !self.keys.iter().any(|part| part.path.any(document, &mut |_| true)) {
             return Ok(Vec::new());
         }
         let missing = if self.unique { Missing::IsNull } else { Missing::Apart };
-        index_key::of(&self.keys, document, missing)
+        let is_large = self.model.is_bson() && level >= crate::feature::INDEX_TYPES;
+        index_key::of(
+            &self.keys,
+            document,
+            missing,
+            if is_large { index_key::MAX_KEYS } else { index_key::MAX_JSON_KEYS },
+        )
     }
 
     /// When a document's time is over, in milliseconds since 1970; `None` where nothing at the path says so, or the index does not
@@ -234,7 +352,7 @@ impl IndexDefinition {
         let mut out = b"{\"name\":".to_vec();
         push_string(&mut out, &self.name);
         out.extend_from_slice(b",\"keys\":");
-        self.push_keys(&mut out);
+        self.pattern().push_pairs(&mut out);
         for (name, is_set) in [("unique", self.unique), ("sparse", self.sparse), ("sequential", self.sequential)] {
             if is_set {
                 out.extend_from_slice(format!(",\"{name}\":true").as_bytes());
@@ -247,27 +365,23 @@ impl IndexDefinition {
         if let Some(seconds) = self.expire_after {
             out.extend_from_slice(format!(",\"expireAfterSeconds\":{seconds}").as_bytes());
         }
+        for (name, json) in self.extended_options() {
+            out.extend(format!(",\"{name}\":").bytes().chain(json));
+        }
+        if self.text().is_some() {
+            out.extend_from_slice(format!(",\"analyzer\":\"{ANALYZER}\"").as_bytes());
+        }
         if !self.model.is_json() {
             out.extend_from_slice(format!(",\"model\":\"{}\"", self.model.as_str()).as_bytes());
         }
         out.push(b'}');
         out
     }
-    /// `[["a",1],["b",-1]]`.
-    pub fn push_keys(&self, out: &mut Vec<u8>) {
-        out.push(b'[');
-        for (n, part) in self.keys.iter().enumerate() {
-            out.extend_from_slice(if n > 0 { b",[" } else { b"[" });
-            push_string(out, part.path.text());
-            out.extend_from_slice(if part.is_descending { b",-1]" } else { b",1]" });
-        }
-        out.push(b']');
-    }
 }
 
 impl PartialEq for IndexDefinition {
     fn eq(&self, other: &Self) -> bool {
-        self.to_json() == other.to_json()
+        IndexDefinition { background: other.background, ..self.clone() }.to_json() == other.to_json()
     }
 }
 
@@ -285,33 +399,6 @@ fn check_name(name: &str) -> Result<()> {
             shown(name)
         )))
     }
-}
-
-/// `[["a",1],["b",-1]]`.
-fn pairs(json: Value<'_>) -> Result<Vec<SortPart>> {
-    let wrong = || Error::bad_request("keys must be an array such as [[\"a\",1],[\"b\",-1]]");
-    if json.kind() != Kind::Array {
-        return Err(wrong());
-    }
-    let mut parts: Vec<SortPart> = Vec::new();
-    for pair in json.elements() {
-        let pair: Vec<Value<'_>> = pair.elements().collect();
-        let (path, direction) = match pair[..] {
-            [path, direction] if matches!(&*direction, b"1" | b"-1") && path.kind() == Kind::String => {
-                (path.text(), direction)
-            }
-            _ => return Err(wrong()),
-        };
-        let path = Path::parse(&path, json.model())?;
-        if parts.iter().any(|part| part.path == path) {
-            return Err(Error::bad_request(format!("keys: {path} appears twice")));
-        }
-        parts.push(SortPart { path, is_descending: direction == b"-1" });
-    }
-    if parts.len() > MOST {
-        return Err(Error::bad_request(format!("keys: {} paths exceed the limit of {MOST}", parts.len())));
-    }
-    Ok(parts)
 }
 
 /// The error for the document `id`, whose key in a unique index belongs to `other`. `apply` stores its text.

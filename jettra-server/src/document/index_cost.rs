@@ -11,7 +11,7 @@ impl IndexDefinition {
     /// The cost of indexing a small document, as if each path led to all of it. `None` if the document must be measured
     /// with [`Self::charge`], which takes longer than computing its keys.
     pub(crate) fn estimate_steps(&self, document: &[u8]) -> Option<u64> {
-        if self.filter.is_some() || self.expire_after.is_some() {
+        if self.filter.is_some() || self.expire_after.is_some() || self.special.is_some() {
             return None;
         }
         let shape = Shape::bound(document);
@@ -33,6 +33,6 @@ impl IndexDefinition {
                 charge_path(budget, &part.path, (self.model.value(document), shape), VALUE_STEPS)
             })?;
         }
-        Ok(())
+        self.special.as_ref().map_or(Ok(()), |special| special.charge(budget, self.model.value(document), shape))
     }
 }

@@ -17,7 +17,9 @@ pub(crate) const CUT: usize = 1_024;
 /// Bytes of such a key that are as they would be.
 pub(crate) const KEPT: usize = CUT - 16;
 /// Keys that one document may have in an index.
-const MOST: usize = 10_000;
+pub(crate) const MAX_KEYS: usize = 200_000;
+/// The limit for an ordinary index of a `json` database, and for any index below [`crate::feature::INDEX_TYPES`].
+pub(crate) const MAX_JSON_KEYS: usize = 10_000;
 /// Its keys together, before they are cut, may have so many times its bytes, and [`SMALL`] in any case: a long value beside an
 /// array is in each of them.
 const TIMES: usize = 16;
@@ -36,7 +38,7 @@ pub(crate) enum Missing {
 ///
 /// # Errors
 /// `bad_request` where arrays stand at two of the paths, one has too many elements, or the keys are too long together.
-pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing) -> Result<Vec<Vec<u8>>> {
+pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing, max_keys: usize) -> Result<Vec<Vec<u8>>> {
     let mut keys = vec![Vec::with_capacity(32)];
     let mut over: Option<&Path> = None;
     for part in parts {
@@ -72,9 +74,9 @@ pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing) -> R
                 document.model(),
             ));
         }
-        if values.len() > MOST {
+        if values.len() > max_keys {
             return Err(Error::bad_request(format!(
-                "{} has {} different elements and an index takes {MOST} of a document: store fewer, or drop the index",
+                "{} has {} different elements and an index takes {max_keys} of a document: store fewer, or drop the index",
                 part.path,
                 values.len()
             )));
@@ -133,6 +135,7 @@ mod tests {
             &Sort::parse(paths, ValueModel::Json).unwrap().parts,
             ValueModel::Json.value(document.as_bytes()),
             Missing::Apart,
+            MAX_JSON_KEYS,
         )
     }
 

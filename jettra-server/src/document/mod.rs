@@ -16,6 +16,7 @@
 //! - [`options`]: the options of a collection; [`validator`], `json_schema`, `metered_pattern`: its validator
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
+//! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
 //! - [`difference`]: the fields that an update changed
 //! - [`compose`]: objects and arrays that are made of others; [`statistics`]: sums and deviations; `zone`: time zones
@@ -33,10 +34,13 @@ pub mod expression;
 pub mod extended;
 pub mod field_set;
 pub mod filter;
+pub mod geo;
 pub mod index;
 pub(crate) mod index_contents;
 mod index_cost;
+pub(crate) mod index_fault;
 pub mod index_key;
+pub mod index_pattern;
 pub mod json;
 mod json_schema;
 pub(crate) mod key_parts;
@@ -59,9 +63,11 @@ pub mod rule;
 pub mod schema;
 pub mod size;
 pub mod sort;
+pub mod special_index;
 pub mod statistics;
 pub mod steps;
 pub mod table;
+pub mod text;
 pub(crate) mod tokens;
 pub mod update;
 pub mod validator;

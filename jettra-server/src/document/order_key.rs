@@ -174,7 +174,7 @@ fn push_number(out: &mut Vec<u8>, number: Number<'_>) {
     }
 }
 
-fn push_text(out: &mut Vec<u8>, text: &str) {
+pub(super) fn push_text(out: &mut Vec<u8>, text: &str) {
     let mut rest = text.as_bytes();
     while let Some(at) = rest.iter().position(|byte| *byte <= 1) {
         out.extend_from_slice(&rest[..at]);

@@ -1,5 +1,6 @@
 //! MongoDB's error codes for expressions that cannot be evaluated.
 
+use crate::document::index_fault::IndexFault;
 use crate::error::ValueFault;
 
 /// Each code with its causes. The name of an operator stands for an argument of the wrong type.
@@ -7,12 +8,16 @@ const CODES: &[(i32, &str)] = &[
     (14, "$add $subtract $multiply $divide"),
     (14, "$bitAnd $bitOr $bitXor"),
     (241, "$dateFromString"),
+    (13027, IndexFault::OutOfBounds.id()),
     (16006, "$hour $minute $second $millisecond $dateToString $dateToParts"),
     (16006, "$year $month $dayOfMonth $dayOfWeek $dayOfYear $week $isoWeekYear $isoWeek $isoDayOfWeek"),
     (16007, "$strcasecmp $toLower $toUpper $substrCP $substrBytes $substr"),
     (16610, ValueFault::ModuloZero.id()),
     (16611, "$mod"),
     (16702, "$concat"),
+    (16755, IndexFault::InvalidGeometry.id()),
+    (16766, IndexFault::ArrayInHashedIndex.id()),
+    (16804, IndexFault::InvalidPair.id()),
     (16883, "$map"),
     (17040, "$allElementsTrue"),
     (17041, "$anyElementTrue"),
@@ -21,7 +26,10 @@ const CODES: &[(i32, &str)] = &[
     (17047, "$setIntersection"),
     (17048, "$setDifference"),
     (17124, "$size"),
+    (17261, IndexFault::LanguageNotString.id()),
+    (17262, IndexFault::UnknownLanguage.id()),
     (17310, "$setIsSubset"),
+    (17313, IndexFault::TextNotFirst.id()),
     (28651, "$filter"),
     (28656, ValueFault::StartsInsideCharacter.id()),
     (28657, ValueFault::EndsInsideCharacter.id()),
@@ -52,10 +60,12 @@ const CODES: &[(i32, &str)] = &[
     (40090, "$indexOfArray"),
     (40091, "$indexOfBytes"),
     (40093, "$indexOfCP"),
+    (40218, IndexFault::NoMetadata.id()),
     (40386, "$arrayToObject"),
     (40390, "$objectToArray"),
     (40400, "$mergeObjects"),
     (40485, ValueFault::UnknownTimeZone.id()),
+    (40603, IndexFault::GeoNearNotFirst.id()),
     (50699, "$trim $ltrim $rtrim"),
     (50989, "trigonometry:domain"),
     (51044, "$atan2"),
@@ -76,6 +86,7 @@ const CODES: &[(i32, &str)] = &[
     (5439012, "$dateTrunc"),
     (5687301, "$tsSecond"),
     (5687302, "$tsIncrement"),
+    (5626500, IndexFault::NearInPipeline.id()),
     (5733415, ValueFault::DecimalModuloZero.id()),
     (5788200, "$firstN $lastN $minN $maxN"),
 ];

@@ -5,6 +5,7 @@ use jettra_client::wire::ErrorCode;
 use super::encode::Writer;
 use super::{duplicate_key, expression_codes};
 use crate::document::extended::Typed;
+use crate::document::index_fault::IndexFault;
 use crate::error::{self, Error, ValueFault};
 use crate::state::KeyRejection;
 
@@ -41,7 +42,7 @@ causes! {
     INVALID_BSON = "invalid_bson", 22, "InvalidBSON";
     ALREADY_INITIALIZED = "already_initialized", 23, "AlreadyInitialized";
     NAMESPACE_NOT_FOUND = "namespace_not_found", 26, "NamespaceNotFound";
-    INDEX_NOT_FOUND = "index_not_found", 27, "IndexNotFound";
+    INDEX_NOT_FOUND = IndexFault::IndexRequired.id(), 27, "IndexNotFound";
     PATH_NOT_VIABLE = ValueFault::PathNotViable.id(), 28, "PathNotViable";
     ROLE_NOT_FOUND = "role_not_found", 31, "RoleNotFound";
     CONFLICTING_OPERATORS = ValueFault::ConflictingOperators.id(), 40, "ConflictingUpdateOperators";
@@ -53,10 +54,10 @@ causes! {
     NOT_SINGLE_VALUE = ValueFault::NotSingleValue.id(), 54, "NotSingleValueField";
     COMMAND_NOT_FOUND = "command_not_found", 59, "CommandNotFound";
     IMMUTABLE_FIELD = ValueFault::ImmutableField.id(), 66, "ImmutableField";
-    CANNOT_CREATE_INDEX = "cannot_create_index", 67, "CannotCreateIndex";
+    CANNOT_CREATE_INDEX = IndexFault::InvalidDefinition.id(), 67, "CannotCreateIndex";
     INVALID_OPTIONS = "invalid_options", 72, "InvalidOptions";
     INVALID_NAMESPACE = "invalid_namespace", 73, "InvalidNamespace";
-    INDEX_OPTIONS_CONFLICT = "index_options_conflict", 85, "IndexOptionsConflict";
+    INDEX_OPTIONS_CONFLICT = IndexFault::SecondTextIndex.id(), 85, "IndexOptionsConflict";
     INDEX_KEYS_CONFLICT = "index_keys_conflict", 86, "IndexKeySpecsConflict";
     SHUTTING_DOWN = "shutting_down", 91, "ShutdownInProgress";
     WRITE_CONFLICT = "write_conflict", 112, "WriteConflict";
@@ -65,6 +66,7 @@ causes! {
     PARALLEL_ARRAYS = ValueFault::ParallelArrays.id(), 171, "CannotIndexParallelArrays";
     NO_LEADER = "no_leader", 189, "PrimarySteppedDown";
     INVALID_INDEX_OPTION = "invalid_index_option", 197, "InvalidIndexSpecificationOption";
+    CANNOT_BUILD_KEYS = IndexFault::ArrayInTextIndex.id(), 201, "CannotBuildIndexKeys";
     TRANSACTION_TOO_OLD = "transaction_too_old", 225, "TransactionTooOld";
     SNAPSHOT_TOO_OLD = "snapshot_too_old", 239, "SnapshotTooOld";
     CONVERSION_FAILURE = ValueFault::ConversionFailure.id(), 241, "ConversionFailure";
@@ -75,6 +77,7 @@ causes! {
     NOT_IN_TRANSACTION = "not_in_transaction", 263, "OperationNotSupportedInTransaction";
     STREAM_FATAL = "stream_fatal", 280, "ChangeStreamFatalError";
     HISTORY_LOST = "history_lost", 286, "ChangeStreamHistoryLost";
+    NO_PLAN = IndexFault::NoPlan.id(), 291, "NoQueryExecutionPlans";
     MECHANISM_UNAVAILABLE = "mechanism_unavailable", 334, "MechanismUnavailable";
     BUSY = "busy", 365, "TemporarilyUnavailable";
     NOT_PRIMARY = "not_primary", 10107, "NotWritablePrimary";

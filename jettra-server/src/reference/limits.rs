@@ -101,7 +101,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ("Indexes", &[
         ("Indexes per collection", Count(Private("state/apply/indexes.rs", "MOST"))),
         ("Estimated memory of all index definitions, including filters", Bytes(Private("state/apply/size_limits.rs", "MAX_DEFINITION_BYTES"))),
-        ("Entries of one document in one index", Count(Private("document/index_key.rs", "MOST"))),
+        ("Entries of one document in one index", Count(size(crate::document::index_key::MAX_KEYS))),
+        ("Entries of one document in an ordinary index of a `json` database", Count(size(crate::document::index_key::MAX_JSON_KEYS))),
         ("Stored length of a key; longer keys are truncated, and results stay exact", Bytes(size(crate::document::index_key::CUT))),
         ("Concurrent index builds", Count(Reported("indexBuilds"))),
         ("Wait for a new index before its build continues in the background", time(limits::INDEX_BUILD)),

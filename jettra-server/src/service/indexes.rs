@@ -10,8 +10,8 @@ use super::context::{Context, Namespace};
 use super::shared::Service;
 pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
+use crate::document::index_pattern::KeyPattern;
 use crate::document::names::shown;
-use crate::document::sort::SortPart;
 use crate::document::{IndexDefinition, ValueModel, date_literal};
 use crate::error::{Error, Result};
 use crate::state::{Answer, Command, Index, IndexBy, IndexState, Op, RequestKey};
@@ -74,6 +74,9 @@ pub async fn create(
     };
     let Some(definition) = definition else { return unchanged(None) };
     let mut definition = definition.settled()?;
+    if service.cluster.state()?.feature_level() < feature::INDEX_TYPES {
+        definition.background = None;
+    }
     let mut ttl = None;
     if definition.expire_after.is_some() || definition.filter.is_some() {
         service.wait_until_readable(context).await?;
@@ -138,9 +141,12 @@ pub(super) async fn build(
         match indexes.iter().find(|(index, _)| index.definition.name == name).map(|(index, _)| &index.state) {
             Some(IndexState::Ready) => break CreationStatus::Created,
             Some(IndexState::Failed { why, ids }) => {
-                return Err(
-                    Error::conflict(format!("the index {name} could not be created: {why}")).with("ids", ids.clone())
-                );
+                let error =
+                    Error::conflict(format!("the index {name} could not be created: {why}")).with("ids", ids.clone());
+                return Err(match &definition.special {
+                    Some(special) if !definition.unique => error.with_fault_id(special.key_fault().id()),
+                    _ => error,
+                });
             }
             // It was made, whatever became of it since.
             None if is_repeated => break CreationStatus::Created,
@@ -177,16 +183,13 @@ pub(super) async fn name_by_keys(
     service: &Service,
     context: &Context,
     (db, col): &Namespace,
-    keys: &[SortPart],
+    keys: &KeyPattern,
 ) -> Result<String> {
     access::check_schema_change(&context.principal, db, col)?;
     service.wait_until_readable(context).await?;
-    let describe = |keys: &[SortPart]| {
-        let key = |key: &SortPart| format!("{}:{}", key.path, if key.is_descending { -1 } else { 1 });
-        keys.iter().map(key).collect::<Vec<_>>().join(",")
-    };
-    let (indexes, wanted) = (service.cluster.state()?.indexes(db, col), describe(keys));
-    let mut matches = indexes.iter().filter(|(index, _)| describe(&index.definition.keys) == wanted);
+    let wanted = keys.0.iter().map(|key| format!("{}:{}", key.path, key.kind.name())).collect::<Vec<_>>().join(",");
+    let indexes = service.cluster.state()?.indexes(db, col);
+    let mut matches = indexes.iter().filter(|(index, _)| index.definition.has_pattern(keys));
     match (matches.next(), matches.next()) {
         (Some((index, _)), None) => Ok(index.definition.name.clone()),
         (None, _) => Err(Error::not_found(format!("{db}/{col} has no index on {}", shown(&wanted)))),
@@ -203,8 +206,7 @@ async fn resolve_name(service: &Service, context: &Context, (db, col): &Namespac
     let indexes = service.cluster.state()?.indexes(db, col);
     let definitions = || indexes.iter().map(|(index, _)| &*index.definition);
     let is_meant = |definition: &&IndexDefinition| {
-        let keys = definition.keys.iter().map(|key| format!("{}_{}", key.path, if key.is_descending { -1 } else { 1 }));
-        definition.name == definition.field() && keys.collect::<Vec<_>>().join("_") == name
+        definition.name == definition.field() && definition.pattern().driver_name() == name
     };
     let found = definitions().find(|definition| definition.name == name).or_else(|| definitions().find(is_meant));
     Ok(found.map_or_else(|| name.clone(), |definition| definition.name.clone()))

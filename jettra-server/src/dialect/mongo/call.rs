@@ -10,8 +10,9 @@ use crate::dialect::relaxed::{self, Dates, Position};
 use crate::dialect::text::{Place, Reader};
 use crate::document::ValueModel;
 use crate::document::filter::Filter;
+use crate::document::index::EXTENDED_OPTIONS;
+use crate::document::index_pattern::KeyPattern;
 use crate::document::names::shown;
-use crate::document::sort::Sort;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -175,7 +176,9 @@ impl Call {
         let (place, index) = self.value(&[Kind::String, Kind::Object], "a name or the keys")?;
         match self.model.value(&index).kind() {
             Kind::String => Ok(IndexChoice::Name(self.model.value(&index).text().into_owned())),
-            _ => Sort::of_json(self.model.value(&index)).map(IndexChoice::Keys).map_err(|error| place.named_in(error)),
+            _ => KeyPattern::of_json(self.model.value(&index))
+                .map(IndexChoice::Keys)
+                .map_err(|error| place.named_in(error)),
         }
     }
 
@@ -190,7 +193,7 @@ impl Call {
 
     pub fn index(&mut self) -> Result<Index> {
         let place = self.place;
-        let keys = self.parsed(Sort::of_json)?.filter(|keys| !keys.parts.is_empty());
+        let keys = self.parsed(KeyPattern::of_json)?.filter(|keys| !keys.0.is_empty());
         self.with_options(keys.ok_or_else(|| place.error("createIndex takes keys such as {age: 1, name: -1}"))?)
     }
 
@@ -198,22 +201,31 @@ impl Call {
     pub fn indexes(&mut self) -> Result<Vec<Index>> {
         let wanted = format!("a list of 1 to {MAX_INDEXES} keys such as [{{age: 1}}, {{name: -1}}]");
         let (place, json) = self.value(&[Kind::Array], &wanted)?;
-        let keys =
-            self.model.value(&json).elements().take(MAX_INDEXES + 1).map(Sort::of_json).collect::<Result<Vec<_>>>();
+        let keys = self
+            .model
+            .value(&json)
+            .elements()
+            .take(MAX_INDEXES + 1)
+            .map(KeyPattern::of_json)
+            .collect::<Result<Vec<_>>>();
         let keys = keys.map_err(|error| place.named_in(error))?;
         if !(1..=MAX_INDEXES).contains(&keys.len()) {
             return Err(place.error(format!("createIndexes takes {wanted}")));
         }
-        let shared = self.with_options(Sort::by_id(self.model))?;
+        let shared = self.with_options(KeyPattern::default())?;
         if keys.len() > 1 && (shared.name.is_some() || shared.expire_after_seconds.is_some()) {
             return Err(place.error("name and expireAfterSeconds apply to a single index: use createIndex"));
         }
         Ok(keys.into_iter().map(|keys| Index { keys, ..shared.clone() }).collect())
     }
 
-    fn with_options(&mut self, keys: Sort) -> Result<Index> {
+    fn with_options(&mut self, keys: KeyPattern) -> Result<Index> {
         let mut index = Index::of(keys);
-        let options = self.options(&["unique", "sparse", "name", "expireAfterSeconds", "partialFilterExpression"])?;
+        let common = ["unique", "sparse", "name", "expireAfterSeconds", "partialFilterExpression"];
+        let options = self.options(&[&common, EXTENDED_OPTIONS].concat())?;
+        let given = self.model.value(&options.json);
+        index.options =
+            EXTENDED_OPTIONS.iter().filter_map(|name| Some((*name, given.member(name)?.to_vec()))).collect();
         index.is_unique = options.truth("unique")?;
         index.is_sparse = options.truth("sparse")?;
         index.name =

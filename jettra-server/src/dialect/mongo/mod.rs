@@ -64,7 +64,7 @@ static METHODS: &[Entry<Method>] = &[
     entry("remove", "`(filter, justOne?)`", delete),
     entry(
         "createIndex",
-        "`(keys, {unique?, sparse?, name?, expireAfterSeconds?, partialFilterExpression?})`",
+        "`(keys, {unique?, sparse?, name?, expireAfterSeconds?, partialFilterExpression?, hidden?, …})`, with the options of its [type](../guide/search.md)",
         |call, collection| Ok(Statement::CreateIndex { collection, index: call.index()? }),
     ),
     entry(

@@ -6,7 +6,8 @@ use sqlparser::ast::{
 
 use super::binder::Binder;
 use crate::dialect::operation::{Index, IndexChoice, Statement};
-use crate::document::sort::{self, Sort, SortPart};
+use crate::document::index_pattern::KeyPattern;
+use crate::document::sort::{self, SortPart};
 use crate::error::Result;
 
 impl Binder<'_> {
@@ -28,7 +29,7 @@ impl Binder<'_> {
             alter_options,
         } = create;
         self.refuse(&[
-            (using.is_some(), "USING", "there is only one index type"),
+            (using.is_some(), "USING", "use db.c.createIndex({a: 'text'}) for other index types"),
             (*concurrently || *r#async, "CONCURRENTLY", "building an index never stops writes"),
             (*if_not_exists, "IF NOT EXISTS", "creating an existing index succeeds"),
             (!include.is_empty(), "INCLUDE", ""),
@@ -49,7 +50,7 @@ impl Binder<'_> {
         }
         Ok(Statement::CreateIndex {
             collection,
-            index: Index { name, is_unique: *unique, ..Index::of(Sort::new(keys, self.model)) },
+            index: Index { name, is_unique: *unique, ..Index::of(KeyPattern::of_parts(&keys)) },
         })
     }
 

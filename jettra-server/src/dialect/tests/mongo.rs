@@ -131,7 +131,7 @@ fn whatever_is_wrong_is_named() {
         db.c.deleteMany() → deleteMany takes a filter; {} is for all
         db.c.insertOne([{a:1}]) → insertOne takes a document here
         db.c.insertMany([]) → non-empty
-        db.c.createIndex({a:'text'}) → takes 1 (ascending) or -1
+        db.c.createIndex({a:'btree'}) → takes 1 (ascending) or -1
         db.c.createIndex({a:1}, {background:true}) → the option "background"
         db.c.find({a: 1, a: 2}) → appears twice
         db.c.find({a: NaN}) → NaN is not a supported value

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
+use crate::document::index_pattern::KeyType;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
@@ -47,7 +48,9 @@ fn describe(index: &Index, entries: u64, documents: u64) -> Value {
         IndexState::Failed { why, .. } => ("failed", None, Some(why.clone())),
     };
     set("state", state.into());
-    let keys = definition.keys.iter().map(|part| json!([part.path.text(), if part.is_descending { -1 } else { 1 }]));
+    // Released clients read a direction for each key, so the types are listed separately.
+    let pattern = definition.declared_pattern().0;
+    let keys = pattern.iter().map(|key| json!([key.path, if key.kind == KeyType::Descending { -1 } else { 1 }]));
     set("keys", keys.collect());
     set("entries", entries.into());
     if let Some(progress) = progress {
@@ -64,6 +67,15 @@ fn describe(index: &Index, entries: u64, documents: u64) -> Value {
     }
     if let Some(seconds) = definition.expire_after {
         set("expireAfterSeconds", seconds.into());
+    }
+    let types = pattern.iter().filter(|key| !key.kind.is_direction());
+    let types: Map<_, _> = types.map(|key| (key.path.clone(), key.kind.name().into())).collect();
+    let options = definition.extended_options().into_iter();
+    let options = options.map(|(name, json)| (name.to_owned(), serde_json::from_slice(&json).unwrap_or_default()));
+    for (name, members) in [("types", types), ("options", options.collect())] {
+        if !members.is_empty() {
+            set(name, members.into());
+        }
     }
     description
 }

@@ -9,8 +9,11 @@ use crate::dialect::Index;
 use crate::document::DocumentId;
 use crate::document::compose::ObjectWriter;
 use crate::document::index::duplicate_key;
+use crate::document::index::EXTENDED_OPTIONS;
+use crate::document::index_pattern::KeyPattern;
 use crate::document::json::push_string;
-use crate::document::{Filter, IndexDefinition, Sort, ValueModel, value};
+use crate::document::special_index::TYPED_OPTIONS;
+use crate::document::{Filter, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
@@ -23,35 +26,53 @@ use crate::state::IndexBy;
 use crate::{feature, limits};
 
 const PRIMARY: &str = "_id_";
-/// Every build runs in the background, and `v` and `ns` come from dumps.
-const OPTIONS: [&str; 9] =
-    ["key", "name", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "background", "v", "ns"];
+/// Every build runs in the background, `v` and `ns` come from dumps, and the last two cannot change a result.
+const OPTIONS: [&str; 11] = [
+    "key",
+    "name",
+    "unique",
+    "sparse",
+    "partialFilterExpression",
+    "expireAfterSeconds",
+    "background",
+    "v",
+    "ns",
+    "dropDups",
+    "storageEngine",
+];
 
 /// The description of the index that every collection has.
 pub fn primary() -> Value {
     json!({ "v": 2, "key": { "_id": 1 }, "name": PRIMARY })
 }
 
-fn keys(fields: &Fields<'_>, name: &str) -> Result<Sort> {
+fn keys(fields: &Fields<'_>, name: &str) -> Result<KeyPattern> {
     let json = fields.object(name, Target::Bson)?;
-    let json = ValueModel::Bson.value(&json);
-    match json.members().find(|(_, direction)| direction.kind() == value::Kind::String) {
-        Some((_, kind)) => Err(fail(
-            Cause::CANNOT_CREATE_INDEX,
-            format!("a {} index is not supported by JettraDB", crate::document::place::quoted(kind)),
-        )),
-        None => Sort::of_json(json).map_err(|error| fail(Cause::CANNOT_CREATE_INDEX, error.message())),
+    KeyPattern::of_json(ValueModel::Bson.value(&json))
+        .map_err(|error| fail(Cause::CANNOT_CREATE_INDEX, error.message()))
+}
+
+fn extended_options(fields: &Fields<'_>, keys: &KeyPattern, model: ValueModel) -> Result<Vec<(&'static str, Vec<u8>)>> {
+    // MongoDB ignores the options of other index types, except for `weights`.
+    let is_foreign = |name| TYPED_OPTIONS.iter().any(|(typed, kind)| *typed == name && !keys.has(*kind));
+    let mut options = Vec::new();
+    for name in EXTENDED_OPTIONS.iter().copied().filter(|name| *name == "weights" || !is_foreign(*name)) {
+        options.extend(fields.json(name, Target::query(model))?.map(|json| (name, json)));
     }
+    if fields.get("background").is_some() {
+        options.push(("background", fields.is_set("background")?.to_string().into_bytes()));
+    }
+    Ok(options)
 }
 
 /// Rejects a specification that does not describe the index on `_id`.
 pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
     let keys = keys(fields, "key")?;
-    if keys.parts.len() > 1 || !keys.is_by_id() {
+    if !keys.is_primary() {
         return Err(Error::bad_request("the key of the _id index must be {_id: 1}"));
     }
     let given = ["expireAfterSeconds", "partialFilterExpression"].into_iter().find(|name| fields.get(name).is_some());
-    match given.or(fields.is_set("sparse")?.then_some("sparse")) {
+    match given.or(fields.is_set("sparse")?.then_some("sparse")).or(fields.is_set("hidden")?.then_some("hidden")) {
         Some(name) => {
             Err(fail(Cause::INVALID_INDEX_OPTION, format!("the option {name} is not valid for the _id index")))
         }
@@ -61,15 +82,16 @@ pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
 
 /// `None` stands for the index on `_id`.
 fn definition(fields: &Fields<'_>, model: ValueModel) -> Result<Option<IndexDefinition>> {
-    fields.check_known("an index", |name| OPTIONS.contains(&name))?;
+    fields.check_known("an index", |name| OPTIONS.contains(&name) || EXTENDED_OPTIONS.contains(&name))?;
     let keys = keys(fields, "key")?;
-    if matches!(&keys.parts[..], [part] if part.path.is_id())
-        || (!keys.parts.is_empty() && fields.text("name")? == Some(PRIMARY))
+    if matches!(&keys.0[..], [key] if key.path == "_id" && key.is_ordinary())
+        || (!keys.0.is_empty() && fields.text("name")? == Some(PRIMARY))
     {
         return check_primary(fields).map(|()| None);
     }
     let filter = fields.json("partialFilterExpression", Target::query(model))?;
     let index = Index {
+        options: extended_options(fields, &keys, model)?,
         keys,
         name: Some(fields.text("name")?.ok_or_else(|| missing("name"))?.to_owned()),
         is_unique: fields.is_set("unique")?,
@@ -78,13 +100,6 @@ fn definition(fields: &Fields<'_>, model: ValueModel) -> Result<Option<IndexDefi
         expire_after_seconds: fields.count("expireAfterSeconds")?.map(|seconds| seconds as u64),
     };
     index.definition(model)?.map(|definition| definition.settled()).transpose()
-}
-
-/// The name that drivers give an index by default, such as `a_1_b_-1`.
-fn driver_name(definition: &IndexDefinition) -> String {
-    let keys =
-        definition.keys.iter().map(|key| format!("{}_{}", key.path.text(), if key.is_descending { -1 } else { 1 }));
-    keys.collect::<Vec<_>>().join("_")
 }
 
 /// The indexes that exist or are being built.
@@ -121,7 +136,9 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
         };
         if let Some(other) = before.iter().find(renamed) {
             // Text statements and drivers have different default names for the same index.
-            if other.name != IndexDefinition::name_of(&other.keys) || definition.name != driver_name(&definition) {
+            if other.name != IndexDefinition::name_of(&other.keys)
+                || definition.name != definition.pattern().driver_name()
+            {
                 let message = format!("the index already exists with a different name: {}", other.name);
                 return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
             }
@@ -213,8 +230,8 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
             let keys = keys(fields, "index")?;
             vec![
                 all.iter()
-                    .find(|index| index.keys == keys.parts)
-                    .map_or(if keys.is_by_id() { PRIMARY } else { "" }, |index| &index.name),
+                    .find(|index| index.has_pattern(&keys))
+                    .map_or(if keys.is_primary() { PRIMARY } else { "" }, |index| &index.name),
             ]
         }
     };
@@ -244,18 +261,9 @@ pub(super) fn describe(index: &IndexDefinition) -> Vec<u8> {
     let mut out = Vec::new();
     let mut object = ObjectWriter::new(&mut out);
     object.key("v").push(b'2');
-    object.key("key").extend(Sort::new(index.keys.clone(), index.model).to_json());
+    object.key("key").extend(index.pattern().to_json());
     push_string(object.key("name"), &index.name);
-    let options = [
-        ("unique", index.unique.then(|| b"true".to_vec())),
-        ("sparse", index.sparse.then(|| b"true".to_vec())),
-        ("partialFilterExpression", index.filter.as_ref().map(Filter::to_json)),
-        ("expireAfterSeconds", index.expire_after.map(|seconds| seconds.to_string().into_bytes())),
-    ];
-    options
-        .into_iter()
-        .filter_map(|(name, json)| Some((name, json?)))
-        .for_each(|(name, json)| object.key(name).extend(json));
+    index.write_options(&mut object);
     object.end();
     out
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::document::Sort;
 use crate::document::index::PRIMARY;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
@@ -106,7 +105,7 @@ impl Stages<'_> {
             return Ok(());
         };
         let definition = &index.definition;
-        out.json("keyPattern", &Sort::new(definition.keys.clone(), model).to_json(), model)?;
+        out.json("keyPattern", &definition.pattern().to_json(), model)?;
         let bounds = definition.keys.iter().enumerate().map(|(n, key)| (key.path.text(), intervals(step, n)));
         let properties = serde_json::json!({
             "isMultiKey": index.is_multikey,

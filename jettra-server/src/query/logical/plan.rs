@@ -15,6 +15,7 @@ use super::shape::Shape;
 use super::unwind::Unwind;
 use crate::document::expression::Expression;
 use crate::document::filter::quoted;
+use crate::document::index_pattern::KeyPattern;
 use crate::document::path::Path;
 use crate::document::{Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
@@ -61,7 +62,7 @@ pub struct Scan {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IndexChoice {
     Name(String),
-    Keys(Sort),
+    Keys(KeyPattern),
 }
 
 /// A sequence of stages.

@@ -94,10 +94,10 @@ impl<'a> Planner<'a> {
         let keys = match &self.scan.hint {
             None => return Ok(None),
             Some(IndexChoice::Name(name)) => return Ok(Some(if name == "_id_" { PRIMARY } else { name })),
-            Some(IndexChoice::Keys(keys)) if keys.parts.len() == 1 && keys.is_by_id() => return Ok(Some(PRIMARY)),
+            Some(IndexChoice::Keys(keys)) if keys.is_primary() => return Ok(Some(PRIMARY)),
             Some(IndexChoice::Keys(keys)) => keys,
         };
-        let mut matching = self.source.indexes().iter().filter(|index| index.definition.keys == keys.parts);
+        let mut matching = self.source.indexes().iter().filter(|index| index.definition.has_pattern(keys));
         let keys = String::from_utf8_lossy(&keys.to_json()).into_owned();
         match (matching.next(), matching.next()) {
             (Some(index), None) => Ok(Some(&index.definition.name)),
@@ -247,7 +247,8 @@ fn by_id(request: Request<'_>) -> Access {
 
 fn index_paths(request: Request<'_>, index: &Index) -> Vec<Access> {
     let mut paths: Vec<IndexAccess> = Vec::new();
-    let is_relevant = request.sorts_by(&index.definition.keys[0]) || request.constrains(index, 0);
+    let Some(first) = index.definition.keys.first() else { return Vec::new() };
+    let is_relevant = request.sorts_by(first) || request.constrains(index, 0);
     if is_relevant && request.obstacle(index).is_none() {
         for variant in 0..if index.is_multikey { MAX_VARIANTS } else { 1 } {
             let path = request.path(index, variant);

@@ -45,9 +45,14 @@ impl Request<'_> {
         let definition = &index.definition;
         if !index.is_ready || definition.model != self.sort.model() {
             Some("not_ready")
+        } else if definition.hidden {
+            Some("hidden")
         } else if definition.filter.as_ref().is_some_and(|partial| !implies(self.conjuncts, partial)) {
             Some("filter_not_implied")
-        } else if definition.sparse && !needs_one_of(self.conjuncts, &definition.keys, definition.model) {
+        } else if definition.sparse
+            && !definition.keys.is_empty()
+            && !needs_one_of(self.conjuncts, &definition.keys, definition.model)
+        {
             Some("sparse_would_miss")
         } else {
             None

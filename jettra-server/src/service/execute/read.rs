@@ -7,7 +7,7 @@ use super::outcome::Outcome;
 use crate::dialect::Operation;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
-use crate::document::{CollectionName, DatabaseName, Sort, ValueModel};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{FindProjection, Input, Pipeline, Plan, Scan};
 use crate::query::source::Index;
@@ -138,17 +138,10 @@ fn describe(Index { definition, is_ready, .. }: &Index) -> Bytes {
     let mut out = Vec::new();
     let mut object = ObjectWriter::new(&mut out);
     push_string(object.key("name"), &definition.name);
-    let flag = |is_set: bool| is_set.then(|| b"true".to_vec());
-    let members = [
-        ("key", Some(Sort::new(definition.keys.clone(), definition.model).to_json())),
-        ("unique", flag(definition.unique)),
-        ("sparse", flag(definition.sparse)),
-        ("partialFilterExpression", definition.filter.as_ref().map(|filter| filter.to_json())),
-        ("expireAfterSeconds", definition.expire_after.map(|seconds| seconds.to_string().into_bytes())),
-        ("ready", (!is_ready).then(|| b"false".to_vec())),
-    ];
-    for (name, json) in members {
-        json.into_iter().for_each(|json| object.key(name).extend(json));
+    object.key("key").extend(definition.pattern().to_json());
+    definition.write_options(&mut object);
+    if !is_ready {
+        object.key("ready").extend(b"false");
     }
     object.end();
     out.into()

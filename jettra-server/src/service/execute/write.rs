@@ -8,7 +8,7 @@ use crate::dialect::{Index, IndexChoice, Operation, Returning};
 use crate::document::ValueModel;
 use crate::document::compose::ArrayWriter;
 use crate::document::extended::id::for_client;
-use crate::document::{DatabaseName, Document, DocumentId, IdentifiedDocument, Sort};
+use crate::document::{DatabaseName, Document, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::service::bulk_write::Bulk;
@@ -197,7 +197,7 @@ async fn drop_index(
             return Err(Error::conflict("the _id index is built in and cannot be dropped"));
         }
         IndexChoice::Name(name) => (Some(name.clone()), name),
-        IndexChoice::Keys(Sort { parts: keys, .. }) => {
+        IndexChoice::Keys(keys) => {
             match indexes::name_by_keys(service, context, &namespace, &keys).await {
                 // A retry no longer finds the index, and gets the result of the first attempt.
                 Err(error) if error.code() == ErrorCode::NotFound && service.was_applied(context).await? => {

@@ -10,6 +10,7 @@ use super::{rules, size_limits};
 use crate::document::extended::id::for_client;
 use crate::document::index::unique_violation;
 use crate::document::index_contents::Contents;
+use crate::document::index_fault::IndexFault;
 use crate::document::names::{shown, shown_in};
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
@@ -60,8 +61,19 @@ pub(super) fn create(
         return Err(model.mismatch(db.as_str()).into());
     }
     let indexes = stage.core.catalog.indexes(collection);
+    let mut others = indexes.iter().filter(|other| other.is_kept() && other.definition.name != definition.name);
+    if definition.text().is_some()
+        && let Some(other) = others.find(|other| other.definition.text().is_some())
+    {
+        let name = shown(&other.definition.name);
+        let message = format!("a collection can have only one text index: drop the index {name} first");
+        return Err(Error::conflict(message).with_fault_id(IndexFault::SecondTextIndex.id()).into());
+    }
     if let Some(known) = indexes.iter().find(|known| known.definition.name == definition.name).cloned() {
-        if *known.definition != *definition {
+        // A program that creates its indexes at each start must still start while one of them is hidden.
+        if *known.definition
+            != (IndexDefinition { hidden: known.definition.hidden || definition.hidden, ..definition.clone() })
+        {
             let name = shown(&definition.name);
             let message =
                 format!("there is an index {name} with another definition: drop it first, or choose another name");
@@ -137,7 +149,9 @@ pub(super) fn delete_index(
         named = called(IndexBy::Field);
     }
     for index in &named {
-        rules::check_drop(stage, db.as_str(), col.as_str(), Some(&index.definition.field()))?;
+        if index.definition.special.is_none() {
+            rules::check_drop(stage, db.as_str(), col.as_str(), Some(&index.definition.field()))?;
+        }
         drop_index(stage, index)?;
     }
     Ok(Answer::Done { changed: !named.is_empty() })
@@ -213,7 +227,7 @@ pub(super) fn keep(
     }
     for index in indexes.iter().filter(|index| index.is_kept()) {
         let keys = |document: Option<&[u8]>| -> std::result::Result<Vec<Vec<u8>>, Error> {
-            document.map_or(Ok(Vec::new()), |document| index.definition.keys_of(document))
+            document.map_or(Ok(Vec::new()), |document| index.definition.keys_at(document, stage.core.feature_level))
         };
         // What could not be in the index before is not there.
         let (before, after) = (keys(old).unwrap_or_default(), keys(new)?);
@@ -377,7 +391,7 @@ pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: Collect
     for (id, envelope) in &documents {
         indexed += 1;
         let Some(body) = envelope.body() else { continue };
-        let keys = match index.definition.keys_of(body) {
+        let keys = match index.definition.keys_at(body, stage.core.feature_level) {
             Ok(keys) => keys,
             Err(error) => {
                 let why = format!("document {} cannot be in it: {}", shown_in(id, model), error.message());

@@ -103,6 +103,7 @@ impl Op {
             Op::Modify(modify) if modify.max_bson_bytes.is_some() => return feature::BSON_SIZES,
             Op::Modify(_) | Op::Amend { returned: Some(_), .. } => return feature::MODIFY,
             Op::CreateDatabase { model: ValueModel::Bson, .. } => return feature::BSON,
+            Op::CreateIndex { definition, .. } if definition.is_extended() => return feature::INDEX_TYPES,
             Op::CreateIndex { definition, .. } if !definition.model.is_json() => return feature::BSON,
             Op::Collection { .. } => return feature::COLLECTION_OPTIONS,
             Op::SetVerifier { .. } => return feature::SCRAM,

@@ -150,8 +150,9 @@ pub struct CreateIndexRequest {
     database: String,
     /// The collection. `col` is an alias.
     collection: String,
-    /// The paths, each with 1 (ascending) or -1 (descending).
-    keys: Option<Vec<(String, i8)>>,
+    /// The paths, each with 1 (ascending) or -1 (descending), or with `text`, `2dsphere`, `2d` or `hashed`. A path that
+    /// ends in `$**` makes a wildcard index.
+    keys: Option<Vec<(String, IndexKeyType)>>,
     /// The paths as text, such as `city,born:desc`.
     field: Option<String>,
     /// The name of the index. The default is derived from the paths.
@@ -167,6 +168,31 @@ pub struct CreateIndexRequest {
     expire_after_seconds: Option<u64>,
     /// Stored for JettraDBVM clients; it has no effect.
     sequential: Option<bool>,
+    /// Maintain the index, but do not use it for queries.
+    hidden: Option<bool>,
+    /// Text: the weight of each path. The default is 1.
+    weights: Option<std::collections::BTreeMap<String, u32>>,
+    /// Text: the language of documents that name none. The default is `english`.
+    #[serde(rename = "default_language")]
+    default_language: Option<String>,
+    /// Text: the field that names a document's language. The default is `language`.
+    #[serde(rename = "language_override")]
+    language_override: Option<String>,
+    /// `2d`: the least coordinate. The default is -180.
+    min: Option<f64>,
+    /// `2d`: the greatest coordinate. The default is 180.
+    max: Option<f64>,
+    /// Wildcard: the paths to include (1) or to exclude (0).
+    wildcard_projection: Option<std::collections::BTreeMap<String, u8>>,
+}
+
+/// The direction or the type of an index key.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[schemars(inline)]
+enum IndexKeyType {
+    Direction(i8),
+    Type(String),
 }
 
 /// A backup schedule. It replaces the current one.

@@ -1,6 +1,6 @@
 //! Databases, collections, indexes and rules.
 
-use jettra_client::wire::{DatabaseDetails, IndexReport, IndexView, RulesChecked, StatusAnswer};
+use jettra_client::wire::{DatabaseDetails, IndexDetails, IndexReport, RulesChecked, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
@@ -42,7 +42,7 @@ pub fn operations() -> Vec<Operation> {
             .statuses(&[404, 422]),
         operation("GET /api/index", "listIndexes", "List the indexes of a collection")
             .describe("The built-in index on `_id` is not listed.")
-            .returns::<Vec<IndexView>>(json!([{
+            .returns::<Vec<IndexDetails>>(json!([{
                 "field": "city", "unique": false, "sequential": false, "name": "city", "state": "ready",
                 "keys": [["city", 1]], "entries": 3,
             }])),

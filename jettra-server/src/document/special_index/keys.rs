@@ -1,0 +1,91 @@
+//! The parts of key generation that the special indexes share.
+
+use crate::document::filter::{Condition, Test};
+use crate::document::index_fault::IndexFault;
+use crate::document::index_key::{self, MAX_KEYS, Missing};
+use crate::document::order_key;
+use crate::document::sort::SortPart;
+use crate::document::value::{Kind, Value};
+use crate::error::{Error, Result};
+
+/// The total size of the keys that one document may have in one index.
+const MAX_BYTES: usize = 32 << 20;
+
+/// Collects the keys of one document.
+#[derive(Default)]
+pub struct Keys {
+    keys: Vec<Vec<u8>>,
+    bytes: usize,
+}
+
+impl Keys {
+    /// Adds the concatenation of `parts`.
+    pub fn add(&mut self, parts: &[&[u8]]) -> Result<()> {
+        let mut key = parts.concat();
+        self.bytes += key.len();
+        if self.keys.len() == MAX_KEYS || self.bytes > MAX_BYTES {
+            return Err(too_many());
+        }
+        index_key::cut(&mut key);
+        self.keys.push(key);
+        Ok(())
+    }
+
+    pub fn sorted(mut self) -> Vec<Vec<u8>> {
+        self.keys.sort_unstable();
+        self.keys.dedup();
+        self.keys
+    }
+}
+
+pub fn too_many() -> Error {
+    Error::bad_request(format!(
+        "the document has more than {MAX_KEYS} keys or {} MiB of keys in one index: index fewer fields",
+        MAX_BYTES >> 20
+    ))
+}
+
+/// The ordinary fields by whose values the entries of an index are grouped.
+#[derive(Debug)]
+pub struct Partition(pub Vec<SortPart>);
+
+impl Partition {
+    /// The key prefixes of a document. Without fields there is one, which is empty.
+    pub(super) fn of_document(&self, document: Value<'_>) -> Result<Vec<Vec<u8>>> {
+        Ok(index_key::of(&self.0, document, Missing::IsNull, MAX_KEYS)?.iter().map(|key| digest(key)).collect())
+    }
+
+    /// The key prefix of all documents that satisfy `conjuncts`, if these have an equality on each field. If the fields
+    /// may have arrays, an array or null matches documents under other prefixes too.
+    pub(crate) fn of_query(&self, conjuncts: &[&Test], may_have_arrays: bool) -> Option<Vec<u8>> {
+        let mut key = Vec::new();
+        for part in &self.0 {
+            let operand = conjuncts.iter().find_map(|test| match test {
+                Test::At(path, Condition::Equal(operand)) if *path == part.path => Some(operand),
+                Test::At(path, Condition::In(list)) if *path == part.path && list.len() == 1 => list.first(),
+                _ => None,
+            })?;
+            if may_have_arrays && matches!(operand.kind(), Kind::Array | Kind::Null | Kind::Undefined) {
+                return None;
+            }
+            order_key::push(&mut key, Some(operand.bytes()), part.is_descending, operand.value().model());
+        }
+        index_key::cut(&mut key);
+        Some(digest(&key))
+    }
+}
+
+fn digest(key: &[u8]) -> Vec<u8> {
+    if key.is_empty() { Vec::new() } else { blake3::hash(key).as_bytes()[..16].to_vec() }
+}
+
+/// Rejects a document with an array at one of the paths or on the way to it.
+pub fn reject_arrays(parts: &[SortPart], document: Value<'_>, fault: IndexFault) -> Result<()> {
+    for SortPart { path, .. } in parts {
+        let mut values = path.names().scan(document, |value, name| value.member(name).inspect(|next| *value = *next));
+        if values.any(|value| value.kind() == Kind::Array) {
+            return Err(fault.error(format!("{path} is an array, which a hashed or compound text index cannot hold")));
+        }
+    }
+    Ok(())
+}

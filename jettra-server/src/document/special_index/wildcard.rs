@@ -1,0 +1,126 @@
+//! Wildcard indexes. A key is `partition | path | value`, for each scalar other than null.
+
+use std::collections::BTreeSet;
+
+use super::keys::{Keys, Partition};
+use super::{invalid, option, parts};
+use crate::document::index_pattern::KeyPattern;
+use crate::document::number::Number;
+use crate::document::order_key;
+use crate::document::path::{Path, place};
+use crate::document::value::{Kind, Value};
+use crate::error::Result;
+
+/// Longer paths have no entries.
+const MAX_PATH_BYTES: usize = 256;
+
+#[derive(Debug)]
+pub struct WildcardIndex {
+    pub partition: Partition,
+    /// The subtrees that are indexed, or if `is_exclusion` those that are not.
+    subtrees: BTreeSet<String>,
+    is_exclusion: bool,
+    /// `wildcardProjection` as it was given.
+    projection: Option<Vec<u8>>,
+}
+
+impl WildcardIndex {
+    pub(super) fn parse(pattern: &KeyPattern, options: Value<'_>) -> Result<WildcardIndex> {
+        let root = pattern.0.iter().find_map(|key| key.path.strip_suffix(".$**"));
+        let (projection, mut choices) = (option(options, "wildcardProjection"), Vec::new());
+        match (root, projection) {
+            (Some(_), Some(_)) => return Err(invalid("wildcardProjection applies only to the key $**")),
+            (Some(root), None) => choices.push((root.to_owned(), true)),
+            (None, Some(projection)) => collect_choices(projection, "", &mut choices)?,
+            (None, None) if pattern.0.len() == 1 => {}
+            (None, None) => return Err(invalid("a compound index with the key $** needs a wildcardProjection")),
+        }
+        if choices.iter().all(|(path, _)| path != "_id") {
+            choices.push(("_id".to_owned(), false));
+        }
+        let mut others = choices.iter().filter(|(path, _)| path != "_id");
+        let is_exclusion = others.next().or(choices.first()).is_some_and(|(_, is_included)| !is_included);
+        if others.any(|(_, is_included)| *is_included == is_exclusion) {
+            return Err(invalid("wildcardProjection cannot both include and exclude fields other than _id"));
+        }
+        choices.retain(|(_, is_included)| *is_included != is_exclusion);
+        Ok(WildcardIndex {
+            partition: Partition(parts(pattern.0.iter().take_while(|key| key.is_ordinary()), options)?),
+            subtrees: choices.into_iter().map(|(path, _)| path).collect(),
+            is_exclusion,
+            projection: projection.map(|json| json.to_vec()),
+        })
+    }
+
+    pub(super) fn options(&self) -> Vec<(&'static str, Vec<u8>)> {
+        self.projection.iter().map(|json| ("wildcardProjection", json.clone())).collect()
+    }
+
+    /// The bytes between the partition and the value, if the index has the values at `path`. It has no array positions.
+    pub fn path_key(&self, path: &Path) -> Option<Vec<u8>> {
+        let text = path.text();
+        let mut ancestors = text.match_indices('.').map(|(end, _)| &text[..end]).chain([text]);
+        let is_indexed = ancestors.any(|path| self.subtrees.contains(path)) != self.is_exclusion
+            && text.len() <= MAX_PATH_BYTES
+            && path.names().skip(1).all(|name| place(name).is_none());
+        is_indexed.then(|| encoded(text))
+    }
+
+    pub(super) fn keys_of(&self, document: Value<'_>) -> Result<Vec<Vec<u8>>> {
+        let (partitions, mut keys) = (self.partition.of_document(document)?, Keys::default());
+        self.visit(document, "", false, &mut |path, value| {
+            let (path, value) = (encoded(path), value.order_key());
+            partitions.iter().try_for_each(|partition| keys.add(&[partition, &path, &value]))
+        })?;
+        Ok(keys.sorted())
+    }
+
+    /// `is_listed` is true inside one of the subtrees.
+    fn visit(
+        &self,
+        value: Value<'_>,
+        path: &str,
+        is_listed: bool,
+        found: &mut dyn FnMut(&str, Value<'_>) -> Result<()>,
+    ) -> Result<()> {
+        match value.kind() {
+            _ if path.len() > MAX_PATH_BYTES => Ok(()),
+            Kind::Object => {
+                // No path can name the other members.
+                let mut members = value.members().filter(|(name, _)| !name.is_empty() && !name.contains('.'));
+                members.try_for_each(|(name, member)| {
+                    let path = if path.is_empty() { name } else { format!("{path}.{name}").into() };
+                    self.visit(member, &path, is_listed || self.subtrees.contains(&*path), found)
+                })
+            }
+            Kind::Array => {
+                let mut elements = value.elements().filter(|element| element.kind() != Kind::Array);
+                elements.try_for_each(|element| self.visit(element, path, is_listed, found))
+            }
+            kind if kind > Kind::Null && is_listed != self.is_exclusion => found(path, value),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn encoded(path: &str) -> Vec<u8> {
+    let mut key = Vec::with_capacity(path.len() + 1);
+    order_key::push_text(&mut key, path);
+    key
+}
+
+/// Collects the paths of a projection, each with whether it is included.
+fn collect_choices(json: Value<'_>, above: &str, choices: &mut Vec<(String, bool)>) -> Result<()> {
+    if json.members().next().is_none() {
+        return Err(invalid("wildcardProjection takes an object of paths, each with 1 or 0"));
+    }
+    for (name, choice) in json.members() {
+        let path = Path::parse(&format!("{above}{name}"), json.model())?.to_string();
+        match choice.kind() {
+            Kind::Number => choices.push((path, !Number::of(&choice).is_zero())),
+            Kind::True | Kind::False => choices.push((path, choice == b"true")),
+            _ => collect_choices(choice, &format!("{path}."), choices)?,
+        }
+    }
+    Ok(())
+}

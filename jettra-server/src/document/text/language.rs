@@ -1,0 +1,99 @@
+//! The languages of text indexes.
+
+use std::borrow::Cow;
+use std::collections::HashSet;
+use std::sync::OnceLock;
+
+use rust_stemmers::{Algorithm, Stemmer};
+
+use super::characters::{Sensitivity, fold_case, is_delimiter, without_diacritics};
+use super::stop_words;
+
+/// Longer words are not stemmed, because some stemmers take quadratic time.
+const MAX_STEMMED_BYTES: usize = 128;
+
+#[derive(Debug)]
+pub struct Language {
+    name: &'static str,
+    /// ISO 639-1.
+    code: &'static str,
+    stemmer: Option<Algorithm>,
+    stop_words: OnceLock<HashSet<&'static str>>,
+}
+
+const fn language(name: &'static str, code: &'static str, stemmer: Algorithm) -> Language {
+    Language { name, code, stemmer: Some(stemmer), stop_words: OnceLock::new() }
+}
+
+static LANGUAGES: [Language; 16] = [
+    language("english", "en", Algorithm::English),
+    language("danish", "da", Algorithm::Danish),
+    language("dutch", "nl", Algorithm::Dutch),
+    language("finnish", "fi", Algorithm::Finnish),
+    language("french", "fr", Algorithm::French),
+    language("german", "de", Algorithm::German),
+    language("hungarian", "hu", Algorithm::Hungarian),
+    language("italian", "it", Algorithm::Italian),
+    language("norwegian", "nb", Algorithm::Norwegian),
+    language("portuguese", "pt", Algorithm::Portuguese),
+    language("romanian", "ro", Algorithm::Romanian),
+    language("russian", "ru", Algorithm::Russian),
+    language("spanish", "es", Algorithm::Spanish),
+    language("swedish", "sv", Algorithm::Swedish),
+    language("turkish", "tr", Algorithm::Turkish),
+    Language { name: "none", code: "none", stemmer: None, stop_words: OnceLock::new() },
+];
+
+impl Language {
+    /// Finds a language by its English name or its code.
+    pub fn named(name: &str) -> Option<&'static Language> {
+        LANGUAGES.iter().find(|known| name.eq_ignore_ascii_case(known.name) || name.eq_ignore_ascii_case(known.code))
+    }
+
+    /// The stems of the words in `text`, without stop words.
+    pub fn terms(&self, text: &str, sensitivity: Sensitivity) -> impl Iterator<Item = String> {
+        let stop_words = self.stop_words.get_or_init(|| stop_words::of(self.code));
+        let (stemmer, is_english) = (self.stemmer.map(Stemmer::create), self.stemmer == Some(Algorithm::English));
+        let words = text.split(move |c| is_delimiter(c) && !(is_english && c == '\''));
+        words.filter(|word| !word.is_empty()).filter_map(move |word| {
+            let folded = self.fold_case(word);
+            if stop_words.contains(folded.as_str()) {
+                return None;
+            }
+            let word = if sensitivity.case { word } else { &folded };
+            let stem = match &stemmer {
+                Some(stemmer) if word.len() <= MAX_STEMMED_BYTES => stemmer.stem(word),
+                _ => Cow::Borrowed(word),
+            };
+            Some(if sensitivity.diacritics { stem } else { without_diacritics(stem) }.into_owned())
+        })
+    }
+
+    fn fold_case(&self, text: &str) -> String {
+        fold_case(text, self.stemmer == Some(Algorithm::Turkish))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn each_language_with_a_stemmer_has_stop_words() {
+        for language in &LANGUAGES {
+            assert_eq!(stop_words::of(language.code).len() > 50, language.stemmer.is_some(), "{}", language.name);
+        }
+    }
+
+    proptest! {
+        /// `apply` runs the stemmers, so they must accept words of any script.
+        #[test]
+        fn a_word_has_at_most_one_term(words in prop::collection::vec("[aeiouysnlrtdkmgéüıßçãőțяаи語😀]{1,9}", 20)) {
+            for language in &LANGUAGES {
+                prop_assert!(language.terms(&words.join(" "), Sensitivity::default()).count() <= words.len());
+            }
+        }
+    }
+}

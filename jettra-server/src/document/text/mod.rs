@@ -1,0 +1,39 @@
+//! Text analysis: from a string to the terms that a text index stores. This is replicated logic.
+
+mod characters;
+mod language;
+mod stop_words;
+
+pub use characters::Sensitivity;
+pub use language::Language;
+
+/// Stored with each text index: the revision of this module, and the versions of the crates that decide its terms. An
+/// index with another value is not opened.
+pub const ANALYZER: &str = "1; rust-stemmers 1.2.0; stop-words 0.10.1; icu_properties_data 2.4.0";
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_analyzer_names_the_pinned_versions() {
+        let lock = include_str!("../../../../Cargo.lock");
+        for (name, version) in ANALYZER.split("; ").filter_map(|part| part.split_once(' ')) {
+            assert!(lock.contains(&format!("name = \"{name}\"\nversion = \"{version}\"")), "{name}");
+        }
+    }
+
+    #[test]
+    fn terms_are_those_of_mongodb() {
+        for (language, text, expected) in [
+            ("en", "The dogs' CAFÉS would now be running, e-mail", "dog cafe now run e mail"),
+            ("none", "The dog's x_y ΟΔΟΣ Straße й 한글", "the dog s x_y οδοσ straße и 한글"),
+            ("German", "für Häuser", "haus"),
+            ("tr", "ISI", "ıs"),
+        ] {
+            let terms: Vec<_> = Language::named(language).unwrap().terms(text, Sensitivity::default()).collect();
+            assert_eq!(terms.join(" "), expected);
+        }
+    }
+}
