@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use crate::options::IndexOptions;
+use crate::wire::IndexDetails;
 
 /// The keys and options of an index, for [`Collection::ensure_index`](crate::Collection::ensure_index).
 ///
@@ -141,5 +142,27 @@ impl IndexSpec {
     /// Makes a TTL index: a document is deleted this long after the date in the only key. Rounded down to seconds.
     pub fn expire_after(self, lifetime: Duration) -> Self {
         Self { options: self.options.expire_after(lifetime), ..self }
+    }
+}
+
+/// The definition of a listed index, for creating it elsewhere.
+impl From<&IndexDetails> for IndexSpec {
+    fn from(IndexDetails { index, types, options: extended }: &IndexDetails) -> Self {
+        let key = |(path, direction): &(String, i8)| {
+            types.get(path).map_or_else(|| json!([path, direction]), |kind| json!([path, kind]))
+        };
+        let mut keys: Vec<Value> = index.keys.iter().map(key).collect();
+        if keys.is_empty() {
+            // JettraDBVM lists only the paths.
+            keys.extend(index.field.split(',').map(|path| json!([path.trim(), 1])));
+        }
+        let options = IndexOptions {
+            unique: index.unique,
+            sparse: index.sparse,
+            name: Some(index.name.clone()).filter(|name| !name.is_empty()),
+            filter: index.filter.as_ref().map(|filter| filter.get().to_owned()),
+            expire_after: index.expire_after_seconds.map(Duration::from_secs),
+        };
+        Self { keys, options, extended: extended.clone().into_iter().collect() }
     }
 }

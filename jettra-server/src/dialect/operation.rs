@@ -197,8 +197,11 @@ pub struct Modification {
 impl Modification {
     /// The scan that finds the documents. `condition` is this one's, with its subqueries resolved.
     pub fn scan(&self, collection: &CollectionName, condition: &Condition) -> Scan {
+        // An update that is split continues after an id, so it must not take the nearest documents first.
+        let needs_ids = self.is_many && condition.filter.has_near();
+        let by_id = needs_ids.then(|| Sort::parse("_id", self.sort.model()).ok()).flatten();
         Scan {
-            sort: self.sort.clone(),
+            sort: by_id.unwrap_or_else(|| self.sort.clone()),
             // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
             limit: (!self.sort.parts.is_empty() && !self.is_many && condition.is_plain()).then_some(1),
             goal: (!self.is_many).then_some(1),
@@ -324,6 +327,7 @@ impl Condition {
     pub fn holds(&self, document: &Bytes) -> Result<bool> {
         match &self.lowered {
             Some(condition) => condition.holds_for_row(std::slice::from_ref(document)),
+            None if self.filter.has_search() => Ok(true),
             None => self.filter.matches(document),
         }
     }

@@ -17,6 +17,7 @@
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
+//! - [`metadata`]: the score or distance of a search result
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
 //! - [`difference`]: the fields that an update changed
 //! - [`compose`]: objects and arrays that are made of others; [`statistics`]: sums and deviations; `zone`: time zones
@@ -44,6 +45,7 @@ pub mod index_pattern;
 pub mod json;
 mod json_schema;
 pub(crate) mod key_parts;
+pub mod metadata;
 mod metered_pattern;
 pub mod model;
 pub mod names;

@@ -22,6 +22,8 @@ pub(crate) struct ParseLimits {
     pub has_local_patterns: bool,
     /// A position in an error message is cut here, because every operator keeps a copy of its own.
     pub position_bytes: usize,
+    /// Whether the text and geospatial operators exist.
+    pub has_searches: bool,
 }
 
 /// An operator takes about as much memory as this many values.
@@ -41,6 +43,7 @@ impl ParseLimits {
         total_compiled_bytes: 32 << 20,
         has_local_patterns: true,
         position_bytes: 512,
+        has_searches: true,
     };
 
     /// For everything that `apply` parses. Changing a value needs a feature level.
@@ -56,6 +59,7 @@ impl ParseLimits {
         total_compiled_bytes: 16 << 20,
         has_local_patterns: false,
         position_bytes: usize::MAX,
+        has_searches: false,
     };
 
     pub const REPLICATED_BSON: ParseLimits =

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use super::json::{self, push_string};
+use super::metadata::Meta;
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
 use super::order_key;
@@ -85,11 +86,18 @@ impl Sort {
     /// # Errors
     /// As [`Sort::parse`].
     pub fn of_json(json: Value<'_>) -> Result<Sort> {
+        Sort::of_object(json, true)
+    }
+
+    fn of_object(json: Value<'_>, has_metadata: bool) -> Result<Sort> {
         if json.kind() != Kind::Object {
             return Err(Error::bad_request("sort is an object such as {\"age\":-1,\"name\":1}"));
         }
         let parts = json.members().map(|(path, direction)| match direction.integer() {
             Some(direction @ (1 | -1)) => Ok((Path::parse(&path, json.model())?, direction < 0)),
+            None if has_metadata && let Some(operand) = direction.member("$meta") => {
+                Meta::parse(operand)?.sort_part(json.model()).map(|part| (part.path, part.is_descending))
+            }
             _ => Err(Error::bad_request(format!(
                 "sort: {} takes 1 (ascending) or -1 (descending)",
                 shown_in(&path, json.model())
@@ -147,6 +155,10 @@ impl Sort {
             if n > 0 {
                 out.push(b',');
             }
+            if let Some(meta) = Meta::of_sort(part) {
+                out.extend(format!(r#""{0}":{{"$meta":"{0}"}}"#, meta.name()).bytes());
+                continue;
+            }
             push_string(&mut out, part.path.text());
             out.extend_from_slice(if part.is_descending { b":-1" } else { b":1" });
         }
@@ -170,7 +182,7 @@ impl ElementOrder {
     pub fn of_json(json: Value<'_>) -> Result<ElementOrder> {
         match json.integer() {
             Some(direction @ (1 | -1)) => Ok(ElementOrder::Whole { is_descending: direction < 0 }),
-            _ => Sort::of_json(json).map(ElementOrder::By),
+            _ => Sort::of_object(json, false).map(ElementOrder::By),
         }
     }
 

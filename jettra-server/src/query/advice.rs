@@ -70,6 +70,9 @@ pub struct Advice {
 
 impl Advice {
     pub fn for_scan(scan: &Scan) -> Option<Advice> {
+        if scan.filter.has_search() {
+            return None;
+        }
         let model = scan.filter.model();
         let plain = Implied { model, is_scalar: &|_| true }.by(&scan.filter.test);
         let filter = plain.map_or_else(|| Filter::all(model), |test| Filter::new(test, model));

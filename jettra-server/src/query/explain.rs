@@ -244,6 +244,12 @@ fn index(access: &IndexAccess, streams: usize) -> Value {
         stage["keyFilter"] =
             access.key_filters.iter().map(|filter| access.keys()[filter.position].path.text()).collect();
     }
+    if let Some(special) = &access.index.definition.special {
+        stage["type"] = special.type_name().into();
+    }
+    if access.is_special() && access.order.is_some() {
+        stage["nearest"] = true.into();
+    }
     if streams > 1 {
         stage["merged"] = streams.into();
     }

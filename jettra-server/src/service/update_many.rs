@@ -431,7 +431,9 @@ impl UpdateSpec {
         let is_split = self.after.is_some() || gathered.has_more;
         let is_for_all = (self.modification.is_many && !is_split) || gathered.matched == 0;
         // With a sort, a document that was written meanwhile may come before the one that was found.
-        if (!is_for_all && self.modification.sort.parts.is_empty())
+        if (!is_for_all
+            && self.modification.sort.parts.is_empty()
+            && (is_split || !self.modification.condition.filter().has_near()))
             || gathered.writes.is_empty()
             || state.feature_level() < feature::SEARCHES
         {

@@ -3,5 +3,6 @@
 mod calls;
 mod examples;
 mod queries;
+mod search;
 mod typed;
 mod writes;

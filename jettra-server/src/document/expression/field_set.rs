@@ -3,6 +3,7 @@
 use super::path::Start;
 use super::{Expression, Node};
 use crate::document::field_set::FieldSet;
+use crate::document::metadata;
 
 impl Expression {
     /// Adds the fields that it reads from the document, which is column 0 of a row.
@@ -19,6 +20,7 @@ impl Node {
                 (Start::Document, None) => *fields = FieldSet::ALL,
                 (Start::Variable(_), _) => {}
             },
+            Node::Meta(_) => fields.add(metadata::FIELD),
             Node::Field(0, path) => fields.add_path(path),
             Node::Column(0) => *fields = FieldSet::ALL,
             // `$getField` reads the document by default, and `$rand` differs for each one, so it must not pass for a constant.

@@ -51,6 +51,7 @@ use path::FieldPath;
 pub use predicate::Predicate;
 
 use super::compose::{self, ArrayWriter, ObjectWriter};
+use super::metadata::Meta;
 use super::number::Number;
 use super::path::Path;
 use super::pattern::Pattern;
@@ -82,6 +83,7 @@ enum Node {
     /// `$$REMOVE`, or SQL's NULL.
     Missing,
     Path(FieldPath),
+    Meta(Meta),
     Object(Box<[(Box<str>, Node)]>),
     Array(Box<[Node]>),
     Call(Box<Call>),
@@ -141,6 +143,11 @@ impl Expression {
         // Those inside each other are one.
         at.together.loops.fetch_min(loops + 1, Ordering::Relaxed);
         Ok(Expression { json: json.into(), node, together: Arc::clone(&at.together), model: at.model })
+    }
+
+    /// Whether it is `{"$meta":…}`.
+    pub fn is_metadata(&self) -> bool {
+        matches!(self.node, Node::Meta(_))
     }
 
     /// The path to a field, as the text after the `$` of `"$a.b"`.
@@ -243,7 +250,9 @@ impl Node {
                 Yields::Other => false,
             },
             Node::Path(path) => path.is_date,
-            Node::Literal(_) | Node::Missing | Node::Column(_) | Node::Field(..) | Node::Sql(_) => false,
+            Node::Literal(_) | Node::Missing | Node::Meta(_) | Node::Column(_) | Node::Field(..) | Node::Sql(_) => {
+                false
+            }
         }
     }
 
@@ -253,6 +262,7 @@ impl Node {
             Node::Literal(json) | Node::Date(json) => Some(Cow::Borrowed(&**json)),
             Node::Missing => None,
             Node::Path(path) => return path.value(scope),
+            Node::Meta(meta) => meta.of(scope.document)?.map(Into::into),
             Node::Column(column) => return Ok(sql::non_null(scope.column(*column))),
             Node::Field(column, path) => {
                 return Ok(sql::non_null(scope.column(*column).and_then(|document| path.value(document))));

@@ -9,6 +9,7 @@ use super::path::{FieldPath, Start};
 use super::{Call, Coercion, Node, Prepared, operators, patterns};
 use crate::document::ValueModel;
 use crate::document::date_literal;
+use crate::document::metadata::Meta;
 use crate::document::names::shown_in;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::pattern::literal_parts;
@@ -140,6 +141,9 @@ impl Parser {
         }
         if name == LITERAL {
             return Ok(Node::Literal(operand.into()));
+        }
+        if name == "$meta" && at.limits.has_searches {
+            return Meta::parse(operand).map(Node::Meta).map_err(|error| here.error(error.message()));
         }
         if name == "$date" {
             let moment = date_literal::parse(operand).map_err(|message| here.error(message))?;

@@ -6,6 +6,7 @@ use super::Evaluated;
 use super::arguments::Scope;
 use crate::document::ValueModel;
 use crate::document::compose::ArrayWriter;
+use crate::document::metadata;
 use crate::document::path::{Path, place};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
@@ -67,6 +68,9 @@ impl FieldPath {
 
     pub fn value<'a>(&self, scope: Scope<'a, '_>) -> Result<Evaluated<'a>> {
         let start = match self.from {
+            Start::Document if self.names.is_empty() => {
+                return scope.note(scope.document.len()).map(|()| Some(metadata::without(scope.document.bytes())));
+            }
             Start::Document => scope.document,
             Start::Variable(later) => match scope.variable(later) {
                 Some(value) => scope.document.model().value(value),

@@ -75,7 +75,7 @@ fn conditions(test: &Test) -> Vec<(&Path, Cost)> {
         Test::All(tests) | Test::Any(tests) => tests.iter().flat_map(conditions).collect(),
         Test::Not(test) => conditions(test),
         Test::At(path, condition) => vec![(path, Cost::of(condition))],
-        Test::Expression(_) | Test::Schema(_) => Vec::new(),
+        Test::Expression(_) | Test::Schema(_) | Test::Search(_) => Vec::new(),
     }
 }
 

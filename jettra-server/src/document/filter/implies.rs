@@ -106,6 +106,7 @@ impl Condition {
             },
             Condition::Bits(_)
             | Condition::Type(_)
+            | Condition::Within(_)
             | Condition::Regex(_)
             | Condition::Size(_)
             | Condition::Remainder { .. }

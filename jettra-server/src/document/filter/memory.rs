@@ -1,6 +1,7 @@
 //! An estimate of the memory of a parsed filter.
 
 use super::{Condition, DateCondition, ElementTest, Filter, Operand, Test};
+use crate::limits::PARSED_BYTES_PER_BYTE;
 
 impl Filter {
     /// The approximate size in bytes, including compiled patterns.
@@ -21,6 +22,7 @@ fn of_test(test: &Test) -> usize {
             Test::All(tests) | Test::Any(tests) => tests.iter().map(of_test).sum(),
             Test::Not(test) => of_test(test),
             Test::At(path, condition) => 2 * path.text().len() + of_condition(condition),
+            Test::Search(search) => PARSED_BYTES_PER_BYTE * search.json.len(),
             Test::Expression(expression) => expression.memory(),
             Test::Schema(schema) => schema.memory,
         }
@@ -36,6 +38,7 @@ fn of_condition(condition: &Condition) -> usize {
             Condition::Bits(test) => test.memory(),
             Condition::Regex(pattern) => pattern.bytes,
             Condition::All(conditions) | Condition::Any(conditions) => conditions.iter().map(of_condition).sum(),
+            Condition::Within(region) => PARSED_BYTES_PER_BYTE * region.json.len(),
             Condition::Not(condition) => of_condition(condition),
             Condition::Element(element) => match &**element {
                 ElementTest::Value(condition) => of_condition(condition),

@@ -11,6 +11,7 @@ mod memory;
 mod parse;
 mod position;
 mod redact;
+mod search;
 mod show;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -20,6 +21,7 @@ pub(crate) use dates::{DateCondition, DateOperands, sorted};
 pub(crate) use implies::{implies, needs_one_of};
 #[cfg(test)]
 pub(crate) use parse::reference;
+pub(crate) use search::{Search, SearchForm};
 
 pub(crate) use super::pattern::{Pattern, regex};
 pub(crate) use super::place::{Place, quoted};
@@ -32,6 +34,7 @@ use super::decimal::Rounding;
 use super::expression::Expression;
 use super::extended::BsonType;
 use super::field_set::FieldSet;
+use super::geo::region::Region;
 use super::json_schema::JsonSchema;
 use super::names::DocumentId;
 use super::number::Number;
@@ -61,6 +64,8 @@ pub(crate) enum Test {
     At(Path, Condition),
     /// The value of an expression counts as true.
     Expression(Box<Expression>),
+    /// `$text` or `$near`.
+    Search(std::sync::Arc<Search>),
     /// The document satisfies a `$jsonSchema`. Like an expression, it is never part of a replicated search.
     Schema(std::sync::Arc<JsonSchema>),
 }
@@ -82,6 +87,8 @@ pub(crate) enum Condition {
     Type(Vec<TypeName>),
     /// A string matches.
     Regex(Pattern),
+    /// A point lies in the region.
+    Within(std::sync::Arc<Region>),
     /// An array has so many elements.
     Size(u64),
     /// A whole number has this remainder.
@@ -214,7 +221,7 @@ impl Filter {
 
     /// Whether it has a condition that no command carries to `apply`.
     pub fn has_local_condition(&self) -> bool {
-        self.test.has(Condition::is_local)
+        self.test.has(Condition::is_local) || self.has_search()
     }
 
     /// Whether it has a date literal outside `$expr`.
@@ -258,6 +265,7 @@ impl Test {
             }
             Test::Not(test) => !test.holds(document)?,
             Test::At(path, condition) => condition.holds_at(path, document)?,
+            Test::Search(search) => search.holds(document)?,
             Test::Expression(expression) => expression.is_true(&document)?,
             Test::Schema(schema) => schema.matches(document)?,
         })
@@ -266,7 +274,9 @@ impl Test {
     pub fn conjuncts(&self) -> Vec<&Test> {
         match self {
             Test::All(tests) => tests.iter().flat_map(Test::conjuncts).collect(),
-            Test::At(..) | Test::Any(_) | Test::Not(_) | Test::Expression(_) | Test::Schema(_) => vec![self],
+            Test::At(..) | Test::Any(_) | Test::Not(_) | Test::Expression(_) | Test::Schema(_) | Test::Search(_) => {
+                vec![self]
+            }
         }
     }
 
@@ -276,6 +286,7 @@ impl Test {
             Test::All(tests) | Test::Any(tests) => tests.iter().for_each(|test| test.add_inputs(fields)),
             Test::Not(test) => test.add_inputs(fields),
             Test::At(path, _) => fields.add_path(path),
+            Test::Search(_) => *fields = FieldSet::ALL,
             Test::Expression(expression) => expression.add_inputs(fields),
             Test::Schema(_) => *fields = FieldSet::ALL,
         }
@@ -287,7 +298,7 @@ impl Test {
             Test::All(tests) | Test::Any(tests) => tests.iter().any(|test| test.has(wanted)),
             Test::Not(test) => test.has(wanted),
             Test::At(_, condition) => condition.has(wanted),
-            Test::Expression(_) | Test::Schema(_) => false,
+            Test::Expression(_) | Test::Schema(_) | Test::Search(_) => false,
         }
     }
 
@@ -297,6 +308,7 @@ impl Test {
             Test::Not(test) => test.has_expression(),
             Test::At(_, condition) => condition.has_expression(),
             Test::Expression(_) | Test::Schema(_) => true,
+            Test::Search(_) => false,
         }
     }
 }
@@ -307,7 +319,7 @@ type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(Value<'a>) -> bool) -> bool + 'f;
 impl Condition {
     /// Whether only the node that runs a request evaluates it.
     fn is_local(&self) -> bool {
-        matches!(self, Condition::Regex(_) | Condition::Bits(_))
+        matches!(self, Condition::Regex(_) | Condition::Bits(_) | Condition::Within(_))
     }
 
     fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
@@ -399,6 +411,7 @@ impl Condition {
                 none_or(any, elements, is_missing, |value| date.is_met_by(value))
             }
             Condition::Regex(pattern) => one(any, |value| pattern.holds(value, elements.get()))?,
+            Condition::Within(region) => one(any, |value| region.holds(value, elements.get()))?,
             Condition::Element(test) => one(any, |value| {
                 for element in value.elements() {
                     if test.matches(element)? {
@@ -434,6 +447,7 @@ impl Condition {
                 whole == Some(*remainder)
             }
             Condition::Exists(_)
+            | Condition::Within(_)
             | Condition::Regex(_)
             | Condition::Element(_)
             | Condition::All(_)

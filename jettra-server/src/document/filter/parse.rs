@@ -1,9 +1,12 @@
 //! From JSON to a filter. Whatever is wrong is named with the place where it stands.
 
 use super::bits::BitTest;
+use super::search::SearchForm;
 use super::{Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Test, TypeName, sorted};
 use crate::document::expression::Expression;
 use crate::document::extended::BsonType;
+use crate::document::geo::near::Near;
+use crate::document::geo::region::Region;
 use crate::document::json_schema::JsonSchema;
 use crate::document::names::shown_in;
 use crate::document::number::Number;
@@ -12,6 +15,7 @@ use crate::document::path::Path;
 use crate::document::pattern::{literal_parts, regex};
 use crate::document::place::{Place, cut, quoted, unknown};
 use crate::document::table::{self, Entry, entry};
+use crate::document::text::TextQuery;
 use crate::document::value::{Kind, Value};
 use crate::document::{ValueModel, date_literal, json, numeric_id};
 use crate::error::{Error, Result};
@@ -99,11 +103,53 @@ static FIELD: &[FieldOperator] = &[
     }),
 ];
 
+/// Operators that only queries have. `apply` stores errors that list the operators of the tables above.
+static QUERY_LOGICAL: &[LogicalOperator] = &[entry(
+    "$text",
+    "`{$search, $language?, $caseSensitive?, $diacriticSensitive?}`: a [text search](../guide/search.md#text-search)",
+    |parser, json, at| {
+        parser.count(at)?;
+        Ok(SearchForm::Text(TextQuery::parse(json).map_err(|error| error.with_location(&*at.text))?)
+            .into_test("$text", json))
+    },
+)];
+
+static QUERY_FIELD: &[FieldOperator] = &[
+    entry("$geoWithin", "A point lies in a [region](../guide/search.md#regions)", |_, op| within("$geoWithin", op)),
+    entry("$within", "The same as `$geoWithin`", |_, op| within("$geoWithin", op)),
+    entry("$geoIntersects", "`{$geometry}`: a point lies in or on a GeoJSON shape", |_, op| {
+        within("$geoIntersects", op)
+    }),
+    entry("$near", "The [nearest points](../guide/search.md#nearest-points) first", |_, op| {
+        Err(nested_search(op.here))
+    }),
+    entry("$nearSphere", "The same, always on the sphere", |_, op| Err(nested_search(op.here))),
+];
+
+fn query_operator<T>(operators: &'static [Entry<T>], name: &str, at: &Place) -> Option<&'static Entry<T>> {
+    table::find(operators, name).filter(|_| at.limits.has_searches)
+}
+
+fn within(operator: &'static str, op: Use<'_>) -> Result<Condition> {
+    op.here.count_parts(op.operand.len())?;
+    Ok(Condition::Within(Region::parse(operator, op.operand).map_err(|error| op.here.error(error.message()))?.into()))
+}
+
+fn nested_search(at: &Place) -> Error {
+    at.error("$text and $near are not allowed in $not or $elemMatch")
+}
+
 /// The rows of the reference page.
 #[cfg(test)]
 pub(crate) fn reference() -> Vec<[String; 2]> {
     let schema = entry(SCHEMA, "The document satisfies a [schema](../guide/collections.md#schemas)", ()).row();
-    FIELD.iter().map(Entry::row).chain(LOGICAL.iter().map(Entry::row)).chain([schema]).collect()
+    FIELD
+        .iter()
+        .chain(QUERY_FIELD)
+        .map(Entry::row)
+        .chain(LOGICAL.iter().chain(QUERY_LOGICAL).map(Entry::row))
+        .chain([schema])
+        .collect()
 }
 
 impl Use<'_> {
@@ -141,7 +187,8 @@ impl Filter {
         let json = json::compact(text, others.model)
             .map_err(|error| Error::bad_request(format!("the filter is not JSON: {error}")))?;
         let top = Place { text: String::new(), depth: 0, ..others.clone() };
-        Parser { conditions: 0 }.filter(others.model.value(&json), &top).map(|test| Filter::new(test, others.model))
+        let test = Parser { conditions: 0 }.filter(others.model.value(&json), &top)?;
+        test.check_search().map(|()| Filter::new(test, others.model))
     }
 }
 
@@ -182,7 +229,7 @@ impl Parser {
                 tests.push(Test::Schema(JsonSchema::parse(operand, &here)?.into()));
                 continue;
             }
-            if let Some(operator) = table::find(LOGICAL, &name) {
+            if let Some(operator) = table::find(LOGICAL, &name).or_else(|| query_operator(QUERY_LOGICAL, &name, at)) {
                 tests.push((operator.value)(self, operand, &here)?);
                 continue;
             }
@@ -196,6 +243,13 @@ impl Parser {
                 name => {
                     let path = Path::parse_with(name, at.model, !at.is_replicated)
                         .map_err(|error| here.error(error.message()))?;
+                    if at.limits.has_searches
+                        && let Some(near) = Near::parse(operand).map_err(|error| here.error(error.message()))?
+                    {
+                        self.count(&here)?;
+                        tests.push(SearchForm::Near(near.at(path)).into_test(name, operand));
+                        continue;
+                    }
                     let condition = self.condition(operand, &here)?;
                     let condition = if at.has_text_ids && path.is_id() { on_id(condition, &here)? } else { condition };
                     Test::At(path, condition)
@@ -237,7 +291,7 @@ impl Parser {
             if name == "$options" && json.member("$regex").is_some() {
                 continue;
             }
-            let Some(operator) = table::find(FIELD, &name) else {
+            let Some(operator) = table::find(FIELD, &name).or_else(|| query_operator(QUERY_FIELD, &name, at)) else {
                 return Err(match table::find(LOGICAL, &name) {
                     Some(_) => here.error(format!("{name} takes the place of a path and cannot be below {}", at.text)),
                     None => unknown(&name, at, &here, &table::names(FIELD)),
@@ -263,7 +317,11 @@ impl Parser {
         Ok(if (is_operators(json) && !of_filters) || json.kind() == Kind::Regex {
             ElementTest::Value(self.condition(json, at)?)
         } else {
-            ElementTest::Object(self.filter(json, &Place { has_text_ids: false, ..at.clone() })?)
+            let test = self.filter(json, &Place { has_text_ids: false, ..at.clone() })?;
+            if test.search().is_some() {
+                return Err(nested_search(at));
+            }
+            ElementTest::Object(test)
         })
     }
 }

@@ -40,6 +40,7 @@ fn members(test: &Test) -> String {
         Test::At(path, Condition::Equal(_)) => format!("{}: ?", path.text()),
         Test::At(path, condition) => format!("{}: {{{}}}", path.text(), operators(condition)),
         Test::Schema(_) => format!("$jsonSchema: {HIDDEN}"),
+        Test::Search(search) => search.redacted(),
         Test::Expression(expression) => format!("$expr: {}", expression.redacted()),
     }
 }
@@ -52,6 +53,7 @@ fn operators(condition: &Condition) -> String {
             comparison_name(*comparison)
         }
         Condition::Bits(test) => test.name,
+        Condition::Within(region) => region.operator,
         Condition::Exists(_) => "$exists",
         Condition::Type(_) => "$type",
         Condition::Regex(_) => "$regex",

@@ -46,6 +46,7 @@ fn show(test: &Test, out: &mut Vec<u8>) {
         },
         Test::At(path, condition) => operator(path.text(), out, |out| show_condition(condition, out)),
         Test::Schema(schema) => operator("$jsonSchema", out, |out| out.extend_from_slice(&schema.json)),
+        Test::Search(search) => out.extend_from_slice(&search.json),
         Test::Expression(expression) => operator("$expr", out, |out| out.extend_from_slice(expression.json())),
     }
 }
@@ -85,6 +86,7 @@ fn operator_of(condition: &Condition, out: &mut Vec<u8>) {
             member("$in", out, |out| list(&set.written, out, |value, out| out.extend_from_slice(value.bytes())));
         }
         Condition::Bits(test) => operand(test.name, out, &test.json),
+        Condition::Within(region) => operand(region.operator, out, &region.json),
         Condition::Exists(wanted) => operand("$exists", out, wanted.to_string().as_bytes()),
         Condition::Type(names) => {
             member("$type", out, |out| list(names, out, |name, out| push_string(out, type_name(*name))))

@@ -1,12 +1,16 @@
 //! Points, and the geometry that queries apply to them.
 
 pub mod grid;
+pub mod near;
+pub mod region;
+mod sphere;
 
 use super::index_fault::IndexFault;
 use super::model::ValueModel;
 use super::numeric::Numeric;
+use super::place::quoted;
 use super::value::{Kind, Value};
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 /// On the sphere, `x` is the longitude and `y` the latitude, in degrees.
 pub type Point = geo::Coord<f64>;
@@ -52,4 +56,20 @@ pub fn stored_point(json: Value<'_>) -> Result<Option<Point>> {
             .error(format!("a stored {shape} is not supported: geospatial indexes and queries work on points only"))),
         _ => Ok(None),
     }
+}
+
+/// A longitude and a latitude in a query.
+fn earth_point(json: Value<'_>) -> Result<Point> {
+    let point = pair(json).filter(|point| grid::Grid::EARTH.contains(*point));
+    point.ok_or_else(|| {
+        Error::bad_request(format!(
+            "{} is not a longitude from -180 to 180 and a latitude from -90 to 90",
+            quoted(json)
+        ))
+    })
+}
+
+fn flat_distance(a: Point, b: Point) -> f64 {
+    let Point { x, y } = a - b;
+    (x * x + y * y).sqrt()
 }

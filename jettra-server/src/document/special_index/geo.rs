@@ -5,6 +5,7 @@
 
 use super::keys::{Keys, Partition};
 use super::{invalid, option, parts};
+use crate::document::filter::Test;
 use crate::document::geo::grid::Grid;
 use crate::document::geo::{self, Point, float, float_json};
 use crate::document::index_fault::IndexFault;
@@ -55,8 +56,21 @@ impl GeoIndex {
     }
 
     /// The bytes before the cell, for the field at a position. An empty partition stands for all documents.
-    pub fn prefix(field: usize, partition: &[u8]) -> Vec<u8> {
+    fn prefix(field: usize, partition: &[u8]) -> Vec<u8> {
         [&[2 * field as u8 + u8::from(!partition.is_empty())], partition].concat()
+    }
+
+    /// The bytes before the cell for a query on `path`, if that is a geospatial field of the index.
+    pub(crate) fn prefix_of_query(&self, path: &Path, conjuncts: &[&Test]) -> Option<Vec<u8>> {
+        let field = self.fields.iter().position(|field| field.path == *path)?;
+        Some(GeoIndex::prefix(field, &self.partition.of_query(conjuncts, true).unwrap_or_default()))
+    }
+
+    /// The cell code and the point of a key.
+    pub fn decode(key: &[u8]) -> (u64, Point) {
+        let [code, x, y] =
+            key.as_rchunks::<8>().1.last_chunk::<3>().copied().unwrap_or_default().map(u64::from_be_bytes);
+        (code, Point { x: f64::from_bits(x), y: f64::from_bits(y) })
     }
 
     pub(super) fn keys_of(&self, document: Value<'_>) -> Result<Vec<Vec<u8>>> {

@@ -69,6 +69,12 @@ impl Language {
         })
     }
 
+    /// The form in which phrases are compared.
+    pub fn normalize<'a>(&self, text: &'a str, sensitivity: Sensitivity) -> Cow<'a, str> {
+        let text = if sensitivity.case { Cow::Borrowed(text) } else { Cow::Owned(self.fold_case(text)) };
+        if sensitivity.diacritics { text } else { without_diacritics(text) }
+    }
+
     fn fold_case(&self, text: &str) -> String {
         fold_case(text, self.stemmer == Some(Algorithm::Turkish))
     }

@@ -1,11 +1,15 @@
-//! Text analysis: from a string to the terms that a text index stores. This is replicated logic.
+//! Text analysis: from a string to the terms that a text index stores, which is replicated logic; and text queries.
 
 mod characters;
 mod language;
+pub mod matcher;
+pub mod query;
 mod stop_words;
 
 pub use characters::Sensitivity;
 pub use language::Language;
+pub use matcher::TextMatcher;
+pub use query::TextQuery;
 
 /// Stored with each text index: the revision of this module, and the versions of the crates that decide its terms. An
 /// index with another value is not opened.

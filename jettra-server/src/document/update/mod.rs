@@ -296,7 +296,7 @@ fn equalities<'a>(test: &'a Test, found: &mut Vec<(&'a Path, Operand)>) {
                 found.push((path, only));
             }
         }
-        Test::Any(_) | Test::Not(_) | Test::Expression(_) | Test::Schema(_) => {}
+        Test::Any(_) | Test::Not(_) | Test::Expression(_) | Test::Schema(_) | Test::Search(_) => {}
     }
 }
 

@@ -106,6 +106,6 @@ fn identifiers<'a>(test: &'a Test, found: &mut BTreeSet<&'a str>) {
         Test::All(tests) | Test::Any(tests) => tests.iter().for_each(|test| identifiers(test, found)),
         Test::Not(test) => identifiers(test, found),
         Test::At(path, _) => found.extend(path.names().next()),
-        Test::Expression(_) | Test::Schema(_) => {}
+        Test::Expression(_) | Test::Schema(_) | Test::Search(_) => {}
     }
 }

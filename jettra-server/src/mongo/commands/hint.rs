@@ -1,6 +1,7 @@
 //! The field `hint`. A plan never changes a result, so the order of the hinted index becomes a sort.
 
 use crate::dialect::Modification;
+use crate::document::index_pattern::KeyPattern;
 use crate::document::{CollectionName, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
@@ -24,21 +25,24 @@ pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: 
         return Ok(Hint::default());
     };
     let hint = ValueModel::Bson.value(&hint);
-    let keys = Sort::of_json(hint).ok();
-    if hint == br#""_id_""# || hint.member("$natural").is_some() || keys.as_ref().is_some_and(Sort::is_by_id) {
+    let keys = KeyPattern::of_json(hint).ok();
+    if hint == br#""_id_""#
+        || hint.member("$natural").is_some()
+        || Sort::of_json(hint).is_ok_and(|sort| sort.is_by_id())
+    {
         return Ok(Hint { name: Some("_id".to_owned()), order: None });
     }
     let is_unsorted = fields.document("sort")?.is_none_or(|sort| sort.is_empty());
     let list = indexes::list(request.service, &request.context, namespace).await?;
-    let mut definitions = list.indexes.iter().map(|(index, _)| &index.definition);
+    let mut definitions = list.indexes.iter().map(|(index, _)| &index.definition).filter(|index| !index.hidden);
     match definitions
-        .find(|index| keys.as_ref().map_or_else(|| index.name == hint.text(), |keys| keys.parts == index.keys))
+        .find(|index| keys.as_ref().map_or_else(|| index.name == hint.text(), |keys| index.has_pattern(keys)))
     {
         Some(index) if index.sparse || index.filter.is_some() => {
             Err(unsupported("a hint that names a sparse or partial index"))
         }
         Some(index) => {
-            let order = is_unsorted.then(|| Sort::new(index.keys.clone(), index.model));
+            let order = (is_unsorted && index.special.is_none()).then(|| Sort::new(index.keys.clone(), index.model));
             Ok(Hint { name: Some(index.name.clone()), order })
         }
         None if list.documents > 0 => Err(Error::bad_request("hint provided does not correspond to an existing index")),

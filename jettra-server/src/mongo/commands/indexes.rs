@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use crate::dialect::Index;
 use crate::document::DocumentId;
 use crate::document::compose::ObjectWriter;
-use crate::document::index::duplicate_key;
 use crate::document::index::EXTENDED_OPTIONS;
+use crate::document::index::duplicate_key;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::json::push_string;
 use crate::document::special_index::TYPED_OPTIONS;
@@ -204,6 +204,9 @@ async fn explain_failure(
     definition: &IndexDefinition,
     error: Error,
 ) -> Error {
+    if error.fault_id().is_some() {
+        return error;
+    }
     let (model, ids) = (definition.model, error.detail("ids").and_then(Value::as_array).cloned().unwrap_or_default());
     let [Value::String(id), _, ..] = &ids[..] else { return fail(Cause::CANNOT_CREATE_INDEX, error.message()) };
     let error = error.with("index", definition.name.as_str());

@@ -47,7 +47,16 @@ impl Stages<'_> {
         if is_covered && !is_scan {
             return self.keys(out, step, examined("keysExamined"));
         }
-        out.string("stage", if is_scan { "COLLSCAN" } else { "FETCH" });
+        out.string(
+            "stage",
+            match (&*text(step, "type"), step.member("nearest")) {
+                _ if is_scan => "COLLSCAN",
+                ("text", _) => "TEXT_MATCH",
+                ("2d", Some(_)) => "GEO_NEAR_2D",
+                (_, Some(_)) => "GEO_NEAR_2DSPHERE",
+                _ => "FETCH",
+            },
+        );
         if let Some(filter) = filter {
             out.json("filter", &filter, filter.model())?;
         }

@@ -9,8 +9,9 @@ use super::row::{self, Row, Rows};
 use super::{distinct, facet, group, join, lookup, sort, unwind};
 use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
+use crate::document::metadata;
 use crate::error::Result;
-use crate::query::logical::{Input, Operator, Pipeline, Plan, Stage};
+use crate::query::logical::{Input, Operator, Pipeline, Plan, Scan, Stage};
 use crate::query::memory::Budget;
 use crate::query::optimize::optimize;
 use crate::query::source::{Held, Items, Source};
@@ -30,7 +31,7 @@ pub fn run(plan: Plan, executor: &Executor) -> Result<Items<Bytes>> {
         if !matches!(next, Some(Ok(_))) {
             rows = None;
         }
-        Some(next?.map(Row::into_document))
+        Some(next?.map(|row| metadata::detach(row.into_document())))
     })))
 }
 
@@ -53,7 +54,7 @@ fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
 /// Runs a plan without rewriting it.
 #[cfg(test)]
 pub fn run_as_written(plan: Plan, executor: &Executor) -> Result<Vec<Bytes>> {
-    build(plan, executor)?.map(|row| row.map(Row::into_document)).collect()
+    build(plan, executor)?.map(|row| row.map(|row| metadata::detach(row.into_document()))).collect()
 }
 
 fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
@@ -62,7 +63,10 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     let (stages, model) = (plan.pipeline.stages.split_off(last_facet.unwrap_or(0)), plan.pipeline.model);
     let mut rows: Rows = match &plan.input {
         _ if last_facet.is_some() => Box::new(std::iter::empty()),
-        Input::Scan(scan) => Box::new(executor.scan(scan)?.map(|found| Ok(Row::Document(found?.body)))),
+        Input::Scan(scan) => {
+            let ranked = scan.filter.has_search().then(|| Scan { has_metadata: true, ..scan.clone() });
+            Box::new(executor.scan(ranked.as_ref().unwrap_or(scan))?.map(|found| Ok(Row::Document(found?.body))))
+        }
         Input::Documents(documents) => {
             let documents = documents.clone();
             Box::new((0..documents.len()).map(move |n| Ok(Row::Document(documents[n].clone()))))
@@ -78,6 +82,11 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
 }
 
 fn start_nested(plan: Plan, executor: &Executor) -> Result<Rows> {
+    let rows = start_with_metadata(plan, executor)?;
+    Ok(Box::new(rows.map(|row| Ok(Row::Document(metadata::detach(row?.into_document()))))))
+}
+
+fn start_with_metadata(plan: Plan, executor: &Executor) -> Result<Rows> {
     with_stack(|| start(plan, executor))
 }
 
@@ -115,7 +124,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
             // As in MongoDB, an empty input has no count.
             Box::new((count > 0).then(|| Ok(Row::Document(out.into()))).into_iter())
         }
-        Operator::Facet(facets) => facet::run(&facets, facet_input, executor, start_nested, memory)?,
+        Operator::Facet(facets) => facet::run(&facets, facet_input, executor, start_with_metadata, memory)?,
         Operator::Union(other) => {
             // The other plan starts only after the input has ended, so a limit can avoid it.
             let executor = executor.clone();

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::context::{Executor, StartPlan};
 use super::row::{self, Row, Rows};
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
+use crate::document::metadata;
 use crate::error::Result;
 use crate::query::logical::{Facets, Input, Pipeline, Plan, placed};
 use crate::query::memory::Reservation;
@@ -51,7 +52,7 @@ pub(super) fn write_array(rows: Rows, out: &mut Vec<u8>, memory: &mut Reservatio
     for row in rows {
         let row = row?;
         memory.grow(row.document().len() + 1)?;
-        array.push(row.document());
+        array.push(&metadata::without(row.document()));
     }
     array.end();
     Ok(())

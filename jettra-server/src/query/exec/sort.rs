@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::row::{self, Row, Rows};
+use crate::document::metadata::Meta;
 use crate::document::{ValueModel, order_key};
 use crate::error::Result;
 use crate::query::logical::{OrderKey, SortKey};
@@ -16,8 +17,10 @@ pub(super) fn run(
     memory: Reservation,
 ) -> Result<Rows> {
     let (mut sorter, mut key) = (Sorter::new(memory, limit), Vec::new());
+    let metadata = if let SortKey::Paths(sort) = &by { sort.parts.iter().find_map(Meta::of_sort) } else { None };
     for row in input {
         let row = row?;
+        metadata.map(|meta| meta.of(model.value(row.document()))).transpose()?;
         key.clear();
         match &mut by {
             SortKey::Paths(sort) => {

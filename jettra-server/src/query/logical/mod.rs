@@ -5,13 +5,14 @@
 //! - `parse`: the table of pipeline stages; `bind`: variables of `let`
 //! - `shape`, `projection`, `columns`: the fields of a result
 //! - `group`, `accumulator`, `ranking`: groups and their values
-//! - `order`, `join`, `lookup`, `unwind`: the operands of those stages
+//! - `order`, `join`, `lookup`, `unwind`, `geo_near`: the operands of those stages
 //! - `redact`: a plan without its values
 
 pub(super) mod accumulator;
 pub(super) mod bind;
 mod columns;
 mod demand;
+mod geo_near;
 mod group;
 mod join;
 pub(super) mod lookup;

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use jettra_client::nearest;
 
 use super::bind::{self, Variable};
+use super::geo_near;
 use super::group::Group;
 use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
@@ -16,6 +17,7 @@ use super::unwind::Unwind;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
+use crate::document::index_fault::IndexFault;
 use crate::document::json;
 use crate::document::names::shown;
 use crate::document::parse_limits::OPERATOR_PARTS;
@@ -41,6 +43,11 @@ static STAGES: &[Entry<Definition>] = &[
         "$match",
         "A [filter](#filters). It uses indexes if the earlier stages do not affect its fields",
         (filter, always),
+    ),
+    entry(
+        "$geoNear",
+        "`{near, distanceField?, …}`: the [nearest points](../guide/search.md#nearest-points) first. Only as the first stage",
+        (geo_near::parse, always),
     ),
     entry("$project", "Includes (`1`), excludes (`0`) or computes fields", (project, projects_id)),
     entry("$addFields", "Adds or replaces fields", (add_fields, omits_id)),
@@ -147,10 +154,24 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
         let (parse, keeps_id) = table::find(STAGES, &name).ok_or_else(|| unknown(&name, &here))?.value;
         has_text_ids &= keeps_id(operand);
         let label = Consumer::Stage(here.text.as_str().into());
-        stages.extend(parse(operand, &here)?.into_iter().map(|operator| Stage { label: label.clone(), operator }));
+        let operators = parse(operand, &here)?;
+        check_search(&name, &operators, first + n == 0).map_err(|error| error.with_location(&*here.text))?;
+        stages.extend(operators.into_iter().map(|operator| Stage { label: label.clone(), operator }));
     }
     let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.regexes.load(Ordering::Relaxed);
     Ok(Pipeline { stages, model: at.model, memory })
+}
+
+/// A search needs an index, so it must be the first stage.
+fn check_search(stage: &str, operators: &[Operator], is_first: bool) -> Result<()> {
+    let Some(Operator::Match(filter)) = operators.first() else { return Ok(()) };
+    match filter.test.search() {
+        _ if stage == "$geoNear" && !is_first => {
+            Err(IndexFault::GeoNearNotFirst.error("$geoNear must be the first stage"))
+        }
+        Some(search) if stage == "$match" && (search.is_near() || !is_first) => Err(search.misplaced()),
+        _ => Ok(()),
+    }
 }
 
 /// Parses the pipeline of a `$lookup` with the values of its variables.

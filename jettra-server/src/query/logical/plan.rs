@@ -16,6 +16,7 @@ use super::unwind::Unwind;
 use crate::document::expression::Expression;
 use crate::document::filter::quoted;
 use crate::document::index_pattern::KeyPattern;
+use crate::document::metadata;
 use crate::document::path::Path;
 use crate::document::{Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
@@ -56,6 +57,8 @@ pub struct Scan {
     /// The number of rows after which the reader is likely to stop. Unlike `limit`, it only guides the planner.
     pub goal: Option<usize>,
     pub demand: Demand,
+    /// Whether the documents of a search carry their [`metadata`].
+    pub has_metadata: bool,
 }
 
 /// An index, as a statement refers to it.
@@ -149,6 +152,7 @@ impl Scan {
             is_hint_optional: false,
             goal: None,
             demand: Demand::Documents,
+            has_metadata: false,
         }
     }
 
@@ -258,6 +262,13 @@ impl Operator {
 impl Stage {
     /// Applies a stage that maps one document to another.
     pub(in crate::query) fn transform(&self, document: Bytes) -> Result<Bytes> {
+        match metadata::of(&document) {
+            Some(values) => Ok(metadata::attach(self.transform_fields(document.clone())?, values)),
+            None => self.transform_fields(document),
+        }
+    }
+
+    fn transform_fields(&self, document: Bytes) -> Result<Bytes> {
         let at = self.label.name();
         match &self.operator {
             Operator::Shape(shape) => shape.apply(&document, None, at),

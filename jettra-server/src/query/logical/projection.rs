@@ -6,7 +6,9 @@ use bytes::{Bytes, BytesMut};
 
 use super::demand::Demand;
 use super::shape::Shape;
+use crate::document::compose::ObjectWriter;
 use crate::document::filter::Place;
+use crate::document::metadata;
 use crate::document::projection::QueryProjection;
 use crate::document::value::Kind;
 use crate::document::{Filter, Value, ValueModel, json};
@@ -26,6 +28,8 @@ enum Form {
     Paths(QueryProjection),
     /// Expressions or nested objects, as in `$project`.
     Computed(Shape),
+    /// A projection, and the `$meta` fields that are added to its result. They do not make it an inclusion.
+    WithMetadata(Box<FindProjection>, Shape),
 }
 
 impl FindProjection {
@@ -58,6 +62,16 @@ impl FindProjection {
             return Ok(FindProjection { form: Form::Paths(QueryProjection::of_json(json)?), memory });
         }
         let at = Place::query(json.model()).below("$project");
+        if json.members().any(|(_, choice)| choice.member("$meta").is_some()) {
+            let [others, added] =
+                [false, true].map(|is_meta| members_where(json, |choice| choice.member("$meta").is_some() == is_meta));
+            let others = Box::new(Self::of_json(at.model.value(&others))?);
+            let memory = memory.max(others.memory);
+            return Ok(FindProjection {
+                form: Form::WithMetadata(others, Shape::add_fields(at.model.value(&added), &at)?),
+                memory,
+            });
+        }
         let form = Form::Computed(Shape::project(json, &at)?);
         Ok(FindProjection { form, memory: memory + at.together.regexes.load(Ordering::Relaxed) })
     }
@@ -79,7 +93,7 @@ impl FindProjection {
     }
 
     pub fn is_computed(&self) -> bool {
-        matches!(self.form, Form::Computed(_))
+        !matches!(self.form, Form::Paths(_))
     }
 
     pub fn has_positional(&self) -> bool {
@@ -97,9 +111,17 @@ impl FindProjection {
     pub fn apply(&self, document: Bytes, filter: &Filter) -> Result<Bytes> {
         let QueryProjection { fields, arrays } = match &self.form {
             Form::Computed(shape) => return shape.apply(&document, None, "$project"),
+            Form::WithMetadata(others, added) => {
+                let values = metadata::of(&document).unwrap_or(b"{}");
+                return added.apply(
+                    &metadata::attach(others.apply(document.clone(), filter)?, values),
+                    None,
+                    "$project",
+                );
+            }
             Form::Paths(paths) => paths,
         };
-        let document = arrays.narrow(document, filter)?;
+        let document = arrays.narrow(metadata::detach(document), filter)?;
         if fields.is_whole() {
             return Ok(document);
         }
@@ -107,6 +129,16 @@ impl FindProjection {
         fields.write(&document, &mut out);
         Ok(out.freeze())
     }
+}
+
+fn members_where(json: Value<'_>, is_kept: impl Fn(Value<'_>) -> bool) -> Vec<u8> {
+    let mut out = Vec::new();
+    let mut object = ObjectWriter::new(&mut out);
+    for (name, value) in json.members().filter(|(_, value)| is_kept(*value)) {
+        object.key(&name).extend_from_slice(&value);
+    }
+    object.end();
+    out
 }
 
 fn is_computed(projection: Value<'_>) -> bool {

@@ -3,6 +3,7 @@
 use super::order::SortKey;
 use super::plan::{Input, Operator, Pipeline, Scan, Stage};
 use crate::document::Sort;
+use crate::document::metadata::Meta;
 
 impl Scan {
     /// The filter, the sort and the kind of paging.
@@ -26,8 +27,13 @@ impl Pipeline {
 }
 
 fn keys(sort: &Sort) -> String {
-    let keys =
-        sort.parts.iter().map(|part| format!("{}: {}", part.path.text(), if part.is_descending { -1 } else { 1 }));
+    let keys = sort.parts.iter().map(|part| {
+        format!(
+            "{}: {}",
+            Meta::of_sort(part).map_or(part.path.text(), |meta| meta.name()),
+            if part.is_descending { -1 } else { 1 }
+        )
+    });
     format!("{{{}}}", keys.collect::<Vec<_>>().join(", "))
 }
 

@@ -13,6 +13,7 @@ use crate::document::expression::{Evaluated, Expression};
 use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::json::Fields;
+use crate::document::metadata;
 use crate::document::number::Number;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::path::Path;
@@ -74,7 +75,11 @@ impl Shape {
         let about_id = parts.iter().find(|(path, ..)| path.is_id()).map(|(_, part, _)| matches!(part, Part::Goes));
         let goes = |(path, part, _): &&(Path, Part, Place)| !path.is_id() && matches!(part, Part::Goes);
         let is_listed = |(path, part, _): &&(Path, Part, Place)| !path.is_id() && !matches!(part, Part::Goes);
-        let others_stay = match (parts.iter().find(goes), parts.iter().find(is_listed)) {
+        // `$meta` may also accompany an exclusion.
+        let is_meta = |part: &Part| matches!(part, Part::Gets(value) if value.is_metadata());
+        let excluded = parts.iter().find(goes);
+        let included = parts.iter().filter(is_listed).find(|(_, part, _)| excluded.is_none() || !is_meta(part));
+        let others_stay = match (excluded, included) {
             (Some((path, _, at)), Some(_)) => {
                 return Err(
                     at.error(format!("cannot exclude {path} while other fields are included; only _id may differ"))
@@ -174,7 +179,8 @@ impl Shape {
 
     /// Whether a top-level field stays as it is.
     pub fn preserves(&self, name: &str) -> bool {
-        self.position(name).map_or(self.others_stay, |n| matches!(self.parts[n].1, Part::Stays))
+        self.position(name)
+            .map_or(self.others_stay || name == metadata::FIELD, |n| matches!(self.parts[n].1, Part::Stays))
     }
 
     /// The path whose value a top-level field gets.

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use super::range::Range;
 use crate::document::filter::{Filter, Pattern};
+use crate::document::geo::region::Region;
 use crate::document::index::PRIMARY;
 use crate::document::sort::{Sort, SortPart};
+use crate::document::special_index::Layout;
 use crate::query::source::Index;
 use crate::storage::Order;
 
@@ -59,6 +61,8 @@ pub enum KeyTest {
     /// In the encoding and order of the index.
     Within(Vec<Range>),
     Matches(Pattern),
+    /// The point of a geospatial key.
+    Inside(Arc<Region>),
 }
 
 /// How an index gives the order of a query.
@@ -166,6 +170,11 @@ impl Access {
 impl IndexAccess {
     pub fn keys(&self) -> &[SortPart] {
         &self.index.definition.keys
+    }
+
+    /// Whether it comes from `special_path`.
+    pub fn is_special(&self) -> bool {
+        !matches!(self.index.definition.layout(), None | Some(Layout::Hashed(_)))
     }
 
     /// Whether each range is a single key.

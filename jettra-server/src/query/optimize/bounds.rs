@@ -45,7 +45,7 @@ impl KeyPath<'_> {
             Test::Any(tests) => tests.iter().all(|test| self.occurs_in(test)),
             Test::Not(test) => self.occurs_in(test),
             Test::At(at, _) => below(self.path.text(), at).is_some(),
-            Test::Expression(_) | Test::Schema(_) => false,
+            Test::Expression(_) | Test::Schema(_) | Test::Search(_) => false,
         }
     }
 
@@ -61,7 +61,7 @@ impl KeyPath<'_> {
                 below(self.path.text(), at).into_iter().for_each(|rest| self.of_nested(condition, rest, found));
                 false
             }
-            Test::Expression(_) | Test::Schema(_) => false,
+            Test::Expression(_) | Test::Schema(_) | Test::Search(_) => false,
         }
     }
 
@@ -221,6 +221,7 @@ impl Bounds {
             | Condition::Bits(_)
             | Condition::In(_)
             | Condition::Size(_)
+            | Condition::Within(_)
             | Condition::All(_)
             | Condition::Any(_)
             | Condition::Not(_)

@@ -7,6 +7,7 @@ use super::access::{Access, IndexAccess, Sortedness, id_order};
 use super::id_path;
 use super::implied::Implied;
 use super::index_path::Request;
+use super::special_path;
 use crate::document::filter::Test;
 use crate::document::index::PRIMARY;
 use crate::document::names::shown;
@@ -127,6 +128,11 @@ impl<'a> Planner<'a> {
         Ok(Some(paths))
     }
 
+    /// Whether an index is available and has all documents that may match.
+    pub fn may_use(&self, index: &Index) -> bool {
+        self.with_request(|request| request.obstacle(index).is_none())
+    }
+
     /// The reason that an index gives no candidate.
     pub fn why_unusable(&self, index: &Index) -> &'static str {
         self.with_request(|request| {
@@ -205,6 +211,7 @@ impl<'a> Planner<'a> {
             // An index that only the other conditions narrow would be read once for each branch.
             let own = Request { conjuncts: &own, ..request };
             paths.retain(|path| match path.as_index() {
+                Some(access) if access.index.definition.text().is_some() => true,
                 Some(access) => (0..access.bounds.len()).any(|position| own.constrains(&access.index, position)),
                 None => by_id(own).is_narrowed(),
             });
@@ -247,7 +254,10 @@ fn by_id(request: Request<'_>) -> Access {
 
 fn index_paths(request: Request<'_>, index: &Index) -> Vec<Access> {
     let mut paths: Vec<IndexAccess> = Vec::new();
-    let Some(first) = index.definition.keys.first() else { return Vec::new() };
+    let Some(first) = index.definition.keys.first() else {
+        let paths = if request.obstacle(index).is_none() { special_path::paths(request, index) } else { paths };
+        return paths.into_iter().map(|path| Access::Index(Arc::new(path))).collect();
+    };
     let is_relevant = request.sorts_by(first) || request.constrains(index, 0);
     if is_relevant && request.obstacle(index).is_none() {
         for variant in 0..if index.is_multikey { MAX_VARIANTS } else { 1 } {

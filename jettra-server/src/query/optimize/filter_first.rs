@@ -69,7 +69,8 @@ fn can_fail(test: &Test) -> bool {
     match test {
         Test::All(tests) | Test::Any(tests) => tests.iter().any(can_fail),
         Test::Not(test) => can_fail(test),
-        Test::At(..) => test.has_expression(),
+        Test::At(..) => test.has_expression() || test.has_region(),
+        Test::Search(_) => true,
         Test::Schema(_) => false,
         Test::Expression(expression) => expression.predicate().can_fail(),
     }

@@ -21,6 +21,7 @@ impl Implied<'_> {
             Test::Expression(expression) => self.by_predicate(expression.predicate()),
             Test::All(tests) => all(tests.iter().filter_map(|test| self.by(test))),
             Test::Any(tests) => tests.iter().map(|test| self.by(test)).collect::<Option<_>>().map(Test::Any),
+            Test::Search(_) => None,
             Test::At(..) | Test::Not(_) => (!test.has_expression()).then(|| test.clone()),
         }
     }

@@ -52,6 +52,7 @@ impl<'a> Search<'a> {
     fn command(&self, path: &Access) -> Option<state::Access> {
         match path {
             Access::Documents { ids, .. } if ids.len() == 1 => single_id(&ids[0]).cloned().map(state::Access::Id),
+            Access::Index(access) if access.is_special() => None,
             Access::Index(access) if access.ranges.len() <= MAX_RANGES => {
                 (self.scan.goal.is_none() || is_order_of_apply(access)).then(|| state::Access::Index {
                     index: access.index.id,

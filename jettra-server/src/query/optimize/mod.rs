@@ -2,7 +2,7 @@
 //!
 //! - `filter_first`, `page_first`, `top_k`, `push_down`, `prune`, `demand`: rewrite rules
 //! - `implied`, `range`, `bounds`: from conditions to ranges of keys
-//! - `access`, `id_path`, `index_path`: the ways to find documents; `candidates`: those of one scan
+//! - `access`, `id_path`, `index_path`, `special_path`: the ways to find documents; `candidates`: those of one scan
 //! - `locate`: the access path of an update that `apply` evaluates
 
 pub(super) mod access;
@@ -18,6 +18,7 @@ mod page_first;
 mod prune;
 mod push_down;
 pub(super) mod range;
+pub(super) mod special_path;
 mod top_k;
 
 pub use locate::Search;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::document::field_set::FieldSet;
+use crate::document::metadata;
 use crate::query::logical::{Operator, Plan, SortKey};
 
 pub(super) fn rewrite(plan: &mut Plan) {
@@ -10,7 +11,12 @@ pub(super) fn rewrite(plan: &mut Plan) {
     let Some(first) = stages.iter().position(|stage| matches!(stage.operator, Operator::Unwind(_))) else { return };
     let mut needed = FieldSet::ALL;
     for stage in stages[first..].iter_mut().rev() {
+        // Metadata also passes the stages that drop all other fields.
+        let needs_metadata = needed.names().is_none_or(|names| names.iter().any(|name| &**name == metadata::FIELD));
         needed = inputs(&stage.operator, needed);
+        if needs_metadata && stage.operator.is_one_to_one() {
+            needed.add(metadata::FIELD);
+        }
         if let Operator::Unwind(unwind) = &mut stage.operator
             && unwind.needed != needed
         {

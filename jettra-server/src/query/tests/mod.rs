@@ -2,6 +2,7 @@
 
 mod costs;
 mod plans;
+mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -113,7 +113,8 @@ fn value<T: AsRef<[u8]>>(json: impl FnOnce(&View) -> Result<T> + Send + 'static)
 fn write_page(sink: &mut Sink<Head>, view: &View, scan: Scan, fields: FindProjection) -> Result<(), QueryError> {
     let Some(limit) = scan.limit else { return view.write_plan(sink, Plan::find(scan, fields)) };
     // One document beyond the limit shows whether there is a next page.
-    let mut results = view.executor.scan(&Scan { limit: Some(limit.saturating_add(1)), ..scan.clone() })?.fuse();
+    let mut results =
+        view.executor.scan(&Scan { limit: Some(limit.saturating_add(1)), has_metadata: true, ..scan.clone() })?.fuse();
     let (mut buffered, mut bytes, mut last) = (Vec::new(), 0, None);
     for found in results.by_ref().take(limit) {
         let found = last.insert(found?);

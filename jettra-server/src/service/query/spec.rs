@@ -47,7 +47,7 @@ impl FindSpec {
     pub fn parse(self, collection: &CollectionName, model: ValueModel) -> Result<(Scan, FindProjection)> {
         let fields = FindProjection::parse(self.fields.as_deref(), model)?;
         let filter = parse_filter(self.filter.as_deref(), model)?;
-        let sort = Sort::parse(self.sort.as_deref().unwrap_or_default(), model)?;
+        let sort = filter.order(Sort::parse(self.sort.as_deref().unwrap_or_default(), model)?)?;
         let limit = usize::try_from(self.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
         let after = self.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
         let (offset, hint) = (self.offset.unwrap_or(0), self.hint.map(IndexChoice::Name));

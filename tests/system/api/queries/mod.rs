@@ -482,7 +482,7 @@ async fn pipelines_answer_as_written_here() {
     for (pipeline, at, told) in [
         (r#"[{"$out":"x"}]"#, "0.$out", "not supported"),
         (r#"[{"$match":{}},{"$merge":{}}]"#, "1.$merge", "not supported"),
-        (r#"[{"$geoNear":{}}]"#, "0.$geoNear", "unknown stage"),
+        (r#"[{"$geoNear":{}}]"#, "0.$geoNear", "requires the option near"),
         (r#"[{"$match":{"a":{"$where":1}}}]"#, "0.$match.a.$where", "unknown operator $where"),
         (r#"[{"$group":{"_id":1,"n":{"$median":1}}}]"#, "0.$group.n.$median", "unknown operator"),
         (r#"[{"$set":{"a":{"$nope":1}}}]"#, "0.$set.a.$nope", "unknown operator"),

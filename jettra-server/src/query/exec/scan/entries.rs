@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::reader::{Hit, Pending, Reader, SEEK_COST};
 use crate::document::index_key::KEPT;
 use crate::document::key_parts::{self, KeyPart};
+use crate::document::special_index::geo::GeoIndex;
 use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::optimize::access::{IndexAccess, KeyFilter, KeyRange, KeyTest};
@@ -142,10 +143,14 @@ impl Entries {
 
     fn accepts(&mut self, key: &[u8]) -> Result<bool> {
         for KeyFilter { position, test } in &self.access.clone().key_filters {
-            let Some(part) = self.part(key, *position) else { continue };
             let is_accepted = match test {
-                KeyTest::Within(ranges) => self.is_within(&part, ranges),
-                KeyTest::Matches(pattern) => match (part.kind == Kind::String).then(|| part.to_json()).flatten() {
+                KeyTest::Inside(region) => region.contains(GeoIndex::decode(key).1),
+                KeyTest::Within(ranges) => self.part(key, *position).is_none_or(|part| self.is_within(&part, ranges)),
+                KeyTest::Matches(pattern) => match self
+                    .part(key, *position)
+                    .filter(|part| part.kind == Kind::String)
+                    .and_then(|part| part.to_json())
+                {
                     Some(json) => pattern.holds(self.reader.scan.sort.model().value(&json), false)?,
                     None => true,
                 },

@@ -4,12 +4,14 @@
 //! - `ordered`, `unordered`: paths that give the order, and paths that need a sort
 //! - `race`: the choice between paths
 //! - `covered`: scans that read no documents
+//! - `search`: scans with `$text` or `$near`
 
 mod covered;
 mod entries;
 mod ordered;
 mod race;
 mod reader;
+mod search;
 mod unordered;
 
 use std::collections::BTreeSet;
@@ -70,6 +72,14 @@ pub(in crate::query) fn start(
     scan: &Scan,
     budget: &Budget,
 ) -> Result<(Items<Found>, Choice)> {
+    search::check_sort(scan)?;
+    let Some(condition) = scan.filter.test.search() else { return start_planned(source, scan, budget) };
+    let (reader, hits, path) = search::start(source, scan, condition, budget)?;
+    Ok(page(reader, hits, path, Vec::new()))
+}
+
+/// Starts a scan on the cheapest of its access paths.
+fn start_planned(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<(Items<Found>, Choice)> {
     let (planner, reader) = (Planner::new(&**source, scan), Reader::new(source, scan, budget)?);
     if let Some(hits) = without_scan(&reader, &planner)? {
         return Ok(page(reader, hits, Access::all(&scan.sort), Vec::new()));

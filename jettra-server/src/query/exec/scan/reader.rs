@@ -116,6 +116,12 @@ impl Reader {
         Arc::new(Reader { source: source.clone(), scan, after, budget, work: Arc::default() })
     }
 
+    /// A reader for the same scan that adds to the work of another one.
+    pub fn continuing(&self, work: Arc<Work>) -> Arc<Reader> {
+        let (scan, after, budget) = (self.scan.clone(), self.after.clone(), self.budget.clone());
+        Arc::new(Reader { source: self.source.clone(), scan, after, budget, work })
+    }
+
     pub fn memory(&self) -> Reservation {
         self.budget.reservation(Consumer::Named("sorting without an index"))
     }

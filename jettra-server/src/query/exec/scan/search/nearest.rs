@@ -1,0 +1,199 @@
+//! The candidates of `$near`, by a best-first search of the index's quadtree (Hjaltason and Samet: "Distance browsing in
+//! spatial databases", 1999).
+
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, HashSet};
+use std::sync::Arc;
+
+use super::{Candidates, Checks, Ranked, Ranker, is_by, other_conditions};
+use crate::document::geo::grid::{Cell, Grid};
+use crate::document::geo::near::{Near, Unit};
+use crate::document::index_fault::IndexFault;
+use crate::document::metadata::Meta;
+use crate::document::path::Path;
+use crate::document::special_index::Layout;
+use crate::document::special_index::geo::GeoIndex;
+use crate::error::Result;
+use crate::query::exec::scan::reader::{Hit, Reader, SEEK_COST, items};
+use crate::query::memory::{Consumer, Reservation};
+use crate::query::optimize::access::{Access, IndexOrder, Ties};
+use crate::query::optimize::candidates::Planner;
+use crate::query::optimize::special_path::{cell_keys, unordered};
+use crate::query::source::{Entry, Index};
+use crate::storage::Order;
+
+/// A cell with this many entries is split. It is the size of the store's first read.
+const CELL_ENTRIES: usize = 24;
+/// The memory of an item in the queue or the set, without its id.
+const ITEM_BYTES: usize = 96;
+
+pub(super) fn candidates(reader: &Arc<Reader>, near: &Near) -> Result<Candidates> {
+    let (residual, is_ordered) = (other_conditions(&reader.scan.filter), is_by(&reader.scan.sort, Meta::Distance));
+    let checks = |near| Checks { reader: reader.clone(), residual: residual.clone(), ranker: Ranker::Near(near) };
+    // As in MongoDB, a collection that does not exist needs no index.
+    if reader.source.indexes().is_empty() && reader.source.count() == 0 {
+        let (ranked, path) = (Box::new(std::iter::empty()), Access::all(&reader.scan.sort));
+        return Ok(Candidates { ranked, is_ordered, path, checks: checks(near.clone()) });
+    }
+    let near = near.clone().at(near.path.as_ref().map_or_else(|| only_field(reader), Ok)?.clone());
+    let (index, grid, path, prefix) = choose_index(reader, &near)?;
+    let shown = [(near.min_distance.to_string(), near.max_distance.to_string())];
+    let mut access = unordered(index, path, shown, Vec::new(), residual.clone());
+    access.order = is_ordered.then(|| IndexOrder {
+        direction: Order::Ascending,
+        sorted: 0..1,
+        ties: Ties::InOrder,
+        streams: Vec::new(),
+    });
+    let mut search = Nearest {
+        reader: reader.clone(),
+        index: index.id,
+        grid,
+        prefix,
+        near: near.clone(),
+        queue: BinaryHeap::new(),
+        returned: (index.is_multikey || reader.source.unrecorded().is_some()).then(HashSet::new),
+        dense_levels: (reader.source.about() / CELL_ENTRIES as u64).max(1).ilog(4),
+        memory: reader.budget.reservation(Consumer::Named("the search for the nearest points")),
+    };
+    search.add_cell(Cell::ROOT, 0)?;
+    let path = Access::Index(Arc::new(access));
+    Ok(Candidates { ranked: items(move || search.next()), is_ordered, path, checks: checks(near) })
+}
+
+fn geo_indexes(reader: &Reader) -> impl Iterator<Item = (&Index, &GeoIndex)> {
+    reader.source.indexes().iter().filter_map(|index| match index.definition.layout()? {
+        Layout::Geo(layout) if index.is_ready && !index.definition.hidden => Some((index, layout)),
+        _ => None,
+    })
+}
+
+/// The field for `$geoNear` without `key`. A `2d` index takes precedence.
+fn only_field(reader: &Reader) -> Result<&Path> {
+    let is_spherical = geo_indexes(reader).all(|(_, layout)| layout.is_spherical);
+    let layouts = geo_indexes(reader).filter(|(_, layout)| layout.is_spherical == is_spherical);
+    let mut fields = layouts.filter_map(|(_, layout)| layout.fields.first());
+    match fields.next() {
+        Some(first) if fields.all(|other| other == first) => Ok(&first.path),
+        Some(_) => Err(IndexFault::IndexRequired.error("there are several geospatial indexes: give $geoNear a key")),
+        None => Err(IndexFault::IndexRequired.error("$geoNear requires a 2d or 2dsphere index, but none were found")),
+    }
+}
+
+/// The index, its grid, the field, and the prefix of the keys to search. A partition is preferred.
+fn choose_index<'a>(reader: &'a Reader, near: &'a Near) -> Result<(&'a Index, Grid, &'a Path, Vec<u8>)> {
+    let (planner, conjuncts) = (Planner::new(&*reader.source, &reader.scan), reader.scan.filter.conjuncts());
+    let hint = planner.hint()?;
+    let usable = geo_indexes(reader).filter(|(index, layout)| {
+        near.unit != if layout.is_spherical { Unit::Flat } else { Unit::Meters }
+            && hint.is_none_or(|name| name == index.definition.name)
+            && planner.may_use(index)
+    });
+    let choices = usable.filter_map(|(index, layout)| {
+        let path = near.path.as_ref()?;
+        Some((index, layout.grid, path, layout.prefix_of_query(path, &conjuncts)?))
+    });
+    choices.max_by_key(|(.., prefix)| prefix.len()).ok_or_else(|| {
+        let (kind, path) =
+            (if near.unit == Unit::Flat { "2d" } else { "2dsphere" }, near.path.as_ref().map_or("", Path::text));
+        // Programs look for MongoDB's words and for `field=`, and then create the index.
+        IndexFault::NoPlan.error(format!("unable to find index for $geoNear query: field={path} needs a {kind} index"))
+    })
+}
+
+/// At the same distance, cells come first, so that ties are returned by id.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Item {
+    /// A cell, and its first code that has not been read.
+    Cell(Cell, u64),
+    Document(String),
+}
+
+impl Item {
+    fn memory(&self) -> usize {
+        ITEM_BYTES + if let Item::Document(id) = self { id.len() } else { 0 }
+    }
+}
+
+struct Nearest {
+    reader: Arc<Reader>,
+    index: u64,
+    grid: Grid,
+    prefix: Vec<u8>,
+    near: Near,
+    /// By the bits of the distance, which sort as non-negative floats do.
+    queue: BinaryHeap<Reverse<(u64, Item)>>,
+    /// Present if a document may have several points. Only its nearest one counts.
+    returned: Option<HashSet<String>>,
+    /// Above this level even an average cell would be split, so those around the center are split unread.
+    dense_levels: u32,
+    memory: Reservation,
+}
+
+impl Nearest {
+    fn next(&mut self) -> Result<Option<Ranked>> {
+        while let Some(Reverse((bits, item))) = self.queue.pop() {
+            self.memory.shrink(item.memory());
+            let distance = f64::from_bits(bits);
+            match item {
+                Item::Cell(cell, from) if bits == 0 && cell.level() < self.dense_levels => self.split(cell, from)?,
+                Item::Cell(cell, from) => self.read(cell, from)?,
+                Item::Document(id) => {
+                    if self.is_first(&id)? && distance >= self.near.min_distance {
+                        return Ok(Some((Hit { id, ..Hit::default() }, Some(distance))));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn is_first(&mut self, id: &str) -> Result<bool> {
+        let Some(returned) = &mut self.returned else { return Ok(true) };
+        if !returned.insert(id.to_owned()) {
+            return Ok(false);
+        }
+        self.memory.grow(ITEM_BYTES + id.len()).map(|()| true)
+    }
+
+    /// Queues the points of a cell. If it has many, its children take the place of the unread ones.
+    fn read(&mut self, cell: Cell, from: u64) -> Result<()> {
+        self.reader.charge(SEEK_COST)?;
+        let (start, end) = cell_keys(&self.prefix, (from, cell.codes().1));
+        let mut entries = self.reader.source.entries(self.index, &start, end.as_deref(), Order::Ascending);
+        if cell.is_smallest() {
+            return entries.try_for_each(|entry| self.add_point(entry?));
+        }
+        let mut first = entries.take(CELL_ENTRIES).collect::<Result<Vec<_>>>()?;
+        if let Some((last, _)) = first.get(CELL_ENTRIES - 1).map(|entry| GeoIndex::decode(&entry.key)) {
+            first.retain(|entry| GeoIndex::decode(&entry.key).0 < last);
+            self.split(cell, last)?;
+        }
+        first.into_iter().try_for_each(|entry| self.add_point(entry))
+    }
+
+    fn split(&mut self, cell: Cell, from: u64) -> Result<()> {
+        cell.children().into_iter().try_for_each(|child| self.add_cell(child, from))
+    }
+
+    fn add_cell(&mut self, cell: Cell, from: u64) -> Result<()> {
+        let ((first, last), rect) = (cell.codes(), self.grid.rect(cell));
+        if last < from || (self.returned.is_none() && self.near.is_too_near(rect)) {
+            return Ok(());
+        }
+        self.add(self.near.least_distance(rect), Item::Cell(cell, from.max(first)))
+    }
+
+    fn add_point(&mut self, Entry { key, id }: Entry) -> Result<()> {
+        self.reader.count_key()?;
+        self.near.distance(GeoIndex::decode(&key).1).map_or(Ok(()), |distance| self.add(distance, Item::Document(id)))
+    }
+
+    fn add(&mut self, distance: f64, item: Item) -> Result<()> {
+        if distance <= self.near.max_distance {
+            self.memory.grow(item.memory())?;
+            self.queue.push(Reverse((distance.to_bits(), item)));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,53 @@
+//! `$geoNear`, which becomes a filter with `$near` and a stage that adds the distance.
+
+use std::sync::Arc;
+
+use super::plan::Operator;
+use super::shape::Shape;
+use crate::document::compose::ObjectWriter;
+use crate::document::filter::{Filter, Place, SearchForm, quoted};
+use crate::document::geo::near::{Near, non_negative};
+use crate::document::metadata::Meta;
+use crate::document::names::shown;
+use crate::document::path::Path;
+use crate::document::value::{Kind, Value};
+use crate::error::Result;
+
+pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let center = json.member("near").ok_or_else(|| at.error("$geoNear requires the option near"))?;
+    let is_spherical = json.member("spherical").is_some_and(|flag| flag != b"false" && flag.integer() != Some(0));
+    let mut near = Near::around(at.model.value(&constant(center, at)?), is_spherical)?;
+    let (mut query, mut fields) = (Filter::all(at.model), Vec::new());
+    let mut added = ObjectWriter::new(&mut fields);
+    for (name, value) in json.members() {
+        let number = || non_negative(&name, at.model.value(&constant(value, at)?));
+        let mut add = |meta: Meta| added.key(&value.text()).extend(format!(r#"{{"$meta":"{}"}}"#, meta.name()).bytes());
+        match (&*name, value.kind()) {
+            ("near", _) | ("spherical", Kind::True | Kind::False | Kind::Number) => {}
+            ("minDistance", _) => near.min_distance = number()?,
+            ("maxDistance", _) => near.max_distance = number()?,
+            ("distanceMultiplier", _) => near.multiplier = number()?,
+            ("query", _) => query = Filter::parse_beside(&value, at)?,
+            ("key", Kind::String) => near.path = Some(Path::parse(&value.text(), at.model)?),
+            ("distanceField", Kind::String) => add(Meta::Distance),
+            ("includeLocs", Kind::String) => add(Meta::Point),
+            _ => {
+                return Err(at.error(format!("$geoNear does not take the option {}: {}", shown(&name), quoted(value))));
+            }
+        }
+    }
+    added.end();
+    let filter = query.and(Filter::new(SearchForm::Near(near).into_test("$geoNear", json), at.model));
+    filter.test.check_search()?;
+    let mut operators = vec![Operator::Match(Arc::new(filter))];
+    if fields != b"{}" {
+        operators.push(Operator::Shape(Arc::new(Shape::add_fields(at.model.value(&fields), at)?)));
+    }
+    Ok(operators)
+}
+
+/// Evaluates an operand, which may contain the values of variables.
+fn constant(json: Value<'_>, at: &Place) -> Result<Vec<u8>> {
+    let expression = crate::document::expression::Expression::parse(json, at)?;
+    Ok(expression.evaluate(b"{}")?.map_or_else(|| b"null".to_vec(), std::borrow::Cow::into_owned))
+}
