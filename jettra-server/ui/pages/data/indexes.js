@@ -59,13 +59,13 @@ export function indexesView(place, context) {
   }
 
   function update(element, index) {
-    const { keys, state, progress, error, entries } = index;
+    const { keys, types = {}, state, progress, error, entries } = index;
     const told = JSON.stringify(index);
     if (element.told === told) return;
     element.told = told;
     const [, ways, properties, figures, standing] = element.children;
     fill(ways, h("span", { class: "index-list" }, keys.map(([path, order]) => h("span", { class: "chip" }, h("bdi", { class: "mono" }, seen(path, 80)),
-      h("span", { title: order < 0 ? "descending" : "ascending" }, order < 0 ? "↓" : "↑")))));
+      Object.hasOwn(types, path) ? h("span", null, types[path]) : h("span", { title: order < 0 ? "descending" : "ascending" }, order < 0 ? "↓" : "↑")))));
     fill(properties, h("span", { class: "index-list" }, propertiesOf(index)));
     setText(figures, figure(entries));
     fill(standing, h("span", { class: "index-state" }, h("span", { class: `chip ${KINDS[state] ?? ""}` }, state),
@@ -100,9 +100,9 @@ export function indexesView(place, context) {
   };
 }
 
-function propertiesOf({ unique, sparse, filter, expireAfterSeconds }) {
+function propertiesOf({ unique, sparse, filter, expireAfterSeconds, options }) {
   const chip = (text) => h("span", { class: "chip" }, text);
-  const all = [unique ? chip("unique") : null, sparse ? chip("sparse") : null,
+  const all = [unique ? chip("unique") : null, sparse ? chip("sparse") : null, options?.hidden ? chip("hidden") : null,
     expireAfterSeconds === undefined ? null : chip(`documents expire after ${duration(expireAfterSeconds * 1000).replace(/ 0 (?:h|min)$/, "")}`),
     filter ? h("span", null, h("span", { class: "muted" }, "where "), h("code", null, seen(filter, 300))) : null].filter(Boolean);
   return all.length ? all : h("span", { class: "muted" }, "–");

@@ -12,6 +12,7 @@ const WASTE = 8;
 
 const REASONS = {
   no_condition: "the query has no condition on its fields",
+  hidden: "it is hidden",
   not_first_path: "the query has no condition on its first field",
   not_ready: "the index is still building, or its build failed",
   sparse_would_miss: "the sparse index omits possible matches",

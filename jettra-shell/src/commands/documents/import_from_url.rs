@@ -1,9 +1,6 @@
 //! `import --from-url <url> [db]`: what another server has, taken over by HTTP.
 
-use std::time::Duration;
-
-use jettra_client::wire::IndexView;
-use jettra_client::{Error, ErrorCode, IndexOptions, JettraClient};
+use jettra_client::{Error, ErrorCode, IndexSpec, JettraClient};
 use serde_json::json;
 
 use crate::commands::command::is_reserved;
@@ -90,10 +87,14 @@ async fn copy(
     copied: &mut Copied,
 ) -> Result<(), Failure> {
     let place = text::plain(&format!("{database}/{collection}"));
-    for index in there.get_indexes(database, collection).await? {
-        let made = shell.client.create_index(database, collection, &paths(&index), &options(&index)).await;
+    for index in there.get_index_details(database, collection).await? {
+        let made = shell
+            .client
+            .collection::<serde_json::Value>(database, collection)
+            .ensure_index(&IndexSpec::from(&index))
+            .await;
         if let Err(error) = made {
-            output::note(&format!("{place}: cannot create the index on {}: {error}", text::plain(&index.field)));
+            output::note(&format!("{place}: cannot create the index on {}: {error}", text::plain(&index.index.field)));
         }
     }
     let directory = tempfile::tempdir()?;
@@ -114,34 +115,4 @@ async fn copy(
     copied.documents += done.count;
     copied.failed += done.failed;
     Ok(())
-}
-
-/// The paths of an index with their directions; those of the old product have none.
-fn paths(index: &IndexView) -> String {
-    if index.keys.is_empty() {
-        return index.field.clone();
-    }
-    let paths = index.keys.iter().map(|(path, direction)| format!("{path}:{direction}"));
-    paths.collect::<Vec<_>>().join(",")
-}
-
-/// What else an index is like.
-fn options(index: &IndexView) -> IndexOptions {
-    let mut options = IndexOptions::new();
-    if index.unique {
-        options = options.unique();
-    }
-    if index.sparse {
-        options = options.sparse();
-    }
-    if !index.name.is_empty() {
-        options = options.name(&index.name);
-    }
-    if let Some(filter) = &index.filter {
-        options = options.filter(filter.get());
-    }
-    match index.expire_after_seconds {
-        Some(seconds) => options.expire_after(Duration::from_secs(seconds)),
-        None => options,
-    }
 }

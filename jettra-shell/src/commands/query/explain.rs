@@ -140,6 +140,7 @@ fn ranges(paths: &Value) -> String {
 fn reason(why: &str) -> &str {
     match why {
         "no_condition" => "the query has no condition on its fields",
+        "hidden" => "it is hidden",
         "not_first_path" => "the query has no condition on its first field",
         "not_ready" => "the index is not ready",
         "sparse_would_miss" => "the sparse index omits possible matches",

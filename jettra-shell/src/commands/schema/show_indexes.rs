@@ -1,6 +1,6 @@
 //! `show indexes <col>`
 
-use jettra_client::wire::{IndexState, IndexView};
+use jettra_client::wire::{IndexDetails, IndexState};
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command, exactly};
@@ -21,10 +21,10 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection] = exactly(arguments, &COMMAND)?;
-    let indexes = shell.client.get_indexes(shell.database()?, collection).await?;
+    let indexes = shell.client.get_index_details(shell.database()?, collection).await?;
     let rows: Vec<Vec<String>> = indexes.iter().map(row).collect();
     let mut said = table(&["Name", "Paths", "Kind", "Entries", "State"], &rows);
-    for index in &indexes {
+    for IndexDetails { index, .. } in &indexes {
         if let Some(error) = &index.error {
             let told = format!("{} failed: {error}; fix the documents, then drop and recreate the index", index.name);
             said = format!("{said}\n{}", text::wrapped(&text::plain(&told), 80, 2));
@@ -33,8 +33,12 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     Ok(Report::Message(said, json!(indexes)))
 }
 
-fn row(index: &IndexView) -> Vec<String> {
-    let path = |(path, direction): &(String, i8)| format!("{path}{}", if *direction < 0 { ":desc" } else { "" });
+fn row(details: &IndexDetails) -> Vec<String> {
+    let index = &details.index;
+    let path = |(path, direction): &(String, i8)| match details.types.get(path) {
+        Some(kind) => format!("{path} ({kind})"),
+        None => format!("{path}{}", if *direction < 0 { ":desc" } else { "" }),
+    };
     let state = match index.state {
         IndexState::Building => bar(index.progress.unwrap_or_default()),
         state => state.as_str().to_owned(),
@@ -42,16 +46,19 @@ fn row(index: &IndexView) -> Vec<String> {
     vec![
         index.name.clone(),
         index.keys.iter().map(path).collect::<Vec<_>>().join(","),
-        kind(index),
+        kind(details),
         index.entries.to_string(),
         state,
     ]
 }
 
-fn kind(index: &IndexView) -> String {
+fn kind(IndexDetails { index, options, .. }: &IndexDetails) -> String {
     let mut kind = Vec::new();
     if index.unique {
         kind.push("unique".to_owned());
+    }
+    if options.contains_key("hidden") {
+        kind.push("hidden".to_owned());
     }
     if index.sparse {
         kind.push("sparse".to_owned());
