@@ -14,7 +14,7 @@ import bson
 Document = dict[str, Any]
 
 # Part of the name of a kept data directory. Increase it when the documents or the indexes change.
-VERSION = 1
+VERSION = 2
 INDEXES = {
     "orders": [
         "status", "tenant", "number", "tags", "items.sku", "user createdAt", "createdAt _id", "tenant status createdAt",
@@ -22,6 +22,11 @@ INDEXES = {
     "users": ["email", "tenant name"],
     "products": ["sku", "category -price"],
 }
+SEARCH_INDEXES = [
+    {"name": "text", "key": {"title": "text", "body": "text"}, "weights": {"title": 3}},
+    {"name": "location", "key": {"location": "2dsphere"}},
+]
+MAX_REVIEWS, WORDS = 200_000, 5000
 UNIQUE = {"number", "email", "sku"}
 STATUSES = ["done"] * 90 + ["shipped"] * 4 + ["paid"] * 3 + ["new"] * 2 + ["cancelled"]
 COUNTRIES = ["US"] * 8 + ["DE"] * 4 + ["GB"] * 3 + ["FR", "FR", "JP", "BR", "PA"]
@@ -30,7 +35,7 @@ TENANTS, TAGS, CATEGORIES, CITIES, DAYS = 4, 50, 20, 500, 730
 START, START_SECONDS = datetime(2024, 1, 1), 1_704_067_200
 # A prime above any number of documents, so that multiplying by it permutes them.
 STRIDE = 2_654_435_761
-ORDER, USER, PRODUCT = range(3)
+ORDER, USER, PRODUCT, REVIEW = range(4)
 OBJECT_ID = struct.Struct(">IIi")
 
 
@@ -64,6 +69,24 @@ def address(rng: random.Random) -> Document:
     }
 
 
+def word(number: int) -> str:
+    return "".join("bdfgklmprt"[int(digit)] + vowel for digit, vowel in zip(f"{number:04}", "aoiu", strict=True)) + "n"
+
+
+def location(rng: random.Random) -> Document:
+    """A point in one of 50 cities of different sizes."""
+    city = skewed(rng, 50)
+    return {"type": "Point", "coordinates": [rng.gauss(city * 5 - 120, 0.1), rng.gauss(city * 37 % 90 - 30, 0.1)]}
+
+
+def reviews(rng: random.Random, count: int) -> Iterator[Document]:
+    vocabulary = [word(n) for n in range(WORDS)]
+    for n in range(count):
+        words = [vocabulary[skewed(rng, WORDS)] + rng.choice(["", "", "s", "ing"]) for _ in range(rng.randint(8, 24))]
+        text = {"title": " ".join(words[:3]).title(), "body": "The " + " ".join(words[3:]) + "."}
+        yield {"_id": object_id(REVIEW, n), **text, "stars": rng.randint(1, 5), "location": location(rng)}
+
+
 class Dataset:
     def __init__(self, orders: int) -> None:
         self.orders, self.users, self.products = orders, orders // 10, max(100, orders // 40)
@@ -78,6 +101,7 @@ class Dataset:
             "products": (bson.encode(self.product(rng, n)) for n in range(self.products)),
             "stock": (bson.encode({"_id": n, "count": 100, "syncedAt": START}) for n in range(self.users)),
             "embeddings": map(bson.encode, vectors),
+            "reviews": map(bson.encode, reviews(rng, min(self.orders, MAX_REVIEWS))),
         }
 
     def milliseconds(self, order: int) -> int:

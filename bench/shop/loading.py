@@ -16,7 +16,7 @@ from peers import MongoDB
 
 from .client import DURABLE
 from .commands import keys
-from .data import INDEXES, UNIQUE, Dataset
+from .data import INDEXES, SEARCH_INDEXES, UNIQUE, Dataset
 from .servers import Server
 
 BATCH_DOCUMENTS = 1000
@@ -37,7 +37,11 @@ def build_indexes(server: Server, _: Dataset) -> None:
         server.client.command({"createIndexes": collection, "indexes": indexes, **DURABLE})
 
 
-STEPS = {"load/documents": insert_documents, "load/indexes": build_indexes}
+def build_search_indexes(server: Server, _: Dataset) -> None:
+    server.client.command({"createIndexes": "reviews", "indexes": SEARCH_INDEXES, **DURABLE})
+
+
+STEPS = {"load/documents": insert_documents, "load/indexes": build_indexes, "load/search-indexes": build_search_indexes}
 
 
 @dataclass
@@ -71,7 +75,7 @@ class Store:
 
 def warm_up(server: Server) -> None:
     """Reads all documents, and fills MongoDB's cache with the indexes. JettraDB relies on the page cache for them."""
-    for collection, definitions in INDEXES.items():
+    for collection, definitions in (INDEXES | {"reviews": []}).items():
         server.client.command({"count": collection, "query": {"absent": 1}, **server.client.max_time})
         if server.name == MongoDB.name:
             for fields in ["_id", *definitions]:
