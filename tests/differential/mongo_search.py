@@ -25,7 +25,8 @@ DOCUMENTS = 120
 SCORE = {"$meta": "textScore"}
 WORDS = [
     "cat", "Cats", "CAT", "dog", "dog's", "running", "Runs", "the", "would", "will", "café", "Cafe", "CAFÉS", "e-mail",
-    "x_y", "3.5", "concatenate", "Häuser", "haus", "und", "gatos", "canción", "chevaux", "l'été", "кошки", "Кошка", "東京",
+    "x_y", "3.5", "concatenate", "Häuser", "haus", "und", "gatos", "canción", "chevaux", "l'été", "кошки",
+    "Кошка", "東京",
 ]
 LANGUAGES = ["english", "english", "none", "de", "spanish", "fr", "ru"]
 VALUES = [0, 1, 2, 2.5, "a", "ab", True, None, [], [1, 2], ["a", [1]], {"x": 1}, [{"x": 2}, {"y": "a"}], {"x": [0, 2]}]
@@ -115,7 +116,8 @@ class Generator(random.Random):
             return {"find": "c", "filter": query | {key: condition}, "limit": self.choice([1, 10, 100])}
         stage = {"near": center, "key": key, "spherical": key == "at", "query": query, **limits}
         output = {"distanceField": "d.value", "includeLocs": "d.point", "distanceMultiplier": 0.5}
-        return {"aggregate": "c", "pipeline": [{"$geoNear": stage | output}, {"$skip": 2}, {"$limit": 30}], "cursor": {}}
+        pipeline = [{"$geoNear": stage | output}, {"$skip": 2}, {"$limit": 30}]
+        return {"aggregate": "c", "pipeline": pipeline, "cursor": {}}
 
     def ranked(self, query: Document) -> Document:
         order = self.choice([{"score": SCORE, "_id": 1}, {"kind": 1, "score": SCORE, "_id": -1}])
@@ -177,7 +179,7 @@ def main() -> int:
                 ours, theirs = (outcome(call, pymongo.errors.OperationFailure) for call in calls)
                 if not same(ours, theirs):
                     counts["different"] += 1
-                    print(f"data set {number}: {command!s:.900}\n  JettraDB: {ours!s:.900}\n  MongoDB:  {theirs!s:.900}")
+                    print(f"set {number}: {command!s:.900}\n  JettraDB: {ours!s:.900}\n  MongoDB:  {theirs!s:.900}")
                     break
                 counts["both reject" if isinstance(ours, Failure) else "same result" if ours else "both empty"] += 1
     print(dict(counts))

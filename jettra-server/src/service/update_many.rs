@@ -41,6 +41,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(5);
 const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(250);
 /// Changes that are looked through at once.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
+/// The size of one part of a split write if an index may have an entry for each word or field.
+const DENSELY_INDEXED_BYTES: usize = 1 << 20;
 
 pub(super) fn check_count(count: usize) -> Result<()> {
     if count <= limits::BULK_DOCUMENTS {
@@ -70,6 +72,9 @@ pub async fn find_and_modify(
     (image, fields): (Image, &FindProjection),
 ) -> Result<UpdateResult> {
     let filter = spec.modification.condition.filter().clone();
+    if fields.has_metadata() {
+        return Err(Error::bad_request("a projection with $meta is not supported when a document is modified"));
+    }
     if fields.has_positional() {
         return Err(Error::bad_request(
             "the positional projection $ is not supported when a document is modified: use $elemMatch",
@@ -331,6 +336,8 @@ impl UpdateSpec {
             document_limit.check(new, old).and_then(|()| Document::parse_unlimited(new, self.model))
         };
         let source = database.source(col.as_str());
+        let is_densely_indexed = source.indexes().iter().any(|index| index.definition.keys.is_empty());
+        let part_bytes = (max_bytes / 2).min(if is_densely_indexed { DENSELY_INDEXED_BYTES } else { usize::MAX });
         let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         let editor = self.editor()?;
@@ -352,7 +359,7 @@ impl UpdateSpec {
                 continue;
             }
             let is_full = gathered.matched as usize == limits::BULK_DOCUMENTS
-                || bytes.max(gathered.stored_bytes as usize) > max_bytes / 2;
+                || bytes.max(gathered.stored_bytes as usize) > part_bytes;
             if let Some(last) = last.as_ref().filter(|_| is_full) {
                 return Ok(gathered.split_after(last, sort));
             }

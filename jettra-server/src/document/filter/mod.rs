@@ -274,6 +274,7 @@ impl Test {
     pub fn conjuncts(&self) -> Vec<&Test> {
         match self {
             Test::All(tests) => tests.iter().flat_map(Test::conjuncts).collect(),
+            Test::Any(tests) if tests.len() == 1 && self.search().is_some() => tests[0].conjuncts(),
             Test::At(..) | Test::Any(_) | Test::Not(_) | Test::Expression(_) | Test::Schema(_) | Test::Search(_) => {
                 vec![self]
             }

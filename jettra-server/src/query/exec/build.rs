@@ -82,11 +82,6 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
 }
 
 fn start_nested(plan: Plan, executor: &Executor) -> Result<Rows> {
-    let rows = start_with_metadata(plan, executor)?;
-    Ok(Box::new(rows.map(|row| Ok(Row::Document(metadata::detach(row?.into_document()))))))
-}
-
-fn start_with_metadata(plan: Plan, executor: &Executor) -> Result<Rows> {
     with_stack(|| start(plan, executor))
 }
 
@@ -124,7 +119,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
             // As in MongoDB, an empty input has no count.
             Box::new((count > 0).then(|| Ok(Row::Document(out.into()))).into_iter())
         }
-        Operator::Facet(facets) => facet::run(&facets, facet_input, executor, start_with_metadata, memory)?,
+        Operator::Facet(facets) => facet::run(&facets, facet_input, executor, start_nested, memory)?,
         Operator::Union(other) => {
             // The other plan starts only after the input has ended, so a limit can avoid it.
             let executor = executor.clone();

@@ -96,6 +96,10 @@ impl FindProjection {
         !matches!(self.form, Form::Paths(_))
     }
 
+    pub fn has_metadata(&self) -> bool {
+        matches!(self.form, Form::WithMetadata(..))
+    }
+
     pub fn has_positional(&self) -> bool {
         matches!(&self.form, Form::Paths(paths) if paths.arrays.has_positional())
     }

@@ -77,7 +77,9 @@ pub(super) fn create(
             let name = shown(&definition.name);
             let message =
                 format!("there is an index {name} with another definition: drop it first, or choose another name");
-            return Err(Error::conflict(message).because(Cause::IndexConflict, definition.name.clone()).into());
+            let error = Error::conflict(message).because(Cause::IndexConflict, definition.name.clone());
+            let are_text = definition.text().and(known.definition.text()).is_some();
+            return Err(if are_text { error.with_fault_id(IndexFault::SecondTextIndex.id()) } else { error }.into());
         }
         if known.is_kept() {
             return Ok(UNCHANGED);
