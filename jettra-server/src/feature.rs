@@ -76,6 +76,8 @@ pub const MULTIKEY_CONFLICTS: u64 = 8;
 pub const DATES: u64 = 8;
 /// From this level on, the last command of a restore verifies the staging database.
 pub const VERIFIED_RESTORES: u64 = 8;
+/// From this level on, the settings for continuous backup and for the removal of uploaded backups exist.
+pub const CONTINUOUS_BACKUP: u64 = 9;
 /// From this level on, dropping a collection leaves a record for point-in-time restores.
 pub const DROP_RECORDS: u64 = 9;
 

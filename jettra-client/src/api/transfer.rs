@@ -20,7 +20,9 @@ use crate::options::{ReadOptions, Restore};
 use crate::request::{Request, Source, place};
 use crate::retry::Safety;
 use crate::spec::{ExportOptions, ImportOptions};
-use crate::wire::{BackupFile, BackupMade, BackupSchedule, BackupVerified, Imported, Restored};
+use crate::wire::{
+    BackupFile, BackupMade, BackupPolicy, BackupSchedule, BackupStatus, BackupVerified, Imported, Restored,
+};
 
 /// How long a file may take.
 const LONG: Duration = Duration::from_secs(24 * 60 * 60);
@@ -233,6 +235,22 @@ impl JettraClient {
     ) -> Result<BackupSchedule> {
         let body = json!({ "every": every, "keep": keep, "to": to });
         self.call_json(Request::write(Method::PUT, "/api/backup/schedule").json(&body)).await
+    }
+
+    /// The backup schedule, with the copies in its bucket and the end of its archive.
+    ///
+    /// # Errors
+    /// As any read.
+    pub async fn backup_status(&self) -> Result<BackupStatus> {
+        self.call_json(Request::read("/api/backup/schedule")).await
+    }
+
+    /// Replaces the backup schedule, including the options for continuous backup.
+    ///
+    /// # Errors
+    /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
+    pub async fn set_backup_policy(&self, policy: &BackupPolicy) -> Result<BackupStatus> {
+        self.call_json(Request::write(Method::PUT, "/api/backup/schedule").json(&json!(policy))).await
     }
 
     /// A backup's bytes.

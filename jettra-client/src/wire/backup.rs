@@ -66,6 +66,66 @@ pub struct BackupSchedule {
     pub next: Option<u64>,
 }
 
+/// A backup schedule. It replaces the current one.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "BackupScheduleRequest"))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct BackupPolicy {
+    /// The interval, such as `6h`, at least 10 s. `never` or no value disables scheduled backups.
+    pub every: Option<String>,
+    /// The number of backups to keep. The default is 28.
+    #[cfg_attr(feature = "schemars", schemars(range(min = 1)))]
+    pub keep: Option<u64>,
+    /// `dir` (default) for the node's `BackupDir` only, or a bucket that also gets a copy, such as `s3://bucket/folder`.
+    pub to: Option<String>,
+    /// Archive all changes between the backups, to the bucket or else to a `BackupDir` that all nodes share.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub continuous: bool,
+    /// Delete each backup from its node once it is in the bucket. By default it stays until its space is needed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub remove_uploaded: bool,
+}
+
+/// The backup schedule, with the state of its copies and its archive as the responding node last saw them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "BackupSchedule"))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BackupStatus {
+    /// The schedule.
+    #[serde(flatten)]
+    pub schedule: BackupSchedule,
+    /// Whether changes are archived between the backups.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub continuous: bool,
+    /// Whether a backup is deleted from its node once it is in the bucket.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub remove_uploaded: bool,
+    /// The file names of the backups in the bucket.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<String>,
+    /// The last archived revision.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archived_rev: Option<u64>,
+    /// The time up to which changes are archived, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archived_time: Option<u64>,
+}
+
+impl From<BackupSchedule> for BackupStatus {
+    fn from(schedule: BackupSchedule) -> Self {
+        BackupStatus {
+            schedule,
+            continuous: false,
+            remove_uploaded: false,
+            copies: Vec::new(),
+            archived_rev: None,
+            archived_time: None,
+        }
+    }
+}
+
 /// A scheduled backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]

@@ -21,7 +21,9 @@ mod watch;
 pub use activity::{
     IndexUsage, IndexUsageList, OperationList, QueryShape, RunningOperation, SlowQuery, SlowQueryList, SuggestedIndex,
 };
-pub use backup::{BackupFile, BackupMade, BackupSchedule, BackupVerified, LastBackup, Restored};
+pub use backup::{
+    BackupFile, BackupMade, BackupPolicy, BackupSchedule, BackupStatus, BackupVerified, LastBackup, Restored,
+};
 pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,
     Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,

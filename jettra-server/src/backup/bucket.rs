@@ -1,8 +1,12 @@
-//! Copies of backups in a bucket that speaks S3.
+//! A folder in an S3 bucket. Every request has a time limit, and every error is a message that names the bucket.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::StreamExt as _;
 use object_store::aws::AmazonS3;
 use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
@@ -13,12 +17,18 @@ use tokio::io::AsyncReadExt as _;
 
 use crate::sys::s3;
 
-/// Bytes that are sent at once, where that makes no more than [`PARTS`].
-const PART: u64 = 8 << 20;
-/// Parts that a file may have there, a little less.
-const PARTS: u64 = 9_000;
+/// The size of one part of an upload, unless that would exceed [`MAX_PARTS`].
+const PART_BYTES: u64 = 8 << 20;
+/// Slightly below the limit of S3.
+const MAX_PARTS: u64 = 9_000;
+/// The time limit of a request, in addition to the time that its data needs at [`MIN_BYTES_PER_SECOND`].
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+const MIN_BYTES_PER_SECOND: u64 = 16 << 10;
+/// The approximate size of a full page of a listing.
+const PAGE_BYTES: u64 = 128 << 10;
 
 /// A folder in a bucket.
+#[derive(Clone)]
 pub struct Bucket {
     store: Arc<AmazonS3>,
     folder: Key,
@@ -28,87 +38,107 @@ pub struct Bucket {
 impl Bucket {
     /// The bucket and folder at `s3://bucket/folder`. The credentials and endpoint come from the environment:
     /// `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`, `AWS_ENDPOINT_URL`.
-    ///
-    /// # Errors
-    /// What is wrong with the address, or the environment.
     pub fn open(url: &str) -> Result<Bucket, String> {
         let (store, folder) = s3::open(url)?;
-        Ok(Bucket { store: Arc::new(store), folder, url: url.to_owned() })
+        Ok(Bucket { store: Arc::new(store), folder, url: url.trim_end_matches('/').to_owned() })
     }
 
-    fn failed(&self, e: &dyn std::error::Error) -> String {
-        format!("{}: {e}", self.url)
+    pub fn url(&self) -> &str {
+        &self.url
     }
 
-    /// Whether it lets this node in.
-    ///
-    /// # Errors
-    /// What the bucket says.
-    pub async fn look(&self) -> Result<(), String> {
-        let first = self.store.list(Some(&self.folder)).next().await;
-        first.transpose().map(drop).map_err(|e| self.failed(&e))
+    pub fn subfolder(&self, name: &str) -> Bucket {
+        Bucket { store: self.store.clone(), folder: self.key(name), url: format!("{}/{name}", self.url) }
     }
 
-    /// The names of those files in the folder, not in its sub-folders, that begin with `beginning`. Others may be there in any number.
-    ///
-    /// # Errors
-    /// What the bucket says.
-    pub async fn names(&self, beginning: &str) -> Result<Vec<String>, String> {
+    fn key(&self, name: &str) -> Key {
+        self.folder.clone().join(name)
+    }
+
+    /// Waits for a request that transfers about `bytes`.
+    async fn send<T>(&self, bytes: u64, request: impl Future<Output = object_store::Result<T>>) -> Result<T, String> {
+        let limit = RESPONSE_TIMEOUT + Duration::from_secs(bytes / MIN_BYTES_PER_SECOND);
+        match tokio::time::timeout(limit, request).await {
+            Ok(response) => response.map_err(|e| format!("{}: {e}", self.url)),
+            Err(_) => Err(format!("{}: no response within {} s", self.url, limit.as_secs())),
+        }
+    }
+
+    /// Checks that this node may list the folder.
+    pub async fn check_access(&self) -> Result<(), String> {
+        self.send(PAGE_BYTES, async { self.store.list(Some(&self.folder)).next().await.transpose() }).await.map(drop)
+    }
+
+    /// The names and sizes of the files that begin with `beginning`, without those in sub-folders.
+    pub async fn list(&self, beginning: &str) -> Result<BTreeMap<String, u64>, String> {
         // Directory buckets list in any order and accept only prefixes that end in the delimiter, so the whole folder is read.
         let prefix = Some(format!("{}/", self.folder)).filter(|prefix| prefix != "/");
-        let (mut names, mut page_token) = (Vec::new(), None);
+        let (mut files, mut page_token) = (BTreeMap::new(), None);
         loop {
             let options = PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
-            let page = self.store.list_paginated(prefix.as_deref(), options).await.map_err(|e| self.failed(&e))?;
+            let page = self.send(PAGE_BYTES, self.store.list_paginated(prefix.as_deref(), options)).await?;
             for file in page.result.objects {
                 let name = file.location.filename().filter(|name| name.starts_with(beginning));
-                names.extend(name.filter(|name| self.folder.clone().join(*name) == file.location).map(str::to_owned));
+                files.extend(
+                    name.filter(|name| self.key(name) == file.location).map(|name| (name.to_owned(), file.size)),
+                );
             }
             page_token = page.page_token;
             if page_token.is_none() {
-                return Ok(names);
+                return Ok(files);
             }
         }
     }
 
-    /// Copies the file at `path` there, under its own name: whole or not at all.
-    ///
-    /// # Errors
-    /// What the bucket says, or the disk.
-    pub async fn keep(&self, path: &Path) -> Result<(), String> {
+    /// The part of `range` that a file has, or `None` if there is no such file.
+    pub async fn read(&self, name: &str, range: Range<u64>) -> Result<Option<Bytes>, String> {
+        let key = self.key(name);
+        self.send(range.end - range.start, async {
+            match self.store.get_range(&key, range.clone()).await {
+                Err(object_store::Error::NotFound { .. }) => Ok(None),
+                // An empty file satisfies no range.
+                Err(_) if self.store.head(&key).await?.size == 0 => Ok(Some(Bytes::new())),
+                other => other.map(Some),
+            }
+        })
+        .await
+    }
+
+    /// Creates or replaces a file atomically.
+    pub async fn write(&self, name: &str, bytes: Bytes) -> Result<(), String> {
+        self.send(bytes.len() as u64, self.store.put(&self.key(name), bytes.into())).await.map(drop)
+    }
+
+    /// Uploads the file at `path` atomically, under its own name.
+    pub async fn upload(&self, path: &Path) -> Result<(), String> {
         let unread = |e: std::io::Error| format!("{}: {e}", path.display());
         let mut file = File::open(path).await.map_err(unread)?;
         let length = file.metadata().await.map_err(unread)?.len();
-        let to = self.folder.clone().join(&*path.file_name().unwrap_or_default().to_string_lossy());
-        let part = PART.max(length / PARTS + 1);
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let part = PART_BYTES.max(length / MAX_PARTS + 1);
         if length <= part {
-            let whole = next(&mut file, part).await.map_err(unread)?;
-            return self.store.put(&to, whole.into()).await.map(drop).map_err(|e| self.failed(&e));
+            return self.write(&name, next(&mut file, part).await.map_err(unread)?.into()).await;
         }
-        let mut upload = self.store.put_multipart(&to).await.map_err(|e| self.failed(&e))?;
+        let mut upload = self.send(0, self.store.put_multipart(&self.key(&name))).await?;
         let sent = async {
             loop {
-                let piece = next(&mut file, part).await.map_err(unread)?;
-                if piece.is_empty() {
-                    return upload.complete().await.map(drop).map_err(|e| self.failed(&e));
+                let chunk = next(&mut file, part).await.map_err(unread)?;
+                if chunk.is_empty() {
+                    return self.send(part, upload.complete()).await.map(drop);
                 }
-                upload.put_part(piece.into()).await.map_err(|e| self.failed(&e))?;
+                self.send(part, upload.put_part(chunk.into())).await?;
             }
         };
         let sent = sent.await;
         if sent.is_err() {
             // Parts that have arrived would be kept, and paid for.
-            upload.abort().await.ok();
+            self.send(0, upload.abort()).await.ok();
         }
         sent
     }
 
-    /// Removes the file `name`.
-    ///
-    /// # Errors
-    /// What the bucket says.
     pub async fn remove(&self, name: &str) -> Result<(), String> {
-        self.store.delete(&self.folder.clone().join(name)).await.map_err(|e| self.failed(&e))
+        self.send(0, self.store.delete(&self.key(name))).await
     }
 }
 

@@ -86,7 +86,7 @@ fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> String + '_ {
 }
 
 /// Writes a backup of the database `db`, or of all, to `path`; on disk when it returns. `go_on` is asked now and then, with the
-/// number of records so far. Gives also the hash that the file ends with. Blocks.
+/// number of records so far and the bytes to be written next. Gives also the hash that the file ends with. Blocks.
 ///
 /// # Errors
 /// I/O errors, and what `go_on` says.
@@ -96,7 +96,7 @@ pub fn write(
     pin: &Pin,
     cluster: &str,
     db: Option<&DatabaseName>,
-    mut go_on: impl FnMut(u64) -> Result<()>,
+    mut go_on: impl FnMut(u64, usize) -> Result<()>,
 ) -> Result<(Manifest, String)> {
     let failed = failed(path);
     let file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;
@@ -110,9 +110,11 @@ pub fn write(
         packed.write_all(head.as_flattened()).and_then(|()| packed.write_all(chunk)).map_err(&failed)
     };
     for (record, count) in state.backup(pin, db).map_err(|e| e.to_string())?.zip(1..) {
-        records.push(&record.map_err(|e| e.to_string())?, |chunk| emit(chunk).and_then(|()| go_on(count)))?;
+        records
+            .push(&record.map_err(|e| e.to_string())?, |chunk| go_on(count, chunk.len()).and_then(|()| emit(chunk)))?;
     }
-    records.flush(emit)?;
+    let count = records.count;
+    records.flush(|chunk| go_on(count, chunk.len()).and_then(|()| emit(chunk)))?;
     packed.write_all(&[0; 4]).and_then(|()| packed.write_all(&records.count.to_be_bytes())).map_err(&failed)?;
     packed.finish().map_err(&failed)?;
 
@@ -180,6 +182,23 @@ fn hash(file: &mut File) -> std::io::Result<String> {
     }
 }
 
+impl Manifest {
+    /// Reads the manifest of a backup without verifying the file. Blocks.
+    ///
+    /// # Errors
+    /// I/O errors and corruption.
+    pub fn peek(file: impl Read + Seek, path: &Path) -> Result<Manifest> {
+        Manifest::read(&mut ZipArchive::new(file).map_err(zip_failed(path))?, path)
+    }
+
+    fn read(zip: &mut ZipArchive<impl Read + Seek>, path: &Path) -> Result<Manifest> {
+        let mut json = Vec::new();
+        let read = zip.by_name(MANIFEST).map_err(zip_failed(path))?.take(MANIFEST_LIMIT).read_to_end(&mut json);
+        read.map_err(failed(path))?;
+        serde_json::from_slice(&json).map_err(|e| format!("{}: {MANIFEST}: {e}", path.display()))
+    }
+}
+
 /// A backup that is open to be read.
 pub struct Backup {
     /// What it is.
@@ -197,7 +216,14 @@ impl Backup {
     /// # Errors
     /// I/O errors, damage, and a format of another version.
     pub fn open(path: &Path) -> Result<Backup> {
-        let mut file = File::open(path).map_err(failed(path))?;
+        Backup::from_file(File::open(path).map_err(failed(path))?, path)
+    }
+
+    /// Like [`Self::open`] for an open file, which messages call `path`.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn from_file(mut file: File, path: &Path) -> Result<Backup> {
         let mut zip =
             ZipArchive::new(BufReader::new(file.try_clone().map_err(failed(path))?)).map_err(zip_failed(path))?;
         if zip.by_name(MANIFEST).is_err() {
@@ -211,11 +237,7 @@ impl Backup {
                 path.display()
             ));
         }
-        let mut json = Vec::new();
-        let read = zip.by_name(MANIFEST).map_err(zip_failed(path))?.take(MANIFEST_LIMIT).read_to_end(&mut json);
-        read.map_err(failed(path))?;
-        let manifest: Manifest =
-            serde_json::from_slice(&json).map_err(|e| format!("{}: {MANIFEST}: {e}", path.display()))?;
+        let manifest = Manifest::read(&mut zip, path)?;
         if manifest.format != FORMAT {
             let format = manifest.format;
             return Err(format!("{} has format {format}, but this version reads format {FORMAT}", path.display()));

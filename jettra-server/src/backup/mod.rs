@@ -14,13 +14,21 @@
 //! record  u32 length, u32 length, key, value; a large one spans chunks
 //! ```
 //!
-//! - [`bucket`]: copies of them in a bucket
+//! - [`repository`], [`bucket`], [`names`]: where scheduled backups are stored, and under which names
+//! - [`archive`], [`recovery`]: the changes between them, and the way from a backup to a later point
+//! - [`space`], [`status`]: the disk reserve; the last observations of the repository
 //! - [`file`]: writing and reading such a file
 //! - [`shelf`]: the backups that a node has, and the one that it is writing
 //! - [`users`]: sealed for whoever holds a key
 
+pub mod archive;
 pub mod bucket;
 pub mod file;
+pub mod names;
+pub mod recovery;
+pub mod repository;
 pub mod retention;
 pub mod shelf;
+pub mod space;
+pub mod status;
 pub mod users;

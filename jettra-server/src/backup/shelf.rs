@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::file;
+use super::space::Space;
+use super::status::Observed;
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
 use crate::document::names::shown;
@@ -28,8 +30,9 @@ const NICENESS: i32 = 5;
 const SHARE: u32 = 10;
 
 /// The folder of a node's backups.
-#[derive(Debug)]
 pub struct Shelf {
+    pub space: Space,
+    pub observed: Mutex<Observed>,
     dir: PathBuf,
     /// What the names of this node's unfinished files end with: others may write into the same folder.
     unfinished: String,
@@ -40,8 +43,9 @@ pub struct Shelf {
 }
 
 impl Shelf {
-    /// The backups of `node` in `dir`. What an earlier process of it left unfinished is removed.
-    pub fn new(dir: PathBuf, node: &str) -> Arc<Shelf> {
+    /// The backups of `node`. What an earlier process of it left unfinished is removed.
+    pub fn new(space: Space, node: &str) -> Arc<Shelf> {
+        let dir = space.backup_dir.clone();
         let unfinished = format!("~{node}.part");
         for file in std::fs::read_dir(&dir).into_iter().flatten().flatten() {
             if file.file_name().to_string_lossy().ends_with(&unfinished) {
@@ -49,7 +53,15 @@ impl Shelf {
             }
         }
         let (under_way, records) = (Mutex::default(), AtomicU64::new(0));
-        Arc::new(Shelf { dir, unfinished, turn: Arc::new(Semaphore::new(1)), under_way, records })
+        Arc::new(Shelf {
+            space,
+            observed: Mutex::default(),
+            dir,
+            unfinished,
+            turn: Arc::new(Semaphore::new(1)),
+            under_way,
+            records,
+        })
     }
 
     /// Makes the folder where there is none.
@@ -104,7 +116,9 @@ impl Shelf {
     /// The names of the backups, oldest first.
     pub fn names(&self) -> Vec<String> {
         let entries = std::fs::read_dir(&self.dir).into_iter().flatten().flatten();
-        let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
+        let names = entries
+            .filter(|entry| !entry.path().is_dir())
+            .map(|entry| entry.file_name().to_string_lossy().into_owned());
         let mut names: Vec<String> = names.filter(|name| !name.starts_with('.')).collect();
         names.sort_by_cached_key(|name| by_time(name));
         names
@@ -113,6 +127,15 @@ impl Shelf {
     /// The size of a backup in bytes, or `None` if there is no such file.
     pub fn size(&self, name: &str) -> Option<u64> {
         Some(std::fs::metadata(self.path(name).ok()?).ok()?.len())
+    }
+
+    /// Deletes a backup that is no longer needed here.
+    pub fn remove(&self, name: &str) {
+        if let Ok(path) = self.path(name)
+            && let Err(error) = std::fs::remove_file(&path)
+        {
+            tracing::warn!(path = %path.display(), %error, "failed to remove a backup");
+        }
     }
 
     /// What is being written, and how many records there are so far.
@@ -154,7 +177,12 @@ impl Shelf {
             rustix::process::setpriority_process(None, NICENESS).ok();
             let pin = state.pin();
             let (mut courtesy, mut rested) = (Throttle::new(SHARE, pin.rev()), Instant::now());
-            let go_on = |records| {
+            let mut code = ErrorCode::Internal;
+            let go_on = |records, bytes: usize| {
+                if let Err(full) = shelf.space.check(bytes as u64) {
+                    code = ErrorCode::StorageFull;
+                    return Err(format!("{}: {full}", shelf.dir.display()));
+                }
                 shelf.records.store(records, Ordering::Relaxed);
                 std::thread::sleep(courtesy.rest(rested.elapsed(), state.applied().rev, 0));
                 rested = Instant::now();
@@ -165,7 +193,7 @@ impl Shelf {
                 }
             };
             let written = file::write(&part, &state, &pin, &cluster, db.as_ref(), go_on);
-            let written = written.map_err(|why| Error::new(ErrorCode::Internal, why)).and_then(|(manifest, digest)| {
+            let written = written.map_err(|why| Error::new(code, why)).and_then(|(manifest, digest)| {
                 let replaced = crate::sys::files::replace(&part, &path).and_then(|()| std::fs::metadata(&path));
                 let bytes = replaced.map_err(|e| failed(&path, &e))?.len();
                 Ok(BackupMade { file, rev: manifest.rev, bytes, documents: manifest.documents, digest })
@@ -234,7 +262,8 @@ mod tests {
             std::fs::write(dir.path().join(name), "").unwrap();
         }
         std::fs::write(dir.path().join(".x.zip~other.part"), "").unwrap();
-        let shelf = Shelf::new(dir.path().to_owned(), "n");
+        let space = Space { backup_dir: dir.path().into(), data_dir: dir.path().into(), reserve: Box::new(|| 0) };
+        let shelf = Shelf::new(space, "n");
         assert_eq!(shelf.names(), ["c_20261216000000.zip", "b_20261217000000.zip", "a_20261218000000_2.zip"]);
         assert!(!shelf.unfinished("x.zip").exists() && dir.path().join(".x.zip~other.part").exists());
         assert_eq!(stamp(1_797_543_840_000), "20261217214400");

@@ -43,7 +43,7 @@ pub enum Task {
     Demo(DemoArgs),
     /// Check the data directory of a stopped node and repair it where that is safe
     Repair(RepairArgs),
-    /// Verify or inspect a backup, or create a key for the users in backups
+    /// Verify, inspect or remove backups, or create a key for the users in backups
     #[command(subcommand)]
     Backup(BackupTask),
     /// Create a new single-node cluster from a backup

@@ -112,11 +112,11 @@ impl Cluster {
         let peers = Arc::new(Peers::new(tls.client()).map_err(|e| e.to_string())?);
         let (cluster, id) = identity.membership.as_ref().map_or(("", 0), |m| (m.cluster_id.as_str(), m.raft_id));
         peers.set_caller(secrets.clone(), cluster, id);
-        let backups = Shelf::new(options.backup_dir.clone(), &identity.name);
         let (samples, wrong_passwords) = (Samples::default(), Arc::default());
         let identity = IdentityStore::new(options.data_dir.clone(), identity, secrets, secret_is_ours);
         let local = LocalNode::new(options, identity, peers.clone(), tls.clone())?;
         let (disk, clock) = (DiskGuard::new(&local), ClusterClock::new(&local));
+        let backups = Shelf::new(disk.backup_space(), &local.name());
         let routing = Routing::new(&local, &disk, &clock);
         let status = Monitoring::new(&local, &disk, &routing.writer, machine, &samples, &wrong_passwords);
         let membership = Members::new(&local, &routing, &status);

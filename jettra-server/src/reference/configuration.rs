@@ -32,6 +32,9 @@ const SETTINGS: &[(&str, &str)] = &[
     ("digestCheckMs", "Interval between comparisons of the members' data"),
     ("backupEveryMs", "Interval between scheduled backups, at least 10 s; 0 turns them off"),
     ("backupKeep", "Number of scheduled backups to retain"),
+    ("backupContinuous", "1 archives all changes between scheduled backups"),
+    ("backupBacklogBytes", "Changes that each node holds while the archive is unreachable; 0 means 1 GiB"),
+    ("backupRemoveUploaded", "1 deletes a scheduled backup from its node once it is in the bucket"),
     ("backupTo", "Bucket that receives copies of scheduled backups, as `s3://bucket/folder`"),
     ("backupUsers", "Public key for which full backups include the encrypted users"),
     (
@@ -98,6 +101,9 @@ fn the_page_lists_every_key_and_setting() {
     let all = Settings {
         backup_every_ms: 60_000,
         backup_keep: 1,
+        backup_continuous: 1,
+        backup_backlog_bytes: 1,
+        backup_remove_uploaded: 1,
         backup_to,
         backup_users,
         scram_verifiers: 1,

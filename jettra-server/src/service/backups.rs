@@ -3,13 +3,14 @@
 use std::fs::File;
 use std::io::{Read, Seek as _, SeekFrom, Write as _};
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use jettra_client::wire::BackupMade;
+use jettra_client::wire::{BackupMade, BackupPolicy};
 use serde_json::Map;
+use tempfile::TempPath;
 
 use super::access::{ADMINISTER, Grant};
 use super::admin;
@@ -19,13 +20,14 @@ use super::shared::{Service, blocking, internal};
 use super::stream::{Output, Sink, StreamError};
 use crate::backup::bucket::Bucket;
 use crate::backup::file::{Backup, Manifest};
+use crate::backup::repository::Repository;
 use crate::backup::shelf::{failed, stamp};
 use crate::cluster::{Call, Consistency};
 use crate::document::DatabaseName;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::formats::compressed;
-use crate::state::{BACKUP_TO, RESTORING};
+use crate::state::{BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO, RESTORING};
 use crate::sys::supervise::{DropGuard, Waiting};
 
 /// How long an operation on a backup file waits for the leader before it continues without one.
@@ -77,6 +79,8 @@ pub fn list(service: &Service, context: &Context) -> Result<Listing> {
 /// A backup file on this node that the caller is authorized to use.
 pub struct LocalBackup {
     path: PathBuf,
+    /// Deletes the file after use, if it was fetched from the bucket.
+    _fetched: Option<TempPath>,
 }
 
 impl LocalBackup {
@@ -92,7 +96,36 @@ impl LocalBackup {
             Grant::of(&context.principal).check(&consensus.state())?;
         }
         let path = cluster.backups.path(name)?;
-        Ok(path.is_file().then_some(LocalBackup { path }))
+        Ok(path.is_file().then_some(LocalBackup { path, _fetched: None }))
+    }
+
+    /// Fetches a backup from the schedule's bucket for one operation, if it is there.
+    pub async fn fetch(service: &Service, context: &Context, name: &str) -> Result<Option<Self>> {
+        context.principal.require(ADMINISTER)?;
+        let (directory, url) = (service.cluster.backups.clone(), service.cluster.state()?.settings().backup_to.clone());
+        if url.is_empty() {
+            return Ok(None);
+        }
+        let bucket = Repository::Bucket(Bucket::open(&url).map_err(Error::unavailable)?);
+        let Some(size) = bucket.list(name).await.map_err(Error::unavailable)?.remove(name) else { return Ok(None) };
+        let remote = bucket.open(name, size);
+        blocking(move || {
+            directory.open()?;
+            let path = directory.unfinished(&crate::sys::random::hex::<8>());
+            let download = || {
+                directory.space.check(size)?;
+                let fetched = TempPath::try_from_path(&path)?;
+                directory.space.copy(remote, File::create_new(&path)?).map(|()| fetched)
+            };
+            let fetched = download().map_err(|e| failed(&path, &e))?;
+            Ok(Some(LocalBackup { path, _fetched: Some(fetched) }))
+        })
+        .await
+    }
+
+    /// A closure that calls this captures the whole backup, and so keeps a fetched file.
+    fn path(&self) -> &Path {
+        &self.path
     }
 
     pub fn size(&self) -> Result<u64> {
@@ -105,7 +138,7 @@ impl LocalBackup {
         let is_authorized = service.cluster.running().map(|consensus| grant.periodic_check(consensus.state()));
         let copy = move |sink: &mut Sink<()>| {
             let failed = |e: std::io::Error| StreamError::Failed(e.to_string());
-            let mut file = File::open(&self.path).map_err(failed)?;
+            let mut file = File::open(self.path()).map_err(failed)?;
             file.seek(SeekFrom::Start(range.start)).map_err(failed)?;
             sink.start(());
             let (mut rest, mut buffer) = (file.take(range.end - range.start), vec![0; 64 << 10]);
@@ -126,7 +159,7 @@ impl LocalBackup {
     /// `conflict` if it is corrupt.
     pub async fn verify(self) -> Result<Manifest> {
         blocking(move || {
-            let mut backup = Backup::open(&self.path).map_err(Error::conflict)?;
+            let mut backup = Backup::open(self.path()).map_err(Error::conflict)?;
             backup.verify().map_err(Error::conflict)?;
             Ok(backup.manifest)
         })
@@ -150,7 +183,7 @@ impl LocalBackup {
         blocking(move || {
             let (steps, name) = (Call { is_step: true, ..call.clone() }, options.to_string());
             let options = RestoreOptions { key, ..options };
-            let restored = restore::restore(&service, &steps, &self.path, &options, is_cancelled);
+            let restored = restore::restore(&service, &steps, self.path(), &options, is_cancelled);
             service.cluster.audit(&call, ("restore_db", name), &restored);
             restored
         })
@@ -178,10 +211,12 @@ pub async fn restore_upload(
     let (path, partial) = (directory.path(&name)?, directory.unfinished(&name));
     let cleanup = DropGuard::new(|| drop(std::fs::remove_file(&path)));
     let (waiting, is_cancelled) = Waiting::new();
-    let target = path.clone();
+    let (target, directory) = (path.clone(), directory.clone());
     let receive = move || {
         let receive = || {
-            std::io::copy(&mut compressed::reader(&compression, upload).map_err(std::io::Error::other)?, &mut file)?;
+            directory
+                .space
+                .copy(compressed::reader(&compression, upload).map_err(std::io::Error::other)?, &mut file)?;
             file.flush()?;
             file.sync_all()?;
             crate::sys::files::replace(&partial, &target)?;
@@ -198,7 +233,7 @@ pub async fn restore_upload(
         _ => Error::bad_request(format!("the backup upload failed: {e}")),
     })?;
     drop(waiting);
-    let restored = LocalBackup { path: path.clone() }.restore(service, context, options).await?;
+    let restored = LocalBackup { path: path.clone(), _fetched: None }.restore(service, context, options).await?;
     cleanup.done();
     Ok((name, restored))
 }
@@ -225,15 +260,10 @@ pub async fn prepare_schedule_read(service: &Service, context: &Context) -> Resu
     service.wait_until_readable(context).await
 }
 
-/// Sets the backup schedule. `every` is a duration, or `never`; `to` is `dir` or the URL of a bucket.
-pub async fn set_schedule(
-    service: &Service,
-    context: &Context,
-    every: Option<&str>,
-    keep: Option<u64>,
-    to: Option<String>,
-) -> Result<()> {
+/// Replaces the backup schedule.
+pub async fn set_schedule(service: &Service, context: &Context, policy: BackupPolicy) -> Result<()> {
     context.principal.require(ADMINISTER)?;
+    let BackupPolicy { every, keep, to, continuous, remove_uploaded, .. } = policy;
     if keep == Some(0) {
         return Err(Error::bad_request("keep: must be at least 1, because the newest backup is always kept"));
     }
@@ -246,7 +276,7 @@ pub async fn set_schedule(
             ))
         })?;
     }
-    let every_ms = match every {
+    let every_ms = match every.as_deref() {
         None | Some("never") => 0,
         Some(text) => {
             let every = humantime::parse_duration(text).ok().map(|every| every.as_millis());
@@ -255,7 +285,17 @@ pub async fn set_schedule(
             })?
         }
     };
+    if continuous && every_ms == 0 {
+        return Err(Error::bad_request("continuous: a restore starts from a full backup, so every is required"));
+    }
+    if remove_uploaded && to.is_empty() {
+        return Err(Error::bad_request("removeUploaded: nothing is uploaded unless to names a bucket"));
+    }
     let mut changes = Map::new();
+    if continuous || remove_uploaded || service.cluster.state()?.feature_level() >= crate::feature::CONTINUOUS_BACKUP {
+        changes.insert(BACKUP_CONTINUOUS.to_owned(), u64::from(continuous).into());
+        changes.insert(BACKUP_REMOVE_UPLOADED.to_owned(), u64::from(remove_uploaded).into());
+    }
     changes.insert("backupEveryMs".to_owned(), every_ms.into());
     changes.insert("backupKeep".to_owned(), keep.unwrap_or(DEFAULT_KEEP).into());
     changes.insert(BACKUP_TO.to_owned(), to.into());
@@ -265,7 +305,7 @@ pub async fn set_schedule(
 /// Finds a wrong URL or missing credentials now rather than when the first backup is due.
 async fn check_bucket(url: &str, timeout: Duration) -> Result<(), String> {
     let bucket = Bucket::open(url)?;
-    tokio::time::timeout(timeout, bucket.look()).await.map_err(|_| {
+    tokio::time::timeout(timeout, bucket.check_access()).await.map_err(|_| {
         "the bucket does not respond; outside its cloud, each node needs AWS_ACCESS_KEY_ID and the related variables in \
          its environment"
             .to_owned()

@@ -148,6 +148,7 @@ impl State {
                 for entry in rest {
                     let before = is_limited.then(|| stage.meta.clone());
                     stage.begin(entry.index, entry.position)?;
+                    stage.start_redo();
                     stage.budget = StepBudget::at_level(stage.core.feature_level).with_allowance(allowance);
                     let outcome = apply::entry(stage, entry.index, &entry.payload)?;
                     if let Some(before) = before {

@@ -68,14 +68,15 @@ pub use command::{
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{
-    Answer, Audit, BACKUP_TO, Change, Changed, CheckedCollection, DigestCheck, Halt, Index, IndexState, LogEntry,
-    MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING, RULES, SCRAM_VERIFIERS, ScramVerifier, Settings,
-    Staging, StagingContents, Stats, User, UserRole, WriteResult, made_at, staging_name,
+    Answer, Audit, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed, CheckedCollection,
+    DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING,
+    RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User, UserRole,
+    WriteResult, made_at, staging_name,
 };
 pub use pins::Pin;
 pub use read::{
     Changes, ChangesLimit, CollectionView, Doc, Importer, InsertionOrder, Past, Saved, Tally, Wanted, When,
 };
-pub use upkeep::{Difference, SCRUB_STEP, Scrubbed, compare};
+pub use upkeep::{Backlog, Difference, SCRUB_STEP, Scrubbed, compare};
 
 pub use crate::storage::keys::CollectionId;

@@ -12,6 +12,7 @@
 //! | [`EXPIRY`] | due ms u64, rev u64, n u32 | what may be deleted once cluster time has reached due |
 //! | [`STATS`] | collection or index u64 | count, bytes and digest of the live documents, or of the entries |
 //! | [`ENTRIES`] | index u64, key, document id | when the document had this key: see `state/model/index.rs` |
+//! | [`BACKLOG`] | rev u64, n u32 | a part of a redo record: see `state/model/redo.rs` |
 //!
 //! `!rev` is the bitwise complement: newest first.
 
@@ -38,6 +39,9 @@ pub const STATS: u8 = 0x07;
 pub const ENTRIES: u8 = 0x08;
 /// Where the key of an entry begins.
 pub const ENTRY_KEY: usize = 9;
+
+/// The redo records that this node holds for the continuous backup.
+pub const BACKLOG: u8 = 0x10;
 
 /// The number of a collection or an index, under which its keys stand. It is given once and never again; a name can change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -92,6 +96,11 @@ pub fn history_prefix(collection: CollectionId) -> Vec<u8> {
 /// `CHANGES`, rev, n.
 pub fn change(rev: u64, n: u32) -> Vec<u8> {
     join(CHANGES, &[&rev.to_be_bytes(), &n.to_be_bytes()])
+}
+
+/// `BACKLOG`, rev, n.
+pub fn backlog(rev: u64, n: u32) -> Vec<u8> {
+    join(BACKLOG, &[&rev.to_be_bytes(), &n.to_be_bytes()])
 }
 
 /// `GARBAGE`, rev, n.

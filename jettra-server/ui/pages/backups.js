@@ -33,8 +33,11 @@ export function backupsPage(main) {
   async function refresh() {
     clearTimeout(waiting);
     try {
-      const all = mayUse ? await api.get("/api/backups", { detail: true }) : [];
-      if (mayUse && !left) fill(plan, planned(await api.get("/api/backup/schedule")));
+      const local = mayUse ? await api.get("/api/backups", { detail: true }) : [];
+      const status = mayUse ? await api.get("/api/backup/schedule") : {};
+      const remote = (status.copies ?? []).filter((name) => local.every((one) => one.file !== name));
+      const all = [...remote.map((name) => ({ file: name, node: status.to, isRemote: true })), ...local];
+      if (mayUse && !left) fill(plan, planned(status));
       if (!left) fill(trouble);
       const told = JSON.stringify(all);
       if (told !== shown && !left) {
@@ -48,13 +51,13 @@ export function backupsPage(main) {
     if (!left) waiting = setTimeout(refresh, REFRESH_MS);
   }
 
-  function row({ file: name, node, bytes: size, records }) {
+  function row({ file: name, node, bytes: size, records, isRemote }) {
     const action = (label, act) => h("button", { type: "button", class: "small", "aria-label": `${label} ${name}`, onclick: () => act(name) }, label);
     const isWritten = records === undefined;
     return h("tr", { data: { backup: name } }, h("th", { scope: "row" }, h("bdi", { class: "mono" }, name)),
       h("td", { "data-label": "Node" }, node),
       h("td", { "data-label": "Size", class: "number" }, isWritten ? bytes(size) : [h("span", { class: "spinner" }), ` ${counted(records, "record")}`]),
-      h("td", { "data-label": "" }, isWritten ? h("div", { class: "row" }, action("Verify", verify), action("Download", download), action("Restore", restore), action("Delete", remove)) : null));
+      h("td", { "data-label": "" }, isWritten ? h("div", { class: "row" }, action("Verify", verify), action("Download", download), action("Restore", restore), isRemote ? null : action("Delete", remove)) : null));
   }
 
   // Says what is being done, then what came of it: a sentence, and behind it what went wrong. What takes a signal can be stopped.
@@ -102,8 +105,9 @@ export function backupsPage(main) {
     });
   }
 
-  const planned = ({ every, keep, to, last }) => (every
-    ? `All databases are backed up every ${every}${to === "dir" ? "" : ` and copied to ${to}`}, retaining ${counted(keep, "backup")}. ${last ? `The latest was created ${ago(last.time)} on ${last.node}.` : "The first backup is due now."}`
+  const archived = (time) => (time ? ` Changes were last archived ${ago(time)}.` : " Continuous backup is starting.");
+  const planned = ({ every, keep, to, last, continuous, archivedTime }) => (every
+    ? `All databases are backed up every ${every}${to === "dir" ? "" : ` and copied to ${to}`}, retaining ${counted(keep, "backup")}. ${last ? `The latest was created ${ago(last.time)} on ${last.node}.` : "The first backup is due now."}${continuous ? archived(archivedTime) : ""}`
     : "No backups are scheduled.");
 
   async function schedule() {
@@ -117,15 +121,19 @@ export function backupsPage(main) {
     choice.value = every ?? "";
     const kept = h("input", { id: "backup-keep", type: "number", min: 1, max: 1000, value: keep || 28 });
     const bucket = h("input", { id: "backup-to", type: "text", class: "mono", placeholder: "s3://bucket/folder", value: to === "dir" ? "" : to });
+    const [continuous, removeUploaded] = [known.continuous, known.removeUploaded].map((checked) => h("input", { type: "checkbox", checked }));
     const dialog = openDialog({
       title: "Backup schedule",
       content: h("div", { class: "stack" },
         h("p", { class: "muted" }, "One node, preferably a follower, writes scheduled backups to its BackupDir. The cluster doctor reports failed backups."),
         h("label", { class: "field" }, h("span", null, "Back up all databases"), choice),
         h("label", { class: "field" }, h("span", null, "Number of backups to retain"), kept),
-        h("label", { class: "field" }, h("span", null, "Copy to an S3 bucket (optional)"), bucket)),
+        h("label", { class: "field" }, h("span", null, "Copy to an S3 bucket (optional)"), bucket),
+        h("label", { class: "row" }, continuous, "Archive all changes between backups"),
+        h("label", { class: "row" }, removeUploaded, "Delete backups from the node once they are in the bucket")),
     });
-    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Save", () => dialog.close({ every: choice.value || null, keep: Number(kept.value), to: bucket.value.trim() || "dir" }), "primary"));
+    fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Save", () => dialog.close({ every: choice.value || null, keep: Number(kept.value), to: bucket.value.trim() || "dir",
+      continuous: continuous.checked && choice.value !== "", removeUploaded: removeUploaded.checked }), "primary"));
     const wanted = await dialog.closed;
     if (wanted) doing("Saving the schedule", async () => planned(await ask("PUT", "/api/backup/schedule", { body: wanted })));
   }

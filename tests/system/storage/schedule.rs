@@ -134,7 +134,5 @@ async fn copies_are_found_in_any_listing_order_and_not_in_sub_folders() {
     others.iter().for_each(|other| bucket.put(other));
     bucket.put(&format!("shop/{old}"));
     node.put("/api/backup/schedule", r#"{"every":"1h","keep":1,"to":"s3://backups/shop"}"#).await.ok();
-    // A node usually reads the setting when it starts. If it is still replaying its log then, it takes half a minute.
-    node.restart().await;
     bucket_holds(&bucket, others.into_iter().chain([format!("shop/{file}")]).collect()).await;
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::finding::Found;
 use super::input::HealthInput;
 use super::text::shell;
-use crate::cluster::status::alarms::{BACKUP_MISSING, RULE_NOT_ENFORCED};
+use crate::cluster::status::alarms::{ARCHIVE_FAILED, ARCHIVE_GAP, BACKUP_MISSING, RULE_NOT_ENFORCED};
 
 fn alarms<'a>(input: &'a HealthInput, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {
     input.alarms.iter().filter(move |alarm| alarm.details.get("alarm").is_some_and(|own| own == name))
@@ -23,6 +23,25 @@ pub(super) fn missing_backups(input: &HealthInput, found: &mut Vec<Found>) {
             "put the file back into BackupDir, or find out what removed it and back up all databases now: {}",
             shell(input, "backup")
         ),
+    }));
+}
+
+pub(super) fn archive(input: &HealthInput, found: &mut Vec<Found>) {
+    found.extend(alarms(input, ARCHIVE_FAILED).map(|alarm| Found {
+        key: format!("archive access of {}", alarm.node.as_deref().unwrap_or_default()),
+        since: Some(alarm.time),
+        what: alarm.message.clone(),
+        works: "everything else; each node holds up to backupBacklogBytes of changes and retries".to_owned(),
+        at_risk: "unless another node reaches the archive, recent writes exist only in the cluster".to_owned(),
+        next: format!("restore the node's access to the destination in: {}", shell(input, "show backup schedule")),
+    }));
+    found.extend(alarms(input, ARCHIVE_GAP).map(|alarm| Found {
+        key: "archive gap".to_owned(),
+        since: Some(alarm.time),
+        what: alarm.message.clone(),
+        works: "everything else; a full backup is being taken".to_owned(),
+        at_risk: "the time from the gap to that backup cannot be restored from the archive".to_owned(),
+        next: "wait for the backup; to outlast longer outages, raise the setting backupBacklogBytes".to_owned(),
     }));
 }
 

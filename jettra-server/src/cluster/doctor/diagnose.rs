@@ -31,6 +31,7 @@ const FINDINGS: &[Finding] = &[
     machines::certificates,
     machines::backups,
     data::missing_backups,
+    data::archive,
     data::unenforced_rules,
     votes::paused,
     passwords::wrong_passwords,

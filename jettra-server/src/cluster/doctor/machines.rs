@@ -203,7 +203,7 @@ pub(super) fn backups(input: &HealthInput, found: &mut Vec<Found>) {
         key: format!("copies of backups of {}", alarm.node.as_deref().unwrap_or_default()),
         since: Some(alarm.time),
         what: alarm.message.clone(),
-        works: "everything else, including local backups; the upload is retried at least every ten minutes".to_owned(),
+        works: "everything else, including local backups; the upload is retried automatically".to_owned(),
         at_risk: "the newest backups exist only on the cluster's own disks".to_owned(),
         next: format!(
             "give the node write access to the bucket, or choose another bucket: {}",

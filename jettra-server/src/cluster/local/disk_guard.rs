@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use jettra_client::wire::ErrorCode;
 
 use super::node::LocalNode;
+use crate::backup::space::Space;
 use crate::error::{Error, Result};
 use crate::raft::{Consensus, ServerState};
 
@@ -93,6 +94,13 @@ impl DiskGuard {
             0 => 0,
             reserve => reserve.max(self.merge_bytes.load(Ordering::Relaxed)),
         }
+    }
+
+    /// The space that backups may use.
+    pub fn backup_space(self: &Arc<Self>) -> Space {
+        let (guard, options) = (self.clone(), self.local.options());
+        let (backup_dir, data_dir) = (options.backup_dir.clone(), options.data_dir.clone());
+        Space { backup_dir, data_dir, reserve: Box::new(move || guard.reserve()) }
     }
 
     /// The bytes to free until the reserve and a quarter more are free. The disk is low while this is not 0.

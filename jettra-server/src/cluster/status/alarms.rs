@@ -5,6 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::Value;
 
+/// A node cannot read or write the archive of the continuous backup.
+pub const ARCHIVE_FAILED: &str = "archive_failed";
+/// The archive does not lead from the newest full backup to the present.
+pub const ARCHIVE_GAP: &str = "archive_gap";
 /// A scheduled backup could not be created.
 pub const BACKUP_FAILED: &str = "backup_failed";
 /// A backup could not be copied to the bucket.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jettra_client::wire::{ClusterEvent, EventKind};
 
+use super::alarms::open_alarms;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::call::{Call, NODE_PRINCIPAL};
 use crate::cluster::routing::write::Writer;
@@ -16,6 +17,8 @@ use crate::storage::Order;
 
 /// How long writing one event may take.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(5);
+/// An alarm may quote the response of another server, which could exceed the size limit of an event.
+const MAX_ALARM_CHARS: usize = 1_000;
 /// Events among which alarms are looked for.
 const RECENT: usize = 2_000;
 
@@ -53,6 +56,21 @@ impl EventLog {
         }
     }
 
+    /// Raises an alarm for `node` or for the cluster, unless it is open in `events`.
+    pub async fn raise_alarm(&self, events: &[ClusterEvent], alarm: &str, node: Option<&str>, message: &str) {
+        if !is_open(events, alarm, node) {
+            tracing::warn!(alarm, problem = message, "raising an alarm");
+            self.record(alarm_event(EventKind::Alarm, alarm, node, message)).await;
+        }
+    }
+
+    /// Ends an alarm for `node` or for the cluster, if it is open in `events`.
+    pub async fn end_alarm(&self, events: &[ClusterEvent], alarm: &str, node: Option<&str>, message: &str) {
+        if is_open(events, alarm, node) {
+            self.record(alarm_event(EventKind::AlarmOver, alarm, node, message)).await;
+        }
+    }
+
     /// Journals that `principal` asked for `call` on `what`, before it is done.
     pub async fn record_request(&self, principal: &str, call: &str, what: &str) {
         let (who, by) =
@@ -86,6 +104,15 @@ impl EventLog {
         let read = tokio::task::spawn_blocking(move || state.events_where(after, order, offset, limit, passes));
         read.await.map_err(|e| Error::internal(e.to_string()))?.map_err(|e| Error::internal(e.to_string()))
     }
+}
+
+fn is_open(events: &[ClusterEvent], alarm: &str, node: Option<&str>) -> bool {
+    open_alarms(events).contains_key(&(alarm.to_owned(), node.map(str::to_owned), None))
+}
+
+fn alarm_event(kind: EventKind, alarm: &str, node: Option<&str>, message: &str) -> NewEvent {
+    let message: String = message.chars().take(MAX_ALARM_CHARS).collect();
+    NewEvent { node: node.map(str::to_owned), ..NewEvent::new(kind, message).with("alarm", alarm) }
 }
 
 /// The newest events, oldest first, as far back as alarms are looked for.

@@ -11,11 +11,11 @@ use jettra_client::wire::{ClusterEvent, EventKind, LastBackup};
 use super::context::TaskContext;
 use super::missing_backups;
 use super::runner::{Due, PeriodicTask};
-use super::schedule::{BEGUN, RETRY, is_due, keep, latest, logged, maker, own_files, what};
+use super::schedule::{BEGUN, RETRY, REVISION, is_needed, keep, latest, logged, maker, own_files, what};
 use crate::backup::retention::History;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
-use crate::cluster::status::alarms::{BACKUP_FAILED, open_alarms};
+use crate::cluster::status::alarms::BACKUP_FAILED;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::view::observe;
 use crate::error::Result;
@@ -51,14 +51,14 @@ impl PeriodicTask for Backups {
         missing_backups::check(cx, consensus, &events).await;
         if every.is_zero() {
             self.failed = None;
-            if is_maker && is_alarmed(&events) {
-                is_over(cx, "scheduled backups were disabled").await;
+            if is_maker {
+                cx.events.end_alarm(&events, BACKUP_FAILED, None, "scheduled backups were disabled").await;
             }
             return;
         }
         let made: Vec<LastBackup> = events.iter().filter_map(logged).map(|one| one.backup).collect();
         tidy(cx, &what(consensus), &made, &events, keep(&settings));
-        let is_due = is_due(made.last(), settings.backup_every_ms, cx.clock.time_ms());
+        let is_due = is_needed(&settings, &events, cx.clock.time_ms());
         let may_try = self.failed.is_none_or(|failed| failed.elapsed() >= RETRY.min(every));
         if !is_due || !may_try || !is_maker {
             return;
@@ -66,38 +66,24 @@ impl PeriodicTask for Backups {
         match make(cx, consensus).await {
             Ok(()) => {
                 self.failed = None;
-                if is_alarmed(&events) {
-                    is_over(cx, "scheduled backups are succeeding again").await;
-                }
+                cx.events.end_alarm(&events, BACKUP_FAILED, None, "scheduled backups are succeeding again").await;
             }
             Err(e) => {
                 self.failed = Some(Instant::now());
                 let name = cx.local.name();
                 let message = format!("{name} failed to create a scheduled backup: {}", e.message());
                 tracing::warn!(error = %e, "failed to create a scheduled backup");
-                if !is_alarmed(&events) {
-                    cx.events.record(NewEvent::new(EventKind::Alarm, message).with("alarm", BACKUP_FAILED)).await;
-                }
+                cx.events.raise_alarm(&events, BACKUP_FAILED, None, &message).await;
             }
         }
     }
 }
 
-async fn is_over(cx: &TaskContext, why: &str) {
-    cx.events.record(NewEvent::new(EventKind::AlarmOver, why).with("alarm", BACKUP_FAILED)).await;
-}
-
-fn is_alarmed(events: &[ClusterEvent]) -> bool {
-    open_alarms(events).keys().any(|(name, ..)| name == BACKUP_FAILED)
-}
-
 async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     cx.reads.ready_to_read(&Call::internal(CATCH_UP), Consistency::Linearizable, None).await?;
     // One that was away has seen only now what was made meanwhile.
-    let every = consensus.state().settings().backup_every_ms;
-    let last = recent_events(consensus).await.iter().rev().find_map(logged).map(|last| last.backup);
-    let now_ms = cx.clock.time_ms();
-    if every == 0 || !is_due(last.as_ref(), every, now_ms) {
+    let (events, now_ms) = (recent_events(consensus).await, cx.clock.time_ms());
+    if !is_needed(&consensus.state().settings(), &events, now_ms) {
         return Ok(());
     }
     let what = what(consensus);
@@ -105,7 +91,7 @@ async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     let name = cx.local.name();
     let message = format!("{name} created the backup {} of {}", made.file, count_of(made.documents, "document"));
     let event = NewEvent::new(EventKind::Backup, message).node(name).with("file", made.file).with(BEGUN, now_ms);
-    cx.events.record(event.with("bytes", made.bytes).with("documents", made.documents)).await;
+    cx.events.record(event.with("bytes", made.bytes).with("documents", made.documents).with(REVISION, made.rev)).await;
     Ok(())
 }
 
@@ -116,10 +102,6 @@ fn tidy(cx: &TaskContext, what: &str, made: &[LastBackup], events: &[ClusterEven
     let existing = made.clone().filter(|file| !missing.contains(file)).chain(own.iter().map(String::as_str));
     let retained = History::new(made, &now).retained(existing, keep);
     for name in own.iter().filter(|name| !retained.contains(name.as_str())) {
-        if let Ok(path) = cx.backups.path(name)
-            && let Err(e) = std::fs::remove_file(&path)
-        {
-            tracing::warn!(path = %path.display(), error = %e, "failed to remove an expired backup");
-        }
+        cx.backups.remove(name);
     }
 }

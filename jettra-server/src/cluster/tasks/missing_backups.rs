@@ -1,6 +1,7 @@
 //! The alarm for scheduled backups that should exist and do not.
 //!
-//! Each node checks the files that it made. The alarm ends when the files are back or a newer backup of all databases exists.
+//! Each node checks that its files are on its disk or in the bucket.
+//! The alarm ends when the files are back or a newer backup of all databases exists.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -66,6 +67,11 @@ fn missing(cx: &TaskContext, consensus: &Arc<Consensus>, events: &[ClusterEvent]
     let is_own = |made_by: &str| made_by == name || (is_maker && members.iter().all(|member| member.id != made_by));
     let mut files = expected(events, keep(&settings));
     files.retain(|one| is_own(&one.backup.node) && !one.has_size(cx.backups.size(&one.backup.file)));
+    if !settings.backup_to.is_empty() {
+        // A bucket that cannot be listed has its own alarm.
+        let observed = cx.backups.observed.lock();
+        files.retain(|one| observed.copies.is_some() && !one.has_size(observed.copy_size(&one.backup.file)));
+    }
     files.into_iter().map(|one| one.backup.file).collect()
 }
 

@@ -7,7 +7,8 @@
 //! - `sampler`: collects throughput, latency and lag
 //! - `indexes`: advances index builds and deletes expired documents
 //! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
-//! - `schedule`: the backup schedule and history, which those three share
+//! - `archiver`, `archive_audit`: the continuous backup and its gaps; `backup_health`: the ages of backups
+//! - `schedule`: the backup schedule and history, which the backup tasks share
 //! - `rules`: raises an alarm for rules that lack their index
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: measures round-trip times
 //! - `full_leader`: transfers leadership away from a full disk
@@ -23,6 +24,9 @@
 //! `local::maintenance` is not a periodic task, because failures of the log and the store wake it.
 
 mod addresses;
+mod archive_audit;
+mod archiver;
+mod backup_health;
 mod backups;
 pub mod context;
 mod copies;
@@ -64,6 +68,8 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, backups::Backups::default());
     runner::spawn(cx, consensus, rules::UnenforcedRules::default());
     runner::spawn(cx, consensus, copies::Copies::default());
+    runner::spawn(cx, consensus, archiver::Archiver::default());
+    runner::spawn(cx, consensus, backup_health::BackupHealth::default());
     runner::spawn(cx, consensus, elections::Elections::default());
     runner::spawn(cx, consensus, digests::Comparison::default());
     runner::spawn(cx, consensus, scrub::Passes::default());

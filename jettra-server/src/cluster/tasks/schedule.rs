@@ -6,15 +6,19 @@ use jettra_client::wire::{BackupSchedule, ClusterEvent, EventKind, LastBackup};
 use serde_json::Value;
 
 use super::context::TaskContext;
+use crate::backup::bucket::Bucket;
+use crate::backup::names::{SCHEDULED, cluster_tag};
+use crate::backup::repository::Repository;
 use crate::backup::shelf::stamp;
+use crate::cluster::status::alarms::{ARCHIVE_GAP, BACKUP_MISSING};
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::view::MembershipView;
 use crate::error::Result;
 use crate::raft::Consensus;
-use crate::state::Settings;
+use crate::state::{BACKUP_CONTINUOUS, BACKUP_TO, Settings};
 
-/// What the names of these backups begin with: no database's does.
-const WHAT: &str = "_scheduled";
+/// The revision that a backup contains, in its event.
+pub(super) const REVISION: &str = "revision";
 /// When a backup was begun, in the event that tells of it.
 pub const BEGUN: &str = "begun";
 /// After a failure the next try comes so much later, or when the next backup would be due.
@@ -22,8 +26,53 @@ pub(super) const RETRY: Duration = Duration::from_secs(600);
 
 /// What the names of this cluster's begin with: others may write into the same folder.
 pub(super) fn what(consensus: &Consensus) -> String {
-    let cluster: String = consensus.cluster().chars().take(8).collect();
-    format!("{WHAT}_{cluster}")
+    format!("{SCHEDULED}{}", cluster_tag(consensus.cluster()))
+}
+
+/// The repository that the settings name. It stays open, so that its connections and credentials are reused.
+#[derive(Default)]
+pub(super) struct Destination {
+    url: String,
+    bucket: Option<Bucket>,
+}
+
+impl Destination {
+    /// Adopts the current settings, and returns whether the destination has changed.
+    pub fn follow(&mut self, settings: &Settings) -> bool {
+        let has_changed = self.url != settings.backup_to;
+        if has_changed {
+            *self = Destination { url: settings.backup_to.clone(), bucket: None };
+        }
+        has_changed
+    }
+
+    pub fn open(&mut self, cx: &TaskContext) -> Result<Repository, String> {
+        if self.bucket.is_none() && !self.url.is_empty() {
+            self.bucket = Some(Bucket::open(&self.url)?);
+        }
+        let directory = || Repository::Directory(cx.backups.space.backup_dir.clone());
+        Ok(self.bucket.clone().map_or_else(directory, Repository::Bucket))
+    }
+}
+
+/// The revision of the last event after which a continuous backup needs a new full backup, or 0.
+pub(super) fn base_requested_at(events: &[ClusterEvent]) -> u64 {
+    let is_request =
+        |event: &&ClusterEvent| match (event.kind, event.details.get("changed"), event.details.get("alarm")) {
+            (EventKind::Settings, Some(changed), _) => {
+                changed.get(BACKUP_CONTINUOUS).or(changed.get(BACKUP_TO)).is_some()
+            }
+            (EventKind::Alarm, _, Some(alarm)) => alarm == ARCHIVE_GAP || alarm == BACKUP_MISSING,
+            _ => false,
+        };
+    events.iter().rfind(is_request).map_or(0, |event| event.rev)
+}
+
+/// Whether the schedule or the continuous backup needs a full backup now.
+pub(super) fn is_needed(settings: &Settings, events: &[ClusterEvent], now_ms: u64) -> bool {
+    let (last, every) = (events.iter().rev().find_map(logged), settings.backup_every_ms);
+    (every > 0 && is_due(last.as_ref().map(|last| &last.backup), every, now_ms))
+        || (settings.is_backup_continuous() && last.is_some_and(|last| last.rev < base_requested_at(events)))
 }
 
 /// Whether the next one is, `every` ms after the last. One that lies ahead was made while a clock was wrong.
@@ -59,6 +108,8 @@ pub(super) fn maker(view: &MembershipView) -> Option<u64> {
 pub struct Logged {
     /// Its file, node and time.
     pub backup: LastBackup,
+    /// The revision that it contains; 0 if a release before 0.3 created it.
+    pub(super) rev: u64,
     bytes: Option<u64>,
 }
 
@@ -75,7 +126,8 @@ pub(super) fn logged(event: &ClusterEvent) -> Option<Logged> {
     // The time of the log never goes back, and stays ahead where a clock once was.
     let time = event.details.get(BEGUN).and_then(Value::as_u64).unwrap_or(event.time);
     let backup = LastBackup { file: file.to_owned(), node: event.node.clone().unwrap_or_default(), time };
-    Some(Logged { backup, bytes: event.details.get("bytes").and_then(Value::as_u64) })
+    let rev = event.details.get(REVISION).and_then(Value::as_u64).unwrap_or(0);
+    Some(Logged { backup, rev, bytes: event.details.get("bytes").and_then(Value::as_u64) })
 }
 
 /// The backup schedule without its `last`, and the candidates for that: the logged backups, newest first.

@@ -6,12 +6,15 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use comfy_table::Table;
 
+use super::source::Source;
 use super::switch::NAMES;
 use super::{NewCluster, begin_in};
 use crate::backup::file::{Backup, Manifest, moment};
+use crate::backup::recovery::Inventory;
 use crate::cluster::identity::Identity;
 use crate::raft::Position;
-use crate::state::{Importer, State};
+use crate::service::restore::parse_point_in_time;
+use crate::state::{Importer, State, When};
 use crate::storage::{Options, Store};
 use crate::sys::plural::count_of;
 
@@ -29,7 +32,7 @@ const CACHE_BYTES: usize = 64 << 20;
 pub enum BackupTask {
     /// Read a complete backup and verify its checksums
     Verify {
-        /// The backup
+        /// A backup file, or a directory or s3://bucket/folder with scheduled backups
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
@@ -39,9 +42,18 @@ pub enum BackupTask {
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
-    /// List the collections in a backup
+    /// Delete all scheduled backups and the archive of a cluster that no longer exists
+    Remove {
+        /// A directory or s3://bucket/folder
+        #[arg(value_name = "FOLDER")]
+        folder: PathBuf,
+        /// The cluster, as `backup inspect` lists it
+        #[arg(long, value_name = "ID")]
+        cluster: String,
+    },
+    /// List the collections in a backup, or the restorable times in a folder
     Inspect {
-        /// The backup
+        /// A backup file, or a directory or s3://bucket/folder with scheduled backups
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
@@ -50,9 +62,15 @@ pub enum BackupTask {
 /// What to restore, and where.
 #[derive(Debug, Clone, Args)]
 pub struct RestoreArgs {
-    /// A backup of all databases
+    /// A backup of all databases, or a directory or s3://bucket/folder with scheduled backups
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
+    /// Restore a folder as of this RFC 3339 time or revision [default: the latest]
+    #[arg(long, value_name = "TIME")]
+    pub at: Option<String>,
+    /// The cluster to restore, if the folder contains several; see `jettra-server backup inspect`
+    #[arg(long, value_name = "ID")]
+    pub cluster: Option<String>,
     /// The new node's data directory; it must be empty or not exist
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
@@ -69,7 +87,8 @@ pub fn run(task: &BackupTask) -> u8 {
     done(match task {
         BackupTask::Verify { file } => verify(file),
         BackupTask::Key { file } => make_key(file),
-        BackupTask::Inspect { file } => Backup::open(file).map(|backup| show(&backup.manifest)),
+        BackupTask::Inspect { file } => inspect(file),
+        BackupTask::Remove { folder, cluster } => Source::open(folder).and_then(|source| source.remove(cluster)),
     })
 }
 
@@ -89,10 +108,18 @@ fn done(result: Result<(), String>) -> u8 {
 }
 
 fn verify(file: &Path) -> Result<(), String> {
-    let mut backup = Backup::open(file)?;
+    let (source, scratch) = (Source::open(file)?, std::env::temp_dir());
+    let Some(mut backup) = source.single_backup(&scratch)? else { return source.verify(&scratch) };
     backup.verify()?;
     let Manifest { documents, rev, .. } = backup.manifest;
     crate::sys::stdio::say!("{} is intact: {} at revision {rev}", file.display(), count_of(documents, "document"));
+    Ok(())
+}
+
+fn inspect(file: &Path) -> Result<(), String> {
+    let source = Source::open(file)?;
+    let Some(backup) = source.single_backup(&std::env::temp_dir())? else { return source.inspect() };
+    show(&backup.manifest);
     Ok(())
 }
 
@@ -153,6 +180,27 @@ fn move_in(workshop: &Path, dir: &Path) -> std::io::Result<()> {
     std::fs::remove_dir(workshop)
 }
 
+/// The backup to load and, for a folder, the archive that follows it.
+fn starting_point(
+    source: &Source,
+    args: &RestoreArgs,
+    when: Option<When>,
+) -> Result<(Backup, Option<Inventory>), String> {
+    if !source.is_folder() && (when.is_some() || args.cluster.is_some()) {
+        let file = args.file.display();
+        return Err(format!(
+            "--at and --cluster need the directory or bucket folder of the backups, but {file} is not one"
+        ));
+    }
+    // A download goes to the disk of the new directory, since the one for temporary files may be small.
+    let scratch = args.data_dir.ancestors().find(|dir| dir.is_dir()).unwrap_or(Path::new("."));
+    if let Some(backup) = source.single_backup(scratch)? {
+        return Ok((backup, None));
+    }
+    let inventory = source.inventory(&source.select_cluster(args.cluster.as_deref())?)?;
+    Ok((source.base(&inventory, when, scratch)?, Some(inventory)))
+}
+
 fn restored(args: &RestoreArgs) -> Result<(), String> {
     let dir = &args.data_dir;
     // Apart until it is whole, and in the directory, which may be a disk of its own.
@@ -165,7 +213,9 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     if dir.exists() && !is_empty(dir).map_err(|e| format!("{}: {e}", dir.display()))? {
         return Err(format!("{} is not empty: choose an empty or new directory", dir.display()));
     }
-    let mut backup = Backup::open(&args.file)?;
+    let when = args.at.as_deref().map(parse_point_in_time).transpose().map_err(|e| format!("--{}", e.message()))?;
+    let source = Source::open(&args.file)?;
+    let (mut backup, inventory) = starting_point(&source, args, when)?;
     if let Some(name) = &backup.manifest.database {
         return Err(format!(
             "{} contains only the database {name}: restore it into a running cluster: curl -X POST \
@@ -193,6 +243,11 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     backup.read_verified(|key, value| importer.put(key, value).map_err(|e| e.to_string()))?;
     importer.finish().map_err(|e| e.to_string())?;
     let state = State::open(store).map_err(|e| e.to_string())?;
+    if let Some(inventory) = &inventory {
+        source.roll_forward(inventory, &backup, when, |redo| state.replay(redo).map_err(|e| e.to_string()))?;
+    }
+    let documents: u64 = state.held(&state.pin(), None).iter().map(|held| held.stats.count).sum();
+    let applied = state.applied();
     let known = users.map(|users| state.take_users(&users)).transpose().map_err(|e| e.to_string())?;
     let mut identity = Identity::load_or_create(&workshop, args.node_id.as_deref()).map_err(failed)?;
     identity.feature_level = state.feature_level();
@@ -201,11 +256,12 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;
     crate::sys::files::keep_all(&workshop).and_then(|()| move_in(&workshop, dir)).map_err(failed)?;
     crate::sys::stdio::say!(
-        "{} now contains a new cluster with one member: {} at revision {}\nnext: start the node with \
+        "{} now contains a new cluster with one member: {} at revision {} ({})\nnext: start the node with \
          --data-dir {} and {}; to add nodes, also pass --distributed and register nodes with empty data directories",
         dir.display(),
-        count_of(backup.manifest.documents, "document"),
-        backup.manifest.rev,
+        count_of(documents, "document"),
+        applied.rev,
+        moment(applied.time_ms),
         crate::sys::fatal::shell_word(&dir.display().to_string()),
         match (known, backup.manifest.users) {
             (Some(true), Some(count)) => format!("log in as before ({} restored)", count_of(count, "user")),

@@ -83,7 +83,8 @@ impl RestoreOptions {
     }
 }
 
-fn parse_point_in_time(text: &str) -> Result<When> {
+/// Parses a revision or an RFC 3339 time.
+pub fn parse_point_in_time(text: &str) -> Result<When> {
     let time = || Some(When::Time(u64::try_from(Moment::parse(text)?.ms()).ok()?));
     text.parse().ok().map(When::Rev).or_else(time).ok_or_else(|| {
         Error::bad_request(format!("at: {} is neither a revision nor a time such as 2026-12-17T21:44:00Z", shown(text)))

@@ -8,8 +8,8 @@ use super::write::{Action, Write};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName, Filter};
 use crate::feature;
-use crate::state::model::SCRAM_VERIFIERS;
 use crate::state::model::staging_name;
+use crate::state::model::{BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, SCRAM_VERIFIERS};
 
 impl Op {
     /// Whether it brings documents or collections in. What does not takes them away, or is the little that people and the
@@ -106,6 +106,13 @@ impl Op {
             Op::CreateIndex { definition, .. } if definition.is_extended() => return feature::INDEX_TYPES,
             Op::CreateIndex { definition, .. } if !definition.model.is_json() => return feature::BSON,
             Op::Collection { .. } => return feature::COLLECTION_OPTIONS,
+            Op::SetSettings(changes)
+                if [BACKUP_CONTINUOUS, BACKUP_BACKLOG, BACKUP_REMOVE_UPLOADED]
+                    .iter()
+                    .any(|name| changes.contains_key(*name)) =>
+            {
+                return feature::CONTINUOUS_BACKUP;
+            }
             Op::SetVerifier { .. } => return feature::SCRAM,
             Op::SetSettings(changes) if changes.contains_key(SCRAM_VERIFIERS) => return feature::SCRAM,
             Op::CreateIndex { definition, .. } if definition.filter.as_ref().is_some_and(Filter::has_date) => {

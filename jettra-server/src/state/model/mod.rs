@@ -8,6 +8,7 @@
 //! - `envelope`, `change`, `garbage`: a document's state, that it has changed, and what of it may be deleted
 //! - `index`: an index, and when each of its entries was there
 //! - [`options`]: the options of a collection, and the order of a capped one
+//! - `redo`: the effects of a revision, for the continuous backup
 //! - `rules`: the compiled validation rules
 //! - `stats`, `digest`: what a collection holds, and whether replicas agree on it
 //! - [`system`]: the system's own collections. Their documents: `catalog`, `member`, `user` with its `role`, `event`, `audit`,
@@ -31,6 +32,7 @@ mod meta;
 pub mod options;
 mod outcome;
 mod progress;
+mod redo;
 mod role;
 mod rules;
 mod settings;
@@ -56,9 +58,10 @@ pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
 pub use progress::{Scrub, Swept, Tracker};
+pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use role::UserRole;
 pub use rules::{AllRules, RULES};
-pub use settings::{BACKUP_TO, SCRAM_VERIFIERS, Settings};
+pub use settings::{BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS, Settings};
 pub use staging::{RESTORING, Staging, StagingContents, staging_name};
 pub use stats::{Stats, StatsMap};
 pub use user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc};

@@ -56,6 +56,15 @@ pub struct Settings {
     /// How many of those are kept.
     #[serde(skip_serializing_if = "is_zero")]
     pub backup_keep: u64,
+    /// 1 if changes are archived between scheduled backups.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub backup_continuous: u64,
+    /// The bytes of changes that a node holds while the archive is unreachable; 0 means 1 GiB.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub backup_backlog_bytes: u64,
+    /// 1 if a node deletes a scheduled backup once it is in the bucket.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub backup_remove_uploaded: u64,
     /// The bucket that they are copied to, as `s3://bucket/folder`; empty: none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub backup_to: String,
@@ -95,6 +104,9 @@ impl Default for Settings {
             digest_check_ms: 5 * 60 * 1000,
             backup_every_ms: 0,
             backup_keep: 0,
+            backup_continuous: 0,
+            backup_backlog_bytes: 0,
+            backup_remove_uploaded: 0,
             backup_to: String::new(),
             backup_users: String::new(),
             scram_verifiers: 0,
@@ -123,6 +135,9 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("digestCheckMs", 1_000, DAY_MS),
     (BACKUP_EVERY, 0, 365 * DAY_MS),
     ("backupKeep", 0, 1_000),
+    (BACKUP_CONTINUOUS, 0, 1),
+    (BACKUP_BACKLOG, 0, 1 << 40),
+    (BACKUP_REMOVE_UPLOADED, 0, 1),
     (SCRAM_VERIFIERS, 0, 1),
 ];
 
@@ -130,6 +145,12 @@ const BOUNDS: &[(&str, u64, u64)] = &[
 pub const SCRAM_VERIFIERS: &str = "scramVerifiers";
 /// The setting that came with [`crate::feature::SCHEDULE`].
 pub const BACKUP_EVERY: &str = "backupEveryMs";
+/// The name of [`Settings::backup_continuous`].
+pub const BACKUP_CONTINUOUS: &str = "backupContinuous";
+/// The name of [`Settings::backup_backlog_bytes`].
+pub const BACKUP_BACKLOG: &str = "backupBacklogBytes";
+/// The name of [`Settings::backup_remove_uploaded`].
+pub const BACKUP_REMOVE_UPLOADED: &str = "backupRemoveUploaded";
 /// Where backups are copied to: one of the two settings that are texts.
 pub const BACKUP_TO: &str = "backupTo";
 /// Whom the users in backups are for: the other one.
@@ -197,6 +218,16 @@ impl Settings {
         changes
     }
 
+    /// Whether changes are archived. That requires scheduled backups, from which a restore starts.
+    pub fn is_backup_continuous(&self) -> bool {
+        self.backup_continuous == 1 && self.backup_every_ms > 0
+    }
+
+    /// The effective value of [`Self::backup_backlog_bytes`].
+    pub fn max_backlog_bytes(&self) -> u64 {
+        if self.backup_backlog_bytes == 0 { 1_024 * MIB } else { self.backup_backlog_bytes }
+    }
+
     /// All settings by name.
     pub fn to_map(&self) -> Map<String, Value> {
         match serde_json::to_value(self) {
@@ -235,9 +266,16 @@ mod tests {
 
     #[test]
     fn every_setting_has_bounds_that_its_default_keeps() {
-        let all =
-            Settings { backup_every_ms: LEAST_BACKUP_MS, backup_keep: 1, scram_verifiers: 1, ..Settings::default() }
-                .to_map();
+        let all = Settings {
+            backup_every_ms: LEAST_BACKUP_MS,
+            backup_keep: 1,
+            backup_continuous: 1,
+            backup_backlog_bytes: 1,
+            backup_remove_uploaded: 1,
+            scram_verifiers: 1,
+            ..Settings::default()
+        }
+        .to_map();
         let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();
         assert_eq!(all.keys().map(String::as_str).collect::<Vec<_>>(), names);
         assert_eq!(Settings::check(&all), Ok(()));

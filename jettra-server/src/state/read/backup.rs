@@ -184,10 +184,15 @@ impl Saved {
             return Ok(());
         }
         let Some(body) = Envelope::decode(value)?.into_body() else { return Ok(()) };
-        match json::compact(&body, ValueModel::Json) {
-            Ok(compact) if compact.len() == body.len() && ValueModel::Json.value(&body).is_object() => Ok(()),
-            _ => Err(Halt::damage(format!("the backup's document at {key:?} is not valid compact JSON"))),
+        if Saved::is_valid_body(&body) {
+            return Ok(());
         }
+        Err(Halt::damage(format!("the backup's document at {key:?} is not valid compact JSON")))
+    }
+
+    pub(in crate::state) fn is_valid_body(body: &Bytes) -> bool {
+        json::compact(body, ValueModel::Json).is_ok_and(|compact| compact.len() == body.len())
+            && ValueModel::Json.value(body).is_object()
     }
 
     /// Reads a record.

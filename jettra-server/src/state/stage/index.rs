@@ -1,7 +1,7 @@
 //! The entries of indexes, as documents come and go.
 
 use super::Stage;
-use crate::state::model::{Halt, Lives, Note};
+use crate::state::model::{EffectKind, Halt, Lives, Note};
 use crate::storage::keys::{self, CollectionId};
 
 impl Stage<'_> {
@@ -24,6 +24,7 @@ impl Stage<'_> {
         self.set_stats(index, stats);
         self.is_due_before(index, &place);
         self.gaps.fill(&place);
+        self.redo.record(EffectKind::Enter, index, id, key);
         self.put(place, spans.encode());
         Ok(())
     }
@@ -43,6 +44,7 @@ impl Stage<'_> {
         self.set_stats(index, stats);
         self.is_due_before(index, &place);
         self.gaps.fill(&place);
+        self.redo.record(EffectKind::Enter, index, id, key);
         // An id has at most 512 bytes.
         self.create(place, Lives { id_length: id.len() as u16, spans: vec![(self.rev, 0)] }.encode());
     }
@@ -54,6 +56,7 @@ impl Stage<'_> {
         let mut lives = Lives::decode(&bytes)?;
         let Some((_, gone)) = lives.spans.first_mut().filter(|(_, gone)| *gone == 0) else { return Ok(()) };
         *gone = self.rev;
+        self.redo.record(EffectKind::Leave, index, id, key);
         let mut stats = self.stats(index);
         stats.remove("", 0, &place[keys::ENTRY_KEY..]);
         self.set_stats(index, stats);

@@ -4,6 +4,7 @@
 //! In comes what an entry writes, one document or note at a time; out go one batch of keys for the whole run, and the view
 //! after it. `write` is the one path by which a document changes, `index` keeps the entries of indexes, `queue` are records that are let go oldest first.
 
+mod backlog;
 mod gaps;
 mod index;
 mod queue;
@@ -14,7 +15,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use super::model::{DigestCheck, Envelope, Halt, META_APPLIED, Meta, Saves, Stats, StatsMap, Tracker};
+use super::model::{DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, Saves, Stats, StatsMap, Tracker};
 use super::view::{Core, View};
 use crate::document::ValueModel;
 use crate::document::steps::StepBudget;
@@ -73,6 +74,8 @@ pub struct Stage<'a> {
     numbers_before: Option<Numbers>,
     /// The last changes of this entry, where they are saves: their record is not staged yet.
     saves: Option<Saves>,
+    /// The effects of this entry, for the continuous backup.
+    redo: RedoWriter,
     /// The digests that `digest_check`s of this run asked for.
     pub checks: Vec<DigestCheck>,
     /// How far the scrub has read, kept up with what is written behind it.
@@ -140,6 +143,7 @@ impl<'a> Stage<'a> {
             numbers: Numbers::default(),
             numbers_before: None,
             saves: None,
+            redo: RedoWriter::default(),
             checks: Vec::new(),
             scrub: None,
             scrub_before: None,
@@ -185,6 +189,7 @@ impl<'a> Stage<'a> {
 
     /// Records the state to which [`Stage::discard`] returns.
     fn set_savepoint(&mut self) {
+        self.redo.set_savepoint();
         self.core_before = self.core.clone();
         self.scrub_before.clone_from(&self.scrub);
         self.fronts_before = None;
@@ -198,6 +203,7 @@ impl<'a> Stage<'a> {
 
     /// Forgets what the current command has staged so far.
     pub fn discard(&mut self) {
+        self.redo.discard();
         self.entry = Batch::default();
         self.saves = None;
         self.legacy_descriptions = LegacyDescriptions::default();
@@ -216,6 +222,7 @@ impl<'a> Stage<'a> {
     /// Adds what the entry has staged to the run.
     pub fn commit(&mut self) {
         self.add_to_run();
+        self.finish_redo();
         let most = self.change_bytes();
         self.meta.changes.add(self.rev, std::mem::take(&mut self.recorded_bytes), most);
     }

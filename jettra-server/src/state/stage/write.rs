@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::Stage;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::feature;
-use crate::state::model::{Change, Content, Envelope, Halt, Kept, Note, Saves, system};
+use crate::state::model::{Change, Content, EffectKind, Envelope, Halt, Kept, Note, Saves, system};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 
@@ -39,6 +39,7 @@ impl Stage<'_> {
         }
         stats.add(id, self.rev, &body);
         self.saved_bytes += body.len();
+        self.redo.record(EffectKind::Save, collection, id, &body);
         self.scrub_in(collection, id, &body);
         self.set_stats(collection, stats);
         let created = old.filter(|old| old.body().is_some()).map_or(self.rev, |old| old.created);
@@ -52,6 +53,7 @@ impl Stage<'_> {
     /// [`Stage::save`], the caller records the change.
     pub fn remove(&mut self, collection: CollectionId, id: &str) -> Result<bool, Halt> {
         let Some(old) = self.live(collection, id)? else { return Ok(false) };
+        self.redo.record(EffectKind::Remove, collection, id, &[]);
         let mut stats = self.stats(collection);
         let old_body = old.body().map_or(&[][..], |body| body);
         stats.remove(id, old.rev, old_body);

@@ -10,6 +10,7 @@ mod model;
 mod modify;
 mod positions;
 mod properties;
+mod redo;
 mod restore;
 mod rules;
 mod scrub;

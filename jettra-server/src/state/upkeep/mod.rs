@@ -7,12 +7,16 @@
 //! - `digests`: whether all replicas hold the same; `scrub`: whether the disk still holds what was written
 //! - `verify`: whether everything can be read and adds up; `begin`: a state that goes on as another cluster's. Both are for
 //!   a state that no node uses
+//! - `backlog`, `replay`: the redo records of the continuous backup, on a node and during a restore
 
+mod backlog;
 mod begin;
 mod digests;
 mod reclaim;
+mod replay;
 mod scrub;
 mod verify;
 
+pub use backlog::Backlog;
 pub use digests::{Difference, compare};
 pub use scrub::{SCRUB_STEP, Scrubbed};

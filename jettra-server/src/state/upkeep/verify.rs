@@ -33,6 +33,7 @@ impl State {
             found.bytes += (key.len() + value.len()) as u64;
             let broken = || Halt::damage(format!("the record at {key:?} is invalid"));
             match key.first().copied() {
+                Some(keys::BACKLOG) => {}
                 Some(keys::CURRENT) => {
                     let collection = keys::collection(&key).ok_or_else(broken)?;
                     let id = keys::current_id(&key).ok_or_else(broken)?;

@@ -1,5 +1,6 @@
 //! `schedule backups <time> [keep] [s3://bucket/folder]`
 
+use jettra_client::wire::BackupPolicy;
 use serde_json::json;
 
 use super::show_backup_schedule::said;
@@ -12,24 +13,31 @@ use crate::shell::Shell;
 pub const COMMAND: Command = Command {
     name: "schedule backups",
     aliases: &[],
-    usage: "schedule backups <time>|never [keep] [s3://bucket/folder]",
+    usage: "schedule backups <time>|never [keep] [s3://bucket/folder] [continuous] [remove-uploaded]",
     help: "back up all databases at an interval such as 6h and retain the newest backups (default: 28); optionally \
-           copy each one to an S3 bucket",
+           copy each one to an S3 bucket; continuous also archives the changes between backups; remove-uploaded \
+           deletes each backup from its node once it is in the bucket",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [every, more @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
-    let (keep, to) = match more {
+    let (flags, more): (Vec<&str>, Vec<&str>) =
+        more.iter().partition(|word| ["continuous", "remove-uploaded"].contains(word));
+    let (keep, to) = match &more[..] {
         [] => (None, None),
         [to] if to.contains("://") => (None, Some(*to)),
         [keep] => (Some(*keep), None),
         [keep, to] => (Some(*keep), Some(*to)),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
-    let keep = keep.map(|keep| keep.parse().map_err(|_| Failure::Usage(COMMAND.usage))).transpose()?;
-    let every = Some(*every).filter(|every| *every != "never");
-    let schedule = shell.client.set_backup_schedule(every, keep, to).await?;
+    let mut policy = BackupPolicy::default();
+    policy.keep = keep.map(|keep| keep.parse().map_err(|_| Failure::Usage(COMMAND.usage))).transpose()?;
+    policy.every = (*every != "never").then(|| (*every).to_owned());
+    policy.to = to.map(str::to_owned);
+    policy.continuous = flags.contains(&"continuous");
+    policy.remove_uploaded = flags.contains(&"remove-uploaded");
+    let schedule = shell.client.set_backup_policy(&policy).await?;
     Ok(Report::Message(said(&schedule), json!(schedule)))
 }

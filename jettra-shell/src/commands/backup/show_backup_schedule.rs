@@ -1,13 +1,13 @@
 //! `show backup schedule`
 
-use jettra_client::wire::BackupSchedule;
+use jettra_client::wire::BackupStatus;
 use serde_json::json;
 
 use crate::commands::command::{Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
-use crate::text::counted;
+use crate::text::{counted, time};
 
 /// Tells when backups are made by themselves.
 pub const COMMAND: Command = Command {
@@ -21,12 +21,13 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
-    let schedule = shell.client.backup_schedule().await?;
+    let schedule = shell.client.backup_status().await?;
     Ok(Report::Message(said(&schedule), json!(schedule)))
 }
 
 /// A schedule as a sentence.
-pub fn said(schedule: &BackupSchedule) -> String {
+pub fn said(status: &BackupStatus) -> String {
+    let schedule = &status.schedule;
     let Some(every) = &schedule.every else {
         return "No backups are scheduled; schedule them with: schedule backups 6h".to_owned();
     };
@@ -36,5 +37,13 @@ pub fn said(schedule: &BackupSchedule) -> String {
         |last| format!("the latest is {} on {}", last.file, last.node),
     );
     let copied = if schedule.to == "dir" { String::new() } else { format!(" and copied to {}", schedule.to) };
-    format!("All databases are backed up every {every}{copied}, retaining {}; {last}", counted(schedule.keep, "backup"))
+    let archived = match status.archived_time {
+        _ if !status.continuous => String::new(),
+        Some(until) => format!("; changes are archived up to {} UTC", time::utc(until)),
+        None => "; continuous backup is starting".to_owned(),
+    };
+    format!(
+        "All databases are backed up every {every}{copied}, retaining {}; {last}{archived}",
+        counted(schedule.keep, "backup")
+    )
 }

@@ -195,19 +195,6 @@ enum IndexKeyType {
     Type(String),
 }
 
-/// A backup schedule. It replaces the current one.
-#[derive(JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct BackupScheduleRequest {
-    /// The interval, such as `6h`, at least 10 s. `never` or no value disables scheduled backups.
-    every: Option<String>,
-    /// The number of backups to keep. The default is 28.
-    #[schemars(range(min = 1))]
-    keep: Option<u64>,
-    /// `dir` (default) for the node's `BackupDir` only, or a bucket that also gets a copy, such as `s3://bucket/folder`.
-    to: Option<String>,
-}
-
 /// What to restore from a backup.
 #[derive(JsonSchema)]
 #[serde(deny_unknown_fields)]

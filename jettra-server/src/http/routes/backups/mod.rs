@@ -6,6 +6,7 @@ mod schedule;
 
 use std::sync::Arc;
 
+use jettra_client::wire::BackupPolicy;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -32,7 +33,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/backup/verify", Access::Role(ADMINISTER), Plain, ["file", "here?"], verify),
     route!(DELETE "/api/backup", Access::Role(ADMINISTER), Plain, ["file", "here?"], delete),
     route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], schedule::get),
-    route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set, BodyKind::strict::<schedule::NewSchedule>()),
+    route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set, BodyKind::strict::<BackupPolicy>()),
     route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore, BodyKind::strict::<RestoreBody>()),
     route!(GET "/api/restore", Access::Role(ADMINISTER), Plain, [], restoring),
     route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], upload, BodyKind::Data),
@@ -68,7 +69,7 @@ async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
 
 async fn download(app: &Arc<App>, request: Request) -> Result<Response> {
     let name = request.query.required("file")?.to_owned();
-    let backup = match peers::locate(&app.service, &request, &name).await? {
+    let backup = match peers::locate_or_fetch(&app.service, &request, &name).await? {
         Location::Local(backup) => backup,
         Location::Remote(member) => return peers::download(&app.service, *member, request, name).await,
     };
@@ -79,7 +80,7 @@ async fn download(app: &Arc<App>, request: Request) -> Result<Response> {
 }
 
 async fn verify(app: &Arc<App>, request: Request) -> Result<Response> {
-    match peers::locate(&app.service, &request, request.query.required("file")?).await? {
+    match peers::locate_or_fetch(&app.service, &request, request.query.required("file")?).await? {
         Location::Local(backup) => {
             let Manifest { documents, rev, .. } = backup.verify().await?;
             Response::json(&json!({ "status": "verified", "documents": documents, "rev": rev }))
@@ -118,7 +119,7 @@ async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
     if backups::was_restored(&app.service, &request.context).await? {
         return Response::status_only("restored");
     }
-    match peers::locate(&app.service, &request, &file).await? {
+    match peers::locate_or_fetch(&app.service, &request, &file).await? {
         Location::Local(backup) => restored(None, backup.restore(&app.service, &request.context, options).await?),
         Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
     }

@@ -70,6 +70,19 @@ pub(super) async fn locate(service: &Service, request: &Request, name: &str) -> 
     Err(error)
 }
 
+/// Like [`locate`], but fetches a backup from the bucket if no reachable node has it.
+pub(super) async fn locate_or_fetch(service: &Service, request: &Request, name: &str) -> Result<Location> {
+    use ErrorCode::{BadRequest, Forbidden, Unauthorized};
+    match locate(service, request, name).await {
+        Err(error)
+            if !matches!(error.code(), BadRequest | Forbidden | Unauthorized) && !request.query.flag("here")? =>
+        {
+            LocalBackup::fetch(service, &request.context, name).await?.map(Location::Local).ok_or(error)
+        }
+        located => located,
+    }
+}
+
 /// Forwards a request to the member that has its backup.
 pub(super) async fn forward(service: &Service, member: &MemberDoc, request: &Request) -> Result<Response> {
     proxy::to_member(service, member, request, OPERATION_TIMEOUT).await

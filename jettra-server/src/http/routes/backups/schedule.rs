@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use jettra_client::wire::{BackupSchedule, Status};
-use serde::Deserialize;
+use jettra_client::wire::{BackupSchedule, BackupStatus, Status};
 
 use super::peers;
 use crate::error::Result;
@@ -19,10 +18,13 @@ pub(super) async fn get(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(Response::json(&current(app, &request).await?)?.index(index))
 }
 
-/// The schedule, whose `last` is the newest scheduled backup that a reachable node has now.
-async fn current(app: &Arc<App>, request: &Request) -> Result<BackupSchedule> {
+/// The schedule, whose `last` is the newest scheduled backup that a reachable node or the bucket has now.
+async fn current(app: &Arc<App>, request: &Request) -> Result<BackupStatus> {
     let (schedule, made) = app.service.cluster.backup_schedule().await?;
-    let mut newest = made.iter().position(|one| one.has_size(app.service.cluster.backups.size(&one.backup.file)));
+    let (directory, settings) = (&app.service.cluster.backups, app.service.cluster.state()?.settings());
+    let observed = directory.observed.lock().clone();
+    let sizes = |name: &str| [directory.size(name), observed.copy_size(name)];
+    let mut newest = made.iter().position(|one| sizes(&one.backup.file).into_iter().any(|size| one.has_size(size)));
     let mut members = peers::other_members(&app.service)?;
     members.retain(|member| member.status != Status::Inactive);
     let mut listings: FuturesUnordered<_> =
@@ -35,19 +37,16 @@ async fn current(app: &Arc<App>, request: &Request) -> Result<BackupSchedule> {
         let there = made.iter().position(|one| one.has_size(size(&one.backup.file)));
         newest = newest.into_iter().chain(there).min();
     }
-    Ok(BackupSchedule { last: newest.map(|newest| made[newest].backup.clone()), ..schedule })
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct NewSchedule {
-    every: Option<String>,
-    keep: Option<u64>,
-    to: Option<String>,
+    let last = newest.map(|newest| made[newest].backup.clone());
+    let mut status = BackupStatus::from(BackupSchedule { last, ..schedule });
+    status.continuous = settings.is_backup_continuous();
+    status.remove_uploaded = settings.backup_remove_uploaded == 1;
+    status.copies = observed.copies.unwrap_or_default().into_keys().collect();
+    (status.archived_rev, status.archived_time) = observed.archived.map(|head| (head.rev, head.time)).unzip();
+    Ok(status)
 }
 
 pub(super) async fn set(app: &Arc<App>, request: Request) -> Result<Response> {
-    let NewSchedule { every, keep, to } = request.json()?;
-    backups::set_schedule(&app.service, &request.context, every.as_deref(), keep, to).await?;
+    backups::set_schedule(&app.service, &request.context, request.json()?).await?;
     Response::json(&current(app, &request).await?)
 }

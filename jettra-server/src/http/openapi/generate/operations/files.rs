@@ -1,12 +1,12 @@
 //! Imports, exports and backups.
 
 use jettra_client::import::ImportReport;
-use jettra_client::wire::{BackupMade, BackupSchedule, BackupVerified, StatusAnswer};
+use jettra_client::wire::{BackupMade, BackupPolicy, BackupStatus, BackupVerified, StatusAnswer};
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
 use crate::http::openapi::generate::parameters::{BACKUP_FILE, Parameter, choice, flag, name, text};
-use crate::http::openapi::generate::requests::{BackupScheduleRequest, RestoreRequest};
+use crate::http::openapi::generate::requests::RestoreRequest;
 use crate::http::openapi::generate::responses::{BackupDetails, RestoreProgress, RestoreResponse};
 use crate::http::openapi::generate::schemas::{Document, Either};
 
@@ -96,11 +96,11 @@ pub fn backups() -> Vec<Operation> {
             .returns::<BackupVerified>(json!({"status": "verified", "documents": 4, "rev": 818}))
             .statuses(&[404, 409]),
         operation("GET /api/backup/schedule", "getBackupSchedule", "Get the backup schedule")
-            .returns::<BackupSchedule>(schedule()),
+            .returns::<BackupStatus>(schedule()),
         operation("PUT /api/backup/schedule", "setBackupSchedule", "Set the backup schedule")
             .describe("If `to` is a bucket, the node first checks that it can access the bucket.")
-            .body::<BackupScheduleRequest>(json!({"every": "6h", "keep": 28}))
-            .returns::<BackupSchedule>(schedule()),
+            .body::<BackupPolicy>(json!({"every": "6h", "keep": 28}))
+            .returns::<BackupStatus>(schedule()),
         operation("POST /api/restore", "restoreBackup", "Restore a database or a collection from a backup")
             .describe(
                 "A restored database replaces the existing one atomically. A restored collection must not exist yet.",

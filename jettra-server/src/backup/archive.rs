@@ -1,0 +1,178 @@
+//! The archive of a continuous backup: the redo records of one cluster, in the folder `_archive_<cluster tag>`.
+//!
+//! ```text
+//! head.json                      the end of the archive, which reveals the loss of the last segments
+//! <first>-<last>-<time>.redo     a segment: the revisions first to last, and every write acknowledged before time
+//!
+//! segment  u8 format, zstd((u32 length, record)*), BLAKE3 of the name and the preceding bytes
+//! ```
+//!
+//! All replicas produce the same records. Segments may therefore overlap, and nodes write them without a lock.
+
+use std::io::{self, Read, Write};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::file::moment;
+use super::repository::Repository;
+use crate::state::Redo;
+
+const FORMAT: u8 = 1;
+const HEAD: &str = "head.json";
+const MAX_HEAD_BYTES: u64 = 1 << 10;
+/// A segment takes no further record after this many bytes.
+pub const SEGMENT_BYTES: usize = 8 << 20;
+/// More than one revision can add to a segment. It limits the memory that a file can claim.
+const MAX_SEGMENT_BYTES: u64 = 1 << 30;
+
+/// A restorable state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Point {
+    pub rev: u64,
+    /// A time at which `rev` was current, in milliseconds since 1970.
+    pub time: u64,
+}
+
+impl std::fmt::Display for Point {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} (revision {})", moment(self.time), self.rev)
+    }
+}
+
+/// A file with the records of consecutive revisions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Segment {
+    pub first: u64,
+    pub end: Point,
+    bytes: u64,
+}
+
+impl Segment {
+    pub fn name(&self) -> String {
+        format!("{:016}-{:016}-{}.redo", self.first, self.end.rev, self.end.time)
+    }
+
+    fn parse(name: &str, bytes: u64) -> Option<Segment> {
+        let mut numbers = name.strip_suffix(".redo")?.split('-').map(|number| number.parse().ok());
+        let (first, rev, time) = (numbers.next()??, numbers.next()??, numbers.next()??);
+        Some(Segment { first, end: Point { rev, time }, bytes }).filter(|segment| first > 0 && segment.name() == name)
+    }
+
+    fn hash(&self, content: &[u8]) -> [u8; 32] {
+        blake3::Hasher::new().update(self.name().as_bytes()).update(content).finalize().into()
+    }
+
+    fn encode(&self, records: &[Redo]) -> io::Result<Bytes> {
+        let mut compressed = zstd::Encoder::new(vec![FORMAT], 1)?;
+        for record in records {
+            compressed.write_all(&(record.bytes.len() as u32).to_be_bytes())?;
+            compressed.write_all(&record.bytes)?;
+        }
+        let mut file = compressed.finish()?;
+        file.extend(self.hash(&file));
+        Ok(file.into())
+    }
+
+    fn decode(&self, file: &[u8]) -> io::Result<Vec<Redo>> {
+        let verified = file.split_last_chunk().filter(|(content, hash)| self.hash(content) == **hash);
+        let (content, _) = verified.ok_or_else(|| io::Error::other("checksum mismatch"))?;
+        let content = content.strip_prefix(&[FORMAT]).ok_or_else(|| io::Error::other("unknown format"))?;
+        let mut input = zstd::Decoder::new(content)?.take(MAX_SEGMENT_BYTES);
+        let read = |rev| {
+            let (mut length, mut bytes) = ([0; 4], Vec::new());
+            input.read_exact(&mut length)?;
+            let length = u64::from(u32::from_be_bytes(length));
+            if length == 0 || input.by_ref().take(length).read_to_end(&mut bytes)? as u64 != length {
+                return Err(io::Error::other("a record is truncated"));
+            }
+            Ok(Redo { rev, bytes: bytes.into() })
+        };
+        (self.first..=self.end.rev).map(read).collect()
+    }
+}
+
+/// The oldest revision from which `segments` lead to `end` without a gap.
+pub fn unbroken_since(segments: &[Segment], end: u64) -> u64 {
+    let extend =
+        |since: u64, segment: &Segment| if segment.end.rev >= since { since.min(segment.first - 1) } else { since };
+    let mut by_end = segments.to_vec();
+    by_end.sort_by_key(|segment| segment.end);
+    by_end.iter().rev().fold(end, extend)
+}
+
+/// The archive of one cluster. Every error is a message that names the file or folder.
+#[derive(Clone)]
+pub struct Archive {
+    pub folder: Repository,
+}
+
+impl Archive {
+    pub fn new(repository: &Repository, tag: &str) -> Archive {
+        Archive { folder: repository.subfolder(&format!("_archive_{tag}")) }
+    }
+
+    /// The recorded end of the archive, or `None` if that record is missing or corrupt.
+    pub async fn head(&self) -> Result<Option<Point>, String> {
+        Ok(self.folder.read(HEAD, 0..MAX_HEAD_BYTES).await?.and_then(|json| serde_json::from_slice(&json).ok()))
+    }
+
+    pub async fn set_head(&self, end: Point) -> Result<(), String> {
+        self.folder.write(HEAD, serde_json::to_vec(&end).map_err(|e| e.to_string())?.into()).await
+    }
+
+    /// All segments, in the order of their first revisions.
+    pub async fn segments(&self) -> Result<Vec<Segment>, String> {
+        Ok(self.folder.list("").await?.iter().filter_map(|(name, bytes)| Segment::parse(name, *bytes)).collect())
+    }
+
+    /// Stores consecutive records that lead to `end`, if there are any, and then moves the head there.
+    pub async fn append(&self, records: Vec<Redo>, end: Point) -> Result<(), String> {
+        if let Some(first) = records.first() {
+            let segment = Segment { first: first.rev, end, bytes: 0 };
+            let file = tokio::task::spawn_blocking(move || segment.encode(&records)).await;
+            let file = file.map_err(io::Error::other).flatten().map_err(|e| e.to_string())?;
+            self.folder.write(&segment.name(), file).await?;
+        }
+        self.set_head(end).await
+    }
+
+    /// The verified records of a segment.
+    pub async fn read(&self, segment: Segment) -> Result<Vec<Redo>, String> {
+        let (name, folder) = (segment.name(), &self.folder);
+        let file = folder.read(&name, 0..segment.bytes.clamp(1, MAX_SEGMENT_BYTES)).await?;
+        let file = file.ok_or_else(|| format!("the segment {folder}/{name} is missing"))?;
+        let records = tokio::task::spawn_blocking(move || segment.decode(&file)).await.map_err(|e| e.to_string())?;
+        records.map_err(|e| format!("the segment {folder}/{name} is corrupt: {e}"))
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    fn segment((first, rev): (u64, u64)) -> Segment {
+        Segment { first, end: Point { rev, time: 7 }, bytes: 0 }
+    }
+
+    #[test]
+    fn any_change_to_a_segment_or_its_name_is_detected() {
+        let records = [5, 6].map(|rev| Redo { rev, bytes: vec![rev as u8; 20].into() });
+        let own = segment((5, 6));
+        let file = own.encode(&records).unwrap();
+        assert_eq!(Segment::parse(&own.name(), 0).unwrap().decode(&file).unwrap(), records);
+        assert!(segment((6, 7)).decode(&file).is_err());
+        for at in 0..file.len() {
+            let mut changed = file.to_vec();
+            changed[at] ^= 1;
+            assert!(own.decode(&changed).is_err() && own.decode(&file[..at]).is_err(), "{at}");
+        }
+    }
+
+    #[test]
+    fn overlapping_segments_form_a_chain_and_a_gap_ends_it() {
+        let segments = [(1, 3), (5, 9), (6, 7), (10, 12), (11, 15)].map(segment);
+        assert_eq!([3, 4, 12, 15, 16].map(|end| unbroken_since(&segments, end)), [0, 4, 4, 4, 16]);
+    }
+}

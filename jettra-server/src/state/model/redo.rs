@@ -1,0 +1,150 @@
+//! The redo record of a revision: its effects on the data that a full backup contains.
+//!
+//! Commands cannot serve as an archive, because they contain secrets and their results depend on users and sessions. Effects
+//! need neither, and are the same on every replica.
+//!
+//! ```text
+//! record  u64 cluster time, effect*
+//! effect  u8 kind, u64 collection or index, u16 length, u32 length, document id, data
+//! ```
+
+use std::collections::BTreeSet;
+
+use bytes::{Buf, BufMut, Bytes};
+
+use super::{CLUSTER_DOC, Halt, Stats, system};
+use crate::storage::keys::CollectionId;
+
+/// What an effect does. The numbers are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EffectKind {
+    /// Saves a document; the data is its body.
+    Save = 1,
+    /// Deletes a document.
+    Remove = 2,
+    /// Adds an index entry; the data is its key.
+    Enter = 3,
+    /// Removes an index entry.
+    Leave = 4,
+    /// Changes nothing; the data is the [`checksum`] of a collection or index after the revision.
+    Check = 5,
+}
+
+/// One effect of a revision.
+#[derive(Debug)]
+pub struct Effect {
+    pub kind: EffectKind,
+    pub target: CollectionId,
+    pub id: String,
+    pub data: Bytes,
+}
+
+/// The redo record of one revision.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Redo {
+    /// The revision.
+    pub rev: u64,
+    /// The encoded time and effects.
+    pub bytes: Bytes,
+}
+
+/// A short form of a digest, which keeps the records of small writes small.
+pub fn checksum(stats: Stats) -> [u8; 4] {
+    (stats.digest as u32).to_be_bytes()
+}
+
+impl Redo {
+    /// Cluster time at the revision, in milliseconds since 1970.
+    pub fn time_ms(&self) -> u64 {
+        self.bytes.first_chunk().map_or(0, |time| u64::from_be_bytes(*time))
+    }
+
+    pub(in crate::state) fn effects(&self) -> Result<Vec<Effect>, Halt> {
+        let invalid = || Halt::damage(format!("the redo record of revision {} is invalid", self.rev));
+        let (mut rest, mut effects) = (self.bytes.clone(), Vec::new());
+        rest.try_get_u64().map_err(|_| invalid())?;
+        while !rest.is_empty() {
+            effects.push(take_effect(&mut rest).ok_or_else(invalid)?);
+        }
+        Ok(effects)
+    }
+}
+
+fn take_effect(rest: &mut Bytes) -> Option<Effect> {
+    use EffectKind::{Check, Enter, Leave, Remove, Save};
+    let number = rest.try_get_u8().ok()?;
+    let kind = [Save, Remove, Enter, Leave, Check].into_iter().find(|kind| *kind as u8 == number)?;
+    let target = CollectionId(rest.try_get_u64().ok()?);
+    let (id, data) = (usize::from(rest.try_get_u16().ok()?), rest.try_get_u32().ok()? as usize);
+    if rest.len() < id + data {
+        return None;
+    }
+    let id = String::from_utf8(rest.split_to(id).to_vec()).ok()?;
+    Some(Effect { kind, target, id, data: rest.split_to(data) })
+}
+
+/// Collects the effects of one log entry. It ignores them unless it was started.
+#[derive(Debug, Default)]
+pub struct RedoWriter {
+    /// Empty unless it was started.
+    bytes: Vec<u8>,
+    /// The length to which a failed command returns.
+    savepoint: usize,
+    targets: BTreeSet<CollectionId>,
+}
+
+impl RedoWriter {
+    pub fn start(&mut self) {
+        let mut bytes = Vec::with_capacity(256);
+        bytes.put_u64(0);
+        *self = RedoWriter { savepoint: bytes.len(), bytes, targets: BTreeSet::new() };
+    }
+
+    pub fn is_started(&self) -> bool {
+        !self.bytes.is_empty()
+    }
+
+    pub fn record(&mut self, kind: EffectKind, target: CollectionId, id: &str, data: &[u8]) {
+        if self.is_started() && is_backed_up(target, id) {
+            self.targets.insert(target);
+            self.push(kind, target, id, data);
+        }
+    }
+
+    fn push(&mut self, kind: EffectKind, target: CollectionId, id: &str, data: &[u8]) {
+        self.bytes.put_u8(kind as u8);
+        self.bytes.put_u64(target.0);
+        self.bytes.put_u16(id.len() as u16);
+        self.bytes.put_u32(data.len() as u32);
+        self.bytes.put_slice(id.as_bytes());
+        self.bytes.put_slice(data);
+    }
+
+    pub fn set_savepoint(&mut self) {
+        self.savepoint = self.bytes.len();
+    }
+
+    pub fn discard(&mut self) {
+        self.bytes.truncate(self.savepoint);
+    }
+
+    /// The complete record. `stats` are those after the revision.
+    pub fn finish(mut self, time_ms: u64, stats: impl Fn(CollectionId) -> Stats) -> Bytes {
+        // The digest of the settings includes the cluster's key, which backups omit.
+        for target in std::mem::take(&mut self.targets).into_iter().filter(|target| *target != system::SETTINGS) {
+            self.push(EffectKind::Check, target, "", &checksum(stats(target)));
+        }
+        if let Some(time) = self.bytes.first_chunk_mut() {
+            *time = time_ms.to_be_bytes();
+        }
+        self.bytes.into_boxed_slice().into()
+    }
+}
+
+fn is_backed_up(target: CollectionId, id: &str) -> bool {
+    match target {
+        system::CATALOG | system::DROPS => true,
+        system::SETTINGS => id != CLUSTER_DOC,
+        other => !system::is_system(other),
+    }
+}
