@@ -40,7 +40,8 @@ impl Cluster {
         Self::start_each_with(size, || json!({ "MongoPort": free_ports(1) })).await
     }
 
-    async fn start_each_with(size: usize, settings: impl Fn() -> Value) -> Self {
+    /// A running cluster with separately computed settings for each node.
+    pub async fn start_each_with(size: usize, settings: impl Fn() -> Value) -> Self {
         let mut cluster = Self::unregistered(|number| {
             let mut config = member_config(&format!("node{number}"), number == 1);
             config.as_object_mut().unwrap().extend(settings().as_object().unwrap().clone());

@@ -1,10 +1,10 @@
 //! Arguments are executed or rejected as in MongoDB.
 
-use bson::doc;
+use bson::{Timestamp, doc};
 use serde_json::json;
 
 use super::wire::{code, in_transaction, session_id};
-use super::{connect, insert};
+use super::{connect, contents, insert, node_at_level_8, update};
 use crate::common::Node;
 use crate::compatibility::levels::node_at_level;
 
@@ -58,5 +58,44 @@ async fn updates_treat_a_dbref_as_data_at_every_feature_level() {
             node.get("/api/doc?db=b&col=c&id=1").await.body,
             format!(r#"{{"_id":1,"a":[{},{}]}}"#, link(4), link(3))
         );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn harmless_options_empty_timestamps_and_unknown_stages_are_handled() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    let empty = Timestamp { time: 0, increment: 0 };
+    for command in [
+        insert(doc! { "_id": 1, "at": empty }),
+        doc! { "insert": "items", "documents": [{ "_id": 2, "at": empty }], "bypassEmptyTsReplacement": true },
+        doc! { "delete": "items", "deletes": [{ "q": { "_id": 3 }, "limit": 1 }], "bypassDocumentValidation": false },
+        doc! { "explain": { "find": "items", "projection": { "a": 1, "b": 0 } } },
+    ] {
+        connection.run("shop", command).await.ok();
+    }
+    let stored = contents(&mut connection, "shop", "items").await;
+    assert_eq!([0, 1].map(|n| stored[n].get_timestamp("at").unwrap() == empty), [false, true]);
+    let unknown = connection.run("shop", doc! { "aggregate": "items", "pipeline": [{ "$nope": 1 }] }).await;
+    assert!(unknown.error(40_324).starts_with("Unrecognized pipeline stage name: '$nope'"), "{unknown}");
+    connection.send_bytes(&super::wire::query("admin", &doc! { "buildinfo": 1 })).await.unwrap();
+    assert!(connection.receive().await.unwrap().ok().contains_key("version"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nested_dollar_names_and_element_tests_in_all_work_at_every_feature_level() {
+    let root = tempfile::tempdir().unwrap();
+    let (node, mut connection) = node_at_level_8(root.path()).await;
+    for level in [8, 9] {
+        node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
+        connection.run("shop", insert(doc! { "_id": level, "e": [{ "x": 1 }, { "x": 2 }] })).await.ok();
+        connection.run("shop", update(level, doc! { "$set": { "a.$b": 1 } })).await.ok();
+        connection.run("shop", update(level, doc! { "$set": { "z.$oid": 1 } })).await.error(code::BAD_VALUE);
+        for (x, deleted) in [(3, 0), (2, 1)] {
+            let all = [doc! { "$elemMatch": { "x": 1 } }, doc! { "$elemMatch": { "x": x } }];
+            let statement = doc! { "q": { "_id": level, "a.$b": 1, "e": { "$all": all } }, "limit": 1 };
+            let reply = connection.run("shop", doc! { "delete": "items", "deletes": [statement] }).await.ok();
+            assert_eq!(reply.get_i32("n").unwrap(), deleted);
+        }
     }
 }

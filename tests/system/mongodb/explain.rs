@@ -84,6 +84,31 @@ async fn a_hint_steers_every_command() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hint_without_a_sort_gives_the_order_of_its_index() {
+    let (_node, mut connection) = items().await;
+    for db in MODELS {
+        for (command, first) in [
+            (doc! { "find": "items", "hint": "a" }, 80),
+            (doc! { "find": "items", "hint": "a", "sort": { "_id": 1 } }, 0),
+            (doc! { "aggregate": "items", "hint": "a", "pipeline": [{ "$skip": 1 }] }, 60),
+            (
+                doc! { "aggregate": "items", "hint": "a", "pipeline": [{ "$group": { "_id": "$a", "n": { "$first": "$n" } } }, { "$sort": { "_id": 1 } }] },
+                80,
+            ),
+            (doc! { "aggregate": "items", "hint": { "$natural": -1 }, "pipeline": [] }, 99),
+        ] {
+            assert_eq!(
+                connection.run(db, command.clone()).await.batch().1[0].get_i32("n").unwrap(),
+                first,
+                "{command}"
+            );
+        }
+        let removed = connection.run(db, doc! { "findAndModify": "items", "remove": true, "hint": "a" }).await.ok();
+        assert_eq!(removed.get_document("value").unwrap().get_i32("n").unwrap(), 80);
+    }
+}
+
 /// The stages from the root down to the first leaf.
 fn stages(root: &Value) -> String {
     let path = std::iter::successors(Some(root), |stage| stage.get("inputStage").or(stage["inputStages"].get(0)));

@@ -7,6 +7,8 @@
 //! - `activity`: listing and killing operations; index usage
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
+//! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
+//! - `users`: the user commands; `counters`: statistics
 //! - `bulk_writes`: statements that share log entries
 //! - `explain`: plans and hints
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
@@ -19,18 +21,23 @@ mod access;
 mod activity;
 mod arguments;
 mod bulk_writes;
+mod counters;
 mod cursors;
 mod explain;
 mod framing;
 mod late_copies;
 mod login;
+mod names;
 mod parsing;
+mod replica_set;
 mod sessions;
 mod sizes;
 mod streams;
 mod suspended;
+mod unique;
 mod update_many;
 mod user_changes;
+mod users;
 
 use bson::{Bson, Document, doc};
 use serde_json::json;

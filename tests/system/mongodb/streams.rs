@@ -1,11 +1,11 @@
 //! The events of change streams, and the times at which they start.
 
-use bson::{Document, doc};
+use bson::{Document, Timestamp, doc};
 use serde_json::json;
 
 use super::wire::{Connection, in_transaction, retryable, session_id};
 use super::{connect, insert, update, watch};
-use crate::common::Node;
+use crate::common::{LIMIT, Node, eventually};
 
 async fn events(connection: &mut Connection, stream: Document) -> Vec<Document> {
     connection.run("shop", stream).await.batch().1
@@ -81,4 +81,36 @@ async fn dropping_a_database_drops_each_collection_first() {
     connection.run("shop", doc! { "dropDatabase": 1 }).await.ok();
     assert_eq!(operations(&events(&mut connection, database).await), ["drop", "drop", "dropDatabase", "invalidate"]);
     assert_eq!(operations(&events(&mut connection, collection).await), ["drop", "invalidate"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_starts_at_a_wall_clock_time_or_a_time_of_0_2_also_after_a_restart() {
+    let mut node = Node::with_mongo_port().await;
+    let write =
+        async || connect(&node).await.run("shop", insert(doc! {})).await.ok().get_timestamp("operationTime").unwrap();
+    let first = write().await;
+    let later = eventually(LIMIT, "a write falls into a later second", async || {
+        Some(write().await).filter(|time| time.time > first.time).ok_or("the same second".to_owned())
+    })
+    .await;
+    let last = write().await;
+    for is_restarted in [false, true] {
+        if is_restarted {
+            node.stop_gracefully().await;
+            node.start().await;
+            node.catch_up().await;
+        }
+        let mut connection = connect(&node).await;
+        for (start, expected) in [
+            (Timestamp { time: first.time - 60, increment: 1 }, first),
+            (Timestamp { increment: 0, ..later }, later),
+            (Timestamp { time: 1, ..later }, later),
+            (last, last),
+        ] {
+            let stream = watch(&mut connection, "items", doc! { "startAtOperationTime": start }).await;
+            let event = events(&mut connection, stream).await.remove(0);
+            assert_eq!(event.get_timestamp("clusterTime").unwrap(), expected, "{start}");
+            assert_eq!(event.get_datetime("wallTime").unwrap().timestamp_millis() / 1000, i64::from(expected.time));
+        }
+    }
 }

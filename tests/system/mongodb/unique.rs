@@ -1,0 +1,58 @@
+//! Duplicate keys in transactions and index builds, and conflicting index definitions.
+
+use bson::{Document, doc};
+use serde_json::json;
+
+use super::wire::{code, in_transaction, session_id};
+use super::{connect, contents, insert, update};
+use crate::common::Node;
+
+fn index(mut options: Document) -> Document {
+    options.extend(doc! { "key": { "k": 1 }, "name": "k_1" });
+    doc! { "createIndexes": "items", "indexes": [options] }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_visible_duplicate_fails_its_statement_and_a_later_one_is_a_conflict() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    node.post("/api/dbs", json!({ "name": "json" })).await.ok();
+    let item = |id: &str, key: i32| doc! { "_id": id, "k": key };
+    let set = |id: &str, key: i32| update(id, doc! { "$set": { "k": key } });
+    let commit = |session| in_transaction(doc! { "commitTransaction": 1 }, &session, 1, false);
+    for db in ["json", "bson"] {
+        connection.run(db, index(doc! { "unique": true })).await.ok();
+        connection.run(db, insert(item("a", 1))).await.ok();
+        let batch = doc! { "insert": "items", "documents": [item("c", 3), item("d", 4), item("e", 3)] };
+        for (failing, written) in
+            [(insert(item("c", 1)), 0), (set("a", 2), 0), (insert(doc! { "k": [7, 2] }), 0), (batch, 2)]
+        {
+            let session = session_id();
+            connection.run(db, in_transaction(insert(item("b", 2)), &session, 1, true)).await.ok();
+            let reply = connection.run(db, in_transaction(failing, &session, 1, false)).await;
+            assert!(reply.error(code::DUPLICATE_KEY).contains(&format!("collection: {db}.items index: k_1")));
+            assert_eq!(reply.body.get_i32("n").unwrap(), written);
+            connection.run("admin", commit(session)).await.error(code::NO_SUCH_TRANSACTION);
+        }
+        // A key that the transaction has freed can be taken.
+        let session = session_id();
+        connection.run(db, in_transaction(set("a", 2), &session, 1, true)).await.ok();
+        connection.run(db, in_transaction(insert(item("b", 1)), &session, 1, false)).await.ok();
+        connection.run(db, insert(item("c", 2))).await.ok();
+        assert!(connection.run("admin", commit(session)).await.has_label("TransientTransactionError"));
+        assert_eq!(contents(&mut connection, db, "items").await, [item("a", 1), item("c", 2)]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn index_errors_have_the_codes_and_fields_of_mongodb() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("shop", doc! { "insert": "items", "documents": [{ "k": "a" }, { "k": "a" }] }).await.ok();
+    let failed = connection.run("shop", index(doc! { "unique": true })).await;
+    assert!(failed.error(code::DUPLICATE_KEY).ends_with(r#"shop.items index: k_1 dup key: { k: "a" }"#), "{failed}");
+    assert_eq!(failed.body.get_document("keyPattern").unwrap(), &doc! { "k": 1 });
+    connection.run("shop", index(doc! {})).await.ok();
+    connection.run("shop", index(doc! { "expireAfterSeconds": 5 })).await.error(85);
+    connection.run("shop", index(doc! { "sparse": true })).await.error(86);
+}
