@@ -146,13 +146,23 @@ impl JettraClient {
     }
 }
 
+/// Skips `db["name"`, because the name may contain dots and parentheses.
+fn after_quoted_name(command: &str) -> &str {
+    let Some(rest) = command.strip_prefix("db[") else { return command };
+    let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
+    if matches!(strings.next(), Some(Ok(_))) { &rest[strings.byte_offset()..] } else { command }
+}
+
 /// Whether a command changes nothing, as its first words say. What is not known is taken for a write: that is done
 /// once, however often it has to be sent.
 fn only_reads(command: &str) -> bool {
     let command = command.trim_start();
     if command.starts_with("db.") || command.starts_with("db[") {
         // What stands before the first bracket is `db.<collection>.<method>`.
-        let method = command.split_once('(').and_then(|(path, _)| path.rsplit_once('.')).map(|(_, method)| method);
+        let method = after_quoted_name(command)
+            .split_once('(')
+            .and_then(|(path, _)| path.rsplit_once('.'))
+            .map(|(_, method)| method);
         return matches!(method, Some("find" | "findOne" | "countDocuments" | "distinct" | "aggregate" | "explain"));
     }
     let first = command.split_whitespace().next().unwrap_or_default();

@@ -24,6 +24,7 @@ impl Op {
             }
             Op::Load { db, col, .. }
             | Op::CreateCollection { db, name: col, .. }
+            | Op::Collection { db, name: col, .. }
             | Op::CreateIndex { db, col, .. }
             | Op::DeleteIndex { db, col, .. } => col.check_creatable_in(model(db)),
             Op::DeleteCollection { db, name, .. } => name.check_in(model(db)),
