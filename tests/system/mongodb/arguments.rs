@@ -99,3 +99,16 @@ async fn nested_dollar_names_and_element_tests_in_all_work_at_every_feature_leve
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pipeline_on_a_database_starts_from_literal_documents() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("shop", insert(doc! { "_id": 3 })).await.ok();
+    let pipeline = [
+        doc! { "$documents": [{ "a": 1 }, { "a": { "$add": [1, 2] } }] },
+        doc! { "$lookup": { "from": "items", "localField": "a", "foreignField": "_id", "as": "found" } },
+    ];
+    let rows = connection.run("shop", doc! { "aggregate": 1, "pipeline": pipeline, "cursor": {} }).await.batch().1;
+    assert_eq!(rows, [doc! { "a": 1, "found": [] }, doc! { "a": 3, "found": [{ "_id": 3 }] }]);
+}

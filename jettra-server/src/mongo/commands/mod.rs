@@ -77,7 +77,7 @@ commands! {
     "killCursors", Read, read::kill_cursors, ["cursors"], "";
     "aggregate", Read, explain::aggregate_or_explain,
         ["pipeline", "cursor", "explain", "hint", "let", "allowDiskUse", "bypassDocumentValidation"],
-        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp` or `$indexStats`";
+        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents` or `$indexStats`";
     "count", Read, read::count, ["query", "skip", "limit", "hint", "fields"], "";
     "distinct", Read, read::distinct, ["key", "query", "hint"], "";
     "explain", Other, explain::explain, ["verbosity"],
