@@ -83,6 +83,8 @@ pub const DROP_RECORDS: u64 = 9;
 
 /// From this level on, a collection may have options, an index can be altered, and a rename can replace its target.
 pub const COLLECTION_OPTIONS: u64 = 9;
+/// From this level on, there is a recovery window, previous versions are deltas, and tombstones move to the history.
+pub const HISTORY: u64 = 9;
 /// From this level on, rules, indexes and read validation are charged against the step budget of a command.
 pub const APPLY_BUDGET: u64 = 8;
 /// From this level on, `apply` limits the size of update descriptions, rules, index definitions, index build steps and errors.

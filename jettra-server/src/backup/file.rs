@@ -354,9 +354,10 @@ impl Backup {
     pub fn reached(&self, when: When, past: &mut Past) -> Result<u64> {
         let why = match past.end() {
             Err(id) => format!(
-                "the version of document {id:?} at the restore point is no longer retained, because the document \
+                "the version of {} at the restore point is no longer retained, because the document \
                  was written too often: use an earlier backup created after the restore point, or restore the other \
-                 collections one by one with col"
+                 collections one by one with col",
+                id.map_or_else(|| "a document".to_owned(), |id| format!("document {id:?}"))
             ),
             Ok((rev, ms)) => match (when, self.manifest.since) {
                 (When::Rev(at), Some(since)) if at < self.manifest.rev && ms < since => self.forgotten(since),

@@ -14,10 +14,12 @@ const SETTINGS: &[(&str, &str)] = &[
         "maxDocumentBytes",
         "Maximum size of a document as JSON. A document of a `bson` database may meet it as BSON instead",
     ),
-    ("maxVersions", "Previous versions retained per document"),
+    ("maxVersions", "Previous versions retained per document beyond the recovery window"),
     ("maxVersionBytes", "Total size of the previous versions of one document"),
     ("tombstoneMs", "Time for which a deleted document can be restored"),
     ("maxChangeRevisions", "Revisions for which changes are retained for watchers"),
+    ("recoveryWindowMs", "Length of the [recovery window](../operate/history.md), limited by `tombstoneMs`"),
+    ("recoveryWindowBytes", "Size of the recovery window, with every version counted at its full length"),
     ("requestMs", "Time for which the result of a request with an `Idempotency-Key` is retained"),
     ("maxRequests", "Number of such results"),
     ("maxRequestBytes", "Total size of such results"),
@@ -109,7 +111,7 @@ fn the_page_lists_every_key_and_setting() {
         scram_verifiers: 1,
         ..Settings::default()
     };
-    let (all, defaults) = (all.to_map(), Settings::default().to_map());
+    let (all, defaults) = (all.with_window().to_map(), Settings::default().with_window().to_map());
     assert!(all.keys().eq(SETTINGS.iter().map(|(name, _)| name)), "describe every setting in SETTINGS: {all:?}");
     let rows = SETTINGS.iter().map(|&(name, description)| {
         let (values, default) = match all[name].as_u64() {

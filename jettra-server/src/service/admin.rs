@@ -73,7 +73,15 @@ pub async fn check_safe_to_stop(service: &Service, context: &Context, node: &str
 pub async fn settings(service: &Service, context: &Context) -> Result<(Arc<Settings>, u64)> {
     context.principal.require(ADMINISTER)?;
     let index = service.wait_until_readable(context).await?;
-    Ok((service.cluster.state()?.settings(), index))
+    Ok((effective_settings(service)?, index))
+}
+
+fn effective_settings(service: &Service) -> Result<Arc<Settings>> {
+    let state = service.cluster.state()?;
+    Ok(match state.oldest_restorable() {
+        Some(_) => Arc::new(Settings::clone(&state.settings()).with_window()),
+        None => state.settings(),
+    })
 }
 
 /// Changes the named settings. Returns all settings and the log index of the change.
@@ -91,7 +99,7 @@ pub async fn change_settings(
     let committed = service.propose(context, Op::SetSettings(changes)).await?;
     committed.outcome.into_result()?;
     service.cluster.consensus()?.wait_applied(committed.index, context.call.left()).await;
-    Ok((service.cluster.state()?.settings(), committed.index))
+    Ok((effective_settings(service)?, committed.index))
 }
 
 /// The effective configuration with its secrets masked, and the fixed limits under `limits`.

@@ -9,7 +9,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::apply;
 use super::command::Op;
-use super::model::{Applied, DigestCheck, Halt, Horizon, LogEntry, META_FORMAT, Outcome, STATE_FORMAT, Scrub, Swept};
+use super::model::{Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, STATE_FORMAT, Scrub, Swept};
 use super::pins::{Pin, Pins};
 use super::positions::DirectoryCache;
 use super::stage::Gaps;
@@ -60,6 +60,8 @@ struct Inner {
     tops: Mutex<BTreeMap<CollectionId, String>>,
     /// Up to where garbage was swept; taken after `writer`.
     swept: Mutex<Swept>,
+    /// The size of the history in this store; taken after `writer`.
+    ledger: Mutex<Ledger>,
 }
 
 impl State {
@@ -86,6 +88,7 @@ impl State {
             owed: Mutex::default(),
             tops: Mutex::default(),
             swept: Mutex::default(),
+            ledger: Mutex::default(),
         })))
     }
 
@@ -200,7 +203,11 @@ impl State {
         stage.tops = std::mem::take(&mut tops);
         let mut gaps = self.0.gaps.lock();
         stage.gaps = std::mem::take(&mut gaps);
+        stage.without_tombstones = Arc::clone(&self.0.ledger.lock().without_tombstones);
         let outcome = write(&mut stage)?;
+        for (collection, bytes) in &stage.archived {
+            self.0.ledger.lock().account(*collection).added_bytes += bytes;
+        }
         *gaps = std::mem::take(&mut stage.gaps);
         *fronts = std::mem::take(&mut stage.fronts);
         *dues = std::mem::take(&mut stage.dues);
@@ -263,9 +270,13 @@ impl State {
         self.0.writer.lock()
     }
 
-    /// Up to where nothing is needed any more; to be asked under [`State::writer`].
-    pub(super) fn horizon(&self) -> Horizon {
-        self.0.pins.oldest().unwrap_or_else(|| self.view().horizon())
+    /// The oldest view that a reader may use. It stays readable while [`State::writer`] is held.
+    pub(super) fn oldest_view(&self) -> Arc<View> {
+        self.0.pins.oldest().unwrap_or_else(|| self.view())
+    }
+
+    pub(super) fn ledger(&self) -> &Mutex<Ledger> {
+        &self.0.ledger
     }
 
     /// Notes that nothing which is superseded is left.

@@ -23,6 +23,7 @@
 //! - `model`: what is stored, as types and bytes
 //! - `command`: what the log may ask for, and its bytes
 //! - `view`, `pins`: what of the state is in memory, swapped whole after each apply; and what is held readable
+//! - `versions`: finds the versions of a document and expands deltas
 //! - `positions`: a cache that maps the rank of a document to its id
 //! - `stage`: where a run of entries is applied before any of it is written
 //! - `apply`: how a command is carried out: one file a family
@@ -33,12 +34,14 @@
 //! # Revisions
 //!
 //! The revision of an entry is `base + log index`. Everything is versioned by it: `current` holds a document's newest
-//! state, a tombstone too, `history` its superseded ones. A view at revision N needs no lock: a current state with
+//! state and `history` its superseded ones; a tombstone moves to `history` once no view is older.
+//! A view at revision N needs no lock: a current state with
 //! rev ≤ N is it; else the first superseded one with rev ≤ N; else the document was not there.
 //!
 //! What the system itself keeps (catalog, members, users, settings, tokens, requests, sessions) are documents in
 //! collections of the database `_system`, so all of it is versioned, pinned, exported and digested by the same code. Of
-//! these, superseded states are written only while a view is pinned that may need them.
+//! these, superseded states are written only while a view is pinned that may need them, except for the catalog,
+//! which the recovery window covers.
 //!
 //! # Answers and halts
 //!
@@ -58,25 +61,27 @@ mod stage;
 mod tests;
 mod timeline;
 mod upkeep;
+mod versions;
 mod view;
 
 pub use apply::{TOUCHED, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
-    Access, Action, By, CollectionAction, Command, Condition, Edit, Image, IndexBy, IndexChange, KeyRejection, Models,
-    Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
+    Access, Action, By, CollectionAction, Command, Condition, Edit, HistoryOp, Image, IndexBy, IndexChange,
+    KeyRejection, Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write,
+    stamp,
 };
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{
     Answer, Audit, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed, CheckedCollection,
     DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING,
-    RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User, UserRole,
+    RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User, UserRole, When,
     WriteResult, made_at, staging_name,
 };
 pub use pins::Pin;
 pub use read::{
-    Changes, ChangesLimit, CollectionView, Doc, Importer, InsertionOrder, Past, Saved, Tally, Wanted, When,
+    AsOf, Changes, ChangesLimit, CollectionView, Doc, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
 };
-pub use upkeep::{Backlog, Difference, SCRUB_STEP, Scrubbed, compare};
+pub use upkeep::{Backlog, Difference, HistorySweep, SCRUB_STEP, Scrubbed, compare};
 
 pub use crate::storage::keys::CollectionId;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::model::Horizon;
 use super::view::View;
 
 /// Which revisions are pinned. Held in memory only.
@@ -17,7 +16,7 @@ pub(super) struct Pins(Mutex<BTreeMap<u64, Pinned>>);
 #[derive(Debug)]
 struct Pinned {
     count: usize,
-    horizon: Horizon,
+    view: Arc<View>,
 }
 
 impl Pins {
@@ -26,9 +25,9 @@ impl Pins {
         self.0.lock().keys().copied().collect()
     }
 
-    /// Up to where nothing is needed by the oldest pinned view.
-    pub fn oldest(&self) -> Option<Horizon> {
-        self.0.lock().first_key_value().map(|(_, pinned)| pinned.horizon)
+    /// The oldest pinned view.
+    pub fn oldest(&self) -> Option<Arc<View>> {
+        self.0.lock().first_key_value().map(|(_, pinned)| Arc::clone(&pinned.view))
     }
 }
 
@@ -44,8 +43,7 @@ struct Held {
 
 impl Pin {
     pub(super) fn new(pins: Arc<Pins>, view: Arc<View>) -> Self {
-        let horizon = view.horizon();
-        pins.0.lock().entry(horizon.rev).or_insert(Pinned { count: 0, horizon }).count += 1;
+        pins.0.lock().entry(view.rev()).or_insert_with(|| Pinned { count: 0, view: Arc::clone(&view) }).count += 1;
         Pin(Arc::new(Held { pins, view }))
     }
 

@@ -1,14 +1,14 @@
 //! What the state holds in memory: small, rebuilt when it opens, and swapped whole for readers after each apply.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::model::{
-    AllRules, CLUSTER_DOC, Catalog, ClusterDoc, ClusterIdentity, Envelope, FEATURE_DOC, FeatureDoc, Halt, Horizon,
-    META_APPLIED, MemberDoc, Meta, RULES, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc,
-    parse_id, system,
+    AllRules, CLUSTER_DOC, Catalog, ClusterDoc, ClusterIdentity, Envelope, FEATURE_DOC, FeatureDoc, Halt, META_APPLIED,
+    MemberDoc, Meta, Policies, RULES, RetentionRule, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User,
+    UserDoc, parse_id, system,
 };
 use crate::document::rule::{RuleCache, Rules};
 use crate::feature;
@@ -28,6 +28,7 @@ pub(super) struct View {
 pub(super) struct Core {
     pub catalog: Arc<Catalog>,
     pub settings: Arc<Settings>,
+    pub policies: Arc<Policies>,
     pub members: Arc<BTreeMap<String, MemberDoc>>,
     pub users: Arc<BTreeMap<String, User>>,
     pub cluster: Option<Arc<ClusterIdentity>>,
@@ -60,13 +61,20 @@ impl View {
         self.meta.index.map_or(0, |index| self.meta.base + index)
     }
 
-    /// What of the garbage this view does not need.
-    pub fn horizon(&self) -> Horizon {
-        Horizon { rev: self.rev(), time_ms: self.meta.time_ms, changes_floor: self.meta.changes_floor }
+    /// The retention rule of a collection.
+    pub fn retention(&self, collection: CollectionId) -> RetentionRule {
+        RetentionRule::new(&self.meta, &self.core.settings, &self.core.policies, collection)
     }
 }
 
 impl Core {
+    /// All collections whose documents are stored: those in the catalog, and the dropped ones that are retained.
+    pub fn stored_collections(&self) -> BTreeSet<CollectionId> {
+        let mut ids = self.catalog.collection_ids();
+        ids.extend(self.policies.dropped().map(|(id, _)| id));
+        ids
+    }
+
     fn load(store: &Store) -> Result<Core, Halt> {
         let mut catalog = Vec::new();
         for doc in live_docs(store, system::CATALOG) {
@@ -85,9 +93,15 @@ impl Core {
             let UserDoc { role, password_hash, databases, created, .. } = system::parse(&body, "a user's document")?;
             users.insert(id, User { role, password_hash, databases, rev, created });
         }
+        let mut policies = Policies::default();
+        for doc in live_docs(store, system::RETENTION) {
+            let (id, _, body) = doc?;
+            policies.load(&id, &body)?;
+        }
         let mut core = Core {
             catalog: Arc::new(Catalog::from_docs(catalog)?),
             settings: Arc::default(),
+            policies: Arc::new(policies),
             members: Arc::new(members),
             users: Arc::new(users),
             cluster: None,

@@ -96,6 +96,11 @@ impl Batch {
         self.range(Bound::Unbounded, Bound::Unbounded)
     }
 
+    /// The documents and index entries that it deletes, in key order.
+    pub(super) fn queried_deletes(&self) -> impl Iterator<Item = &[u8]> {
+        self.iter().filter(|(key, write)| write.value().is_none() && super::keys::is_queried(key)).map(|(key, _)| key)
+    }
+
     /// Its writes to the keys between the bounds, in key order.
     pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = (&[u8], &Write)> {
         self.writes.range(from.map(Key::from), to.map(Key::from)).map(|(key, write)| (&**key, write))

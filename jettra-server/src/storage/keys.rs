@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | [`META`] | name | what the store is, and up to where it has applied |
 //! | [`CURRENT`] | collection u64, document id | envelope: the newest state, a tombstone too |
-//! | [`HISTORY`] | collection u64, length of id u16, document id, !rev u64 | envelope: a superseded state |
+//! | [`HISTORY`] | collection u64, length of id u16, document id, !rev u64 | a previous version: see `state/model/version.rs`; or a moved [`tombstone`] |
 //! | [`CHANGES`] | rev u64, n u32 | collection u64, operation u8, names, document id: see `state/model/change.rs` |
 //! | [`GARBAGE`] | rev u64, n u32 | what may be deleted once no view is older than rev |
 //! | [`EXPIRY`] | due ms u64, rev u64, n u32 | what may be deleted once cluster time has reached due |
@@ -91,6 +91,24 @@ pub fn history(collection: CollectionId, id: &str, rev: u64) -> Vec<u8> {
 /// What all superseded states of a collection start with.
 pub fn history_prefix(collection: CollectionId) -> Vec<u8> {
     join(HISTORY, &[&collection.0.to_be_bytes()])
+}
+
+/// The first key after the history of a collection.
+pub fn history_end(collection: CollectionId) -> Vec<u8> {
+    history_prefix(CollectionId(collection.0 + 1))
+}
+
+/// Takes the place of the revision in a [`tombstone`] key.
+pub const TOMBSTONE_REV: u64 = u64::MAX;
+
+/// The key of a tombstone that has left `CURRENT`. It precedes the document's previous versions.
+pub fn tombstone(collection: CollectionId, id: &str) -> Vec<u8> {
+    history(collection, id, TOMBSTONE_REV)
+}
+
+/// Whether queries scan the key: it is a user's document or an index entry.
+pub fn is_queried(key: &[u8]) -> bool {
+    matches!(key.first(), Some(&(CURRENT | ENTRIES))) && collection(key).is_some_and(|id| id.0 >= 1 << 16)
 }
 
 /// `CHANGES`, rev, n.

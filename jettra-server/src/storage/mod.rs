@@ -99,11 +99,16 @@ impl StorageError {
     }
 }
 
+/// This many deleted keys in a row slow a scan noticeably.
+const MANY_TOMBSTONES: usize = 256;
+
 /// How much work it is worth to free disk space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
     /// The disk has space: free only large amounts, and yield to writes.
     Idle,
+    /// Writes have paused: smaller amounts are worth freeing too.
+    Quiet,
     /// The disk is near its reserve: free whatever can be freed.
     DiskLow,
 }
@@ -125,7 +130,7 @@ pub struct ChunkLimit {
 
 impl ChunkLimit {
     /// Whether `chunk` has all that this allows, so that there may be more behind it.
-    fn is_reached_by(self, chunk: &[Pair]) -> bool {
+    pub fn is_reached_by(self, chunk: &[Pair]) -> bool {
         chunk.len() >= self.pairs
             || chunk.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() >= self.bytes
     }
@@ -177,6 +182,17 @@ pub trait Engine: Send + Sync + 'static {
     /// Does one bounded step of returning the space of deleted data to the file system. Returns whether there may be more to do.
     fn release_space(&self, _urgency: Urgency) -> Result<bool> {
         Ok(false)
+    }
+
+    /// Does one bounded step of removing deleted keys that scans would have to pass. Returns whether there may be more to do.
+    fn drop_tombstones(&self, _is_quiet: bool) -> Result<bool> {
+        Ok(false)
+    }
+
+    /// Does one bounded step of removing deleted and overwritten data from the files, as far as the engine can. Returns the key
+    /// from which to continue, or `None` at the end.
+    fn erase_deleted(&self, from: &[u8]) -> Result<Option<Vec<u8>>> {
+        Ok(self.release_space(Urgency::DiskLow)?.then(|| from.to_vec()))
     }
 
     /// Whether the files that a write needs can be opened at the moment.

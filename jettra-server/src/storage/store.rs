@@ -20,7 +20,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::batch::{Batch, Write};
 use super::scan::{Scan, as_slice};
-use super::{ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys};
+use super::{ChunkLimit, Engine, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys};
 use crate::sys::supervise::DropGuard;
 
 /// What a key in memory takes beside its bytes, about: its place in the map, whose leaves are two thirds full where keys come in no
@@ -32,6 +32,8 @@ const LONGEST_STEP: usize = 4096;
 /// Deleted bytes that justify a checkpoint and a search for garbage, while the disk has space and while it is low.
 const WORTH_RELEASING: u64 = 32 << 20;
 const WORTH_RELEASING_IF_LOW: u64 = 256 << 10;
+/// Written or deleted bytes that justify the same once writes have paused.
+const WORTH_RELEASING_IF_QUIET: u64 = 1 << 20;
 
 /// Waits until what the state may hold already is safe elsewhere, too.
 type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
@@ -52,6 +54,8 @@ pub struct Store {
     deleted_in_buffer: AtomicU64,
     /// Bytes of deleted data whose deletes the engine has, and whose space it was not asked to release yet.
     deleted_in_engine: AtomicU64,
+    /// Bytes that checkpoints have written or deleted since the last complete search for garbage in a quiet store.
+    churn: AtomicU64,
 }
 
 #[derive(Default)]
@@ -60,6 +64,7 @@ struct Buffer {
     frozen: Option<Arc<Batch>>,
     /// How often writes have left it for the engine.
     points: u64,
+    applied_bytes: u64,
 }
 
 /// What a buffered map takes of memory, about.
@@ -80,6 +85,7 @@ impl Store {
             failure: OnceLock::new(),
             deleted_in_buffer: AtomicU64::new(0),
             deleted_in_engine: AtomicU64::new(0),
+            churn: AtomicU64::new(0),
         }
     }
 
@@ -110,7 +116,9 @@ impl Store {
         if taken(&self.buffer.read().fresh) >= self.most && self.can_write() {
             self.durable_point()?;
         }
-        self.buffer.write().fresh.append(batch);
+        let mut buffer = self.buffer.write();
+        buffer.applied_bytes += batch.size() as u64;
+        buffer.fresh.append(batch);
         Ok(())
     }
 
@@ -153,6 +161,10 @@ impl Store {
     /// are still in the buffer. Returns whether there may be more to do. Blocks.
     pub fn release_space(&self, urgency: Urgency) -> Result<bool> {
         self.works()?;
+        if urgency == Urgency::Quiet {
+            return self.tidy();
+        }
+        self.keep(self.engine.drop_tombstones(false))?;
         let threshold = if urgency == Urgency::DiskLow { WORTH_RELEASING_IF_LOW } else { WORTH_RELEASING };
         if self.deleted_in_buffer.load(Ordering::Relaxed) >= threshold && self.can_write() {
             self.durable_point()?;
@@ -170,6 +182,41 @@ impl Store {
                 .ok();
         }
         Ok(has_more)
+    }
+
+    /// One step of [`Store::release_space`] while writes have paused.
+    fn tidy(&self) -> Result<bool> {
+        let needs_checkpoint = {
+            let fresh = &self.buffer.read().fresh;
+            fresh.size() as u64 + self.deleted_in_buffer.load(Ordering::Relaxed) >= WORTH_RELEASING_IF_QUIET
+                || fresh.queried_deletes().nth(MANY_TOMBSTONES).is_some()
+        };
+        if needs_checkpoint && self.can_write() {
+            self.durable_point()?;
+        }
+        if self.keep(self.engine.drop_tombstones(true))? {
+            return Ok(true);
+        }
+        let churn = self.churn.load(Ordering::Relaxed);
+        if churn < WORTH_RELEASING_IF_QUIET {
+            return Ok(false);
+        }
+        let has_more = self.keep(self.engine.release_space(Urgency::Quiet))?;
+        if !has_more {
+            self.churn.fetch_sub(churn, Ordering::Relaxed);
+        }
+        Ok(has_more)
+    }
+
+    /// The size of all batches that were applied since the store was opened.
+    pub fn applied_bytes(&self) -> u64 {
+        self.buffer.read().applied_bytes
+    }
+
+    /// See [`Engine::erase_deleted`]. It covers the deletes up to the last checkpoint. Blocks.
+    pub fn erase_deleted(&self, from: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.works()?;
+        self.keep(self.engine.erase_deleted(from))
     }
 
     /// Whether a durable point can be made at the moment: not while too few files can be opened.
@@ -203,6 +250,7 @@ impl Store {
             metrics::counter!("jettra_store_written_bytes_total").increment(frozen.size() as u64);
         }
         self.deleted_in_engine.fetch_add(deleted, Ordering::Relaxed);
+        self.churn.fetch_add(deleted + frozen.size() as u64, Ordering::Relaxed);
         let mut buffer = self.buffer.write();
         buffer.frozen = None;
         buffer.points += u64::from(!frozen.is_empty());

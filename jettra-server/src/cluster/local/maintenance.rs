@@ -7,7 +7,7 @@ use super::disk_guard::{self, DiskGuard};
 use super::lifecycle::Stop;
 use super::node::LocalNode;
 use crate::raft::{Consensus, LogStore};
-use crate::state::{Halt, State};
+use crate::state::{Halt, HistorySweep, State};
 use crate::storage::Urgency;
 use crate::sys::fatal::FatalError;
 use crate::sys::fd_limit;
@@ -31,6 +31,12 @@ const RELEASE_PAUSE: Duration = Duration::from_millis(100);
 const RELEASE_IDLE_PAUSE: Duration = Duration::from_secs(1);
 /// How long releasing space stays urgent after the disk was low, so that it does not stop just above the reserve.
 const URGENT_AFTER_LOW: Duration = Duration::from_secs(60);
+
+/// The store is quiet if it took fewer than `QUIET_BYTES` in this time.
+const QUIET_AFTER: Duration = Duration::from_secs(5);
+const QUIET_BYTES: u64 = 64 << 10;
+/// How long the history is swept between two pauses, and the length of such a pause.
+const SWEEP_SLICE: Duration = Duration::from_millis(20);
 
 /// Lowers `LogRetainBytes` to what the limit of open files allows.
 fn retainable_bytes(configured: u64) -> u64 {
@@ -64,6 +70,17 @@ fn release_space(state: &State, urgency: Urgency) -> Result<bool, Halt> {
     Ok(state.store().release_space(urgency)? || is_reclaiming)
 }
 
+/// Sweeps the history for one slice of time. Returns whether there is more to do.
+fn sweep_history(state: &State, sweep: &mut HistorySweep) -> Result<bool, Halt> {
+    let began = Instant::now();
+    while sweep.step(state)? {
+        if began.elapsed() >= SWEEP_SLICE {
+            return Ok(true);
+        }
+    }
+    sweep.erase_purged(state)
+}
+
 /// The background work on the log and the store.
 pub struct Maintenance {
     local: Arc<LocalNode>,
@@ -80,6 +97,7 @@ impl Maintenance {
     async fn keep_releasing_space(self: Arc<Self>, consensus: Arc<Consensus>) {
         let (mut stop, mut pause) = (self.local.lifecycle.stopped(), RELEASE_IDLE_PAUSE);
         let mut last_low = None;
+        let (mut last_busy, mut bytes_then) = (Instant::now(), 0);
         loop {
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
@@ -89,12 +107,40 @@ impl Maintenance {
                 last_low = Some(Instant::now());
             }
             let was_low = last_low.is_some_and(|at: Instant| at.elapsed() < URGENT_AFTER_LOW);
-            let urgency = if was_low { Urgency::DiskLow } else { Urgency::Idle };
             let state = consensus.state();
+            let bytes = state.store().applied_bytes();
+            if bytes.abs_diff(bytes_then) >= QUIET_BYTES {
+                (last_busy, bytes_then) = (Instant::now(), bytes);
+            }
+            let urgency = match was_low {
+                true => Urgency::DiskLow,
+                false if last_busy.elapsed() >= QUIET_AFTER => Urgency::Quiet,
+                false => Urgency::Idle,
+            };
             pause = match tokio::task::spawn_blocking(move || release_space(&state, urgency)).await {
                 Ok(Ok(true)) => RELEASE_PAUSE,
                 Ok(Ok(false)) => RELEASE_IDLE_PAUSE,
                 Ok(Err(e)) => return self.local.lifecycle.halt(&e.fault()),
+                Err(e) => return self.local.lifecycle.fail(e.to_string()),
+            };
+        }
+    }
+
+    /// Applies the retention rule to this node's store until the node stops.
+    async fn keep_sweeping_history(self: Arc<Self>, consensus: Arc<Consensus>) {
+        let (mut stop, mut pause) = (self.local.lifecycle.stopped(), SWEEP_SLICE);
+        let mut sweep = HistorySweep::default();
+        loop {
+            tokio::select! {
+                () = tokio::time::sleep(pause) => {}
+                _ = stop.wait_for(|s| *s != Stop::Running) => return,
+            }
+            let state = consensus.state();
+            (pause, sweep) = match tokio::task::spawn_blocking(move || (sweep_history(&state, &mut sweep), sweep)).await
+            {
+                Ok((Ok(true), sweep)) => (SWEEP_SLICE, sweep),
+                Ok((Ok(false), sweep)) => (RELEASE_IDLE_PAUSE, sweep),
+                Ok((Err(e), _)) => return self.local.lifecycle.halt(&e.fault()),
                 Err(e) => return self.local.lifecycle.fail(e.to_string()),
             };
         }
@@ -179,6 +225,7 @@ impl Maintenance {
     pub fn start(self: Arc<Self>, consensus: &Arc<Consensus>) {
         self.local.supervise("the log and store maintenance task", self.clone().run(consensus.clone()));
         self.local.supervise("the task that releases disk space", self.clone().keep_releasing_space(consensus.clone()));
+        self.local.supervise("the history sweep", self.clone().keep_sweeping_history(consensus.clone()));
         self.local.supervise("the task that monitors Raft", self.clone().halt_on_raft_panic(consensus.clone()));
     }
 }

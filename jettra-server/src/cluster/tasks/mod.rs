@@ -6,6 +6,7 @@
 //! - `digests`: compares the members' data; `scrub`: verifies the data on this node's disk
 //! - `sampler`: collects throughput, latency and lag
 //! - `indexes`: advances index builds and deletes expired documents
+//! - `history`: advances the recovery window, and shortens it if a disk is nearly full
 //! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
 //! - `archiver`, `archive_audit`: the continuous backup and its gaps; `backup_health`: the ages of backups
 //! - `schedule`: the backup schedule and history, which the backup tasks share
@@ -35,6 +36,7 @@ mod elections;
 mod failure_detector;
 mod full_leader;
 mod health_check;
+mod history;
 mod indexes;
 pub mod missing_backups;
 mod other_clusters;
@@ -65,6 +67,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, other_clusters::ClaimRelay);
     runner::spawn(cx, consensus, sampler::Sampler::default());
     runner::spawn(cx, consensus, indexes::Indexes::default());
+    runner::spawn(cx, consensus, history::WindowKeeper::default());
     runner::spawn(cx, consensus, backups::Backups::default());
     runner::spawn(cx, consensus, rules::UnenforcedRules::default());
     runner::spawn(cx, consensus, copies::Copies::default());

@@ -138,12 +138,22 @@ fn earlier(backup: &mut Backup, when: When, options: &RestoreOptions, from: &str
         match &wanted {
             Some(wanted) => past.note(key, value, wanted),
             None => {
-                catalog.take(Saved::of(key, value)?, from);
+                if let Some((key, value)) = past.system_record(key, value)? {
+                    catalog.take(Saved::of(&key, &value)?, from);
+                }
                 past.note(key, value, &Wanted::default())
             }
         }
     });
-    let rev = verified.and_then(|()| backup.reached(when, &mut past)).map_err(Error::bad_request)?;
+    verified.map_err(Error::bad_request)?;
+    if let Some((name, why)) = catalog.wished(options).find_map(|(id, name)| Some((name, past.obstacle(id)?))) {
+        return Err(Error::bad_request(format!(
+            "at: cannot restore the collection {} because {why}: use an earlier backup, or restore the other collections \
+             one by one with col",
+            shown(name)
+        )));
+    }
+    let rev = backup.reached(when, &mut past).map_err(Error::bad_request)?;
     if let Some((database, ..)) = catalog.database {
         check_nothing_dropped(&past, database, options, from)?;
     }

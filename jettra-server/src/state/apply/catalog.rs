@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use super::namespaces::{check_new_name, collection_doc, collection_for_writing, database_doc, new_database, save_doc};
-use super::{indexes, journal, rules, users};
+use super::{history, indexes, journal, rules, users};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Change, DropDoc, Note, RULES, Staging, Stats, id_text, made_at, staging_name, system,
+    Answer, AnswerOrHalt, CatalogDoc, Change, DropDoc, Dropped, Halt, Note, RULES, Staging, Stats, id_text, made_at,
+    parse_id, staging_name, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -190,7 +191,7 @@ fn record_drop(
     journal::dropped(stage, &record)
 }
 
-/// Forgets a collection: its documents are deleted in the background.
+/// Forgets a collection: its documents are deleted in the background, after the recovery window.
 fn drop_collection(
     stage: &mut Stage<'_>,
     db: &DatabaseName,
@@ -202,10 +203,14 @@ fn drop_collection(
     if stage.core.rules.contains_key(&collection) {
         Arc::make_mut(&mut stage.core.rules).remove(&collection);
     }
+    let database = database_of(stage, collection)?;
     stage.remove(system::CATALOG, &id_text(collection.0))?;
     stage.tops.remove(&collection);
-    stage.note_garbage(&Note::Collection { collection });
-    stage.set_stats(collection, Stats::default());
+    history::retire(
+        stage,
+        collection,
+        Dropped { database, db: db.to_string(), col: name.to_string(), at: stage.now() },
+    )?;
     stage.note_change(collection, db.as_str(), name.as_str(), &Change::Dropped);
     Ok(())
 }
@@ -218,4 +223,14 @@ fn drop_options(stage: &mut Stage<'_>, collection: CollectionId) -> Result<()> {
     }
     stage.remove(system::CATALOG, &id_text(stored.id.0))?;
     Ok(())
+}
+
+/// The id of a collection's database, from its stored record: the catalog in memory may have lost both already.
+fn database_of(stage: &Stage<'_>, collection: CollectionId) -> Result<u64> {
+    let record = stage.live(system::CATALOG, &id_text(collection.0))?.and_then(|record| record.into_body());
+    let id = match record.map(|body| system::parse(&body, "a document of the catalog")).transpose()? {
+        Some(CatalogDoc::Collection { database, .. }) => parse_id(&database),
+        _ => None,
+    };
+    Ok(id.ok_or_else(|| Halt::damage(format!("the catalog has no record of collection {collection}")))?)
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use serde_json::{Map, Value};
 
-use super::{journal, json, rule_changes, users};
+use super::{history, journal, json, rule_changes, users};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
@@ -92,6 +92,7 @@ fn set_settings(stage: &mut Stage<'_>, settings: &Settings) -> Result<Answer, An
         return Ok(Answer::Done { changed: false });
     }
     let before = stage.core.settings.clone();
+    history::prepare_for_settings(stage, settings)?;
     write_settings(stage, settings)?;
     journal::settings(stage, &before, settings)?;
     Ok(Answer::Done { changed: true })

@@ -22,9 +22,9 @@ use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocume
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
-use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope, Halt, RULES, WriteResult};
+use crate::state::model::{Answer, AnswerOrHalt, Change, Halt, RULES, WriteResult};
 use crate::state::stage::Stage;
-use crate::storage::keys::{self, CollectionId};
+use crate::storage::keys::CollectionId;
 
 /// Bytes of stored documents that the writes of one command may read, make anew and take away, where documents are not larger
 /// themselves: a short command could take minutes else, and all of the memory.
@@ -254,7 +254,7 @@ fn one(
         }
         (Action::RestoreVersion { version, .. }, Some(collection)) => {
             let state = match &old {
-                Some(newest) => version_of(|key| stage.get(key), newest, collection, id, *version, stage.now_ms())?,
+                Some(newest) => stage.previous_version(collection, id.as_str(), newest, *version)?,
                 None => None,
             };
             let state = state.ok_or_else(|| no_version(id, *version, model))?;
@@ -275,8 +275,8 @@ fn one(
             return Ok(written);
         }
         (Action::Delete { .. }, _) => {
-            let now_ms = stage.now_ms();
-            let rev = old.filter(|old| !old.is_expired(now_ms)).map_or(0, |old| old.rev);
+            let tombstone = old.filter(|old| collection.is_some_and(|collection| !stage.has_expired(collection, old)));
+            let rev = tombstone.map_or(0, |old| old.rev);
             return Ok(WriteResult { rev, ..written });
         }
         (Action::RestoreVersion { version, .. }, None) => return Err(no_version(id, *version, model).into()),
@@ -343,24 +343,6 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
         return Err(Error::bad_request("a bson database does not support validation rules"));
     }
     Ok(())
-}
-
-/// A kept superseded state of the document whose newest state is `newest`; `None` where there is none such.
-pub(in crate::state) fn version_of(
-    get: impl Fn(&[u8]) -> Result<Option<Bytes>, Halt>,
-    newest: &Envelope,
-    collection: CollectionId,
-    id: &DocumentId,
-    version: Version,
-    now_ms: u64,
-) -> Result<Option<Envelope>, Halt> {
-    let kept = newest.kept;
-    if kept.oldest == 0 || version.rev < kept.oldest || version.rev >= newest.rev || newest.is_expired(now_ms) {
-        return Ok(None);
-    }
-    let Some(bytes) = get(&keys::history(collection, id.as_str(), version.rev))? else { return Ok(None) };
-    let state = Envelope::decode(&bytes)?;
-    Ok((state.time_ms == version.time_ms && state.body().is_some()).then_some(state))
 }
 
 fn absent(id: &DocumentId, model: ValueModel) -> Error {

@@ -500,7 +500,7 @@ fn next_documents(stage: &Stage<'_>, collection: CollectionId, after: &str) -> R
         for (key, value) in &chunk {
             let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document key is invalid"))?.to_owned();
             let envelope = Envelope::decode(value)?;
-            if envelope.is_expired(stage.now_ms()) {
+            if envelope.is_expired(stage.now_ms()) || (envelope.body().is_none() && stage.meta.window.is_some()) {
                 continue;
             }
             passed += 1;

@@ -11,6 +11,7 @@ mod cluster;
 mod commit;
 mod documents;
 mod expiry;
+mod history;
 mod index_changes;
 mod indexes;
 mod journal;
@@ -34,7 +35,6 @@ use super::stage::Stage;
 use crate::error::{Cause, Error};
 
 pub use documents::TOUCHED;
-pub(super) use documents::version_of;
 pub(super) use membership::only_members;
 pub use modify::upsert_conflict;
 pub(super) use requests::outcome_of;
@@ -151,6 +151,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::DeleteIndex { db, col, name, by } => indexes::delete_index(stage, db, col, name, *by),
         Op::BuildIndex { collection, index } => indexes::build(stage, *collection, *index),
         Op::Expire => expiry::expire(stage),
+        Op::History(op) => history::run(stage, op),
         Op::ClusterInit { cluster_id, token_key, settings, feature_level } => {
             cluster::initialize(stage, cluster_id, token_key, settings, *feature_level)
         }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::documents::{TOUCHED, version_of};
+use super::documents::TOUCHED;
 use super::modify;
 use super::size_limits::{self, LEGACY_DESCRIPTION_BYTES};
 use crate::document::rule::{RuleCache, Rules};
@@ -112,9 +112,7 @@ fn stored(stage: &Stage<'_>, write: &Write) -> Option<Bytes> {
     let collection = stage.core.catalog.collection(write.db.as_str(), write.col.as_str())?;
     let newest = stage.envelope(collection, write.action.id().as_str()).ok()??;
     let Action::RestoreVersion { id, version } = &write.action else { return newest.into_body() };
-    version_of(|key| stage.get(key), &newest, collection, id, *version, stage.now_ms())
-        .ok()?
-        .and_then(Envelope::into_body)
+    stage.previous_version(collection, id.as_str(), &newest, *version).ok()?.and_then(Envelope::into_body)
 }
 
 fn check_description(old: &[u8], new: &[u8], total: &mut u64) -> Result<()> {

@@ -158,6 +158,7 @@ fn op(record: &Record<'_>) -> Result<Op> {
             index: CollectionId(record.number("index")?),
         },
         "expire" => Op::Expire,
+        "history" => Op::History(record.value("action")?),
         "cluster_init" => Op::ClusterInit {
             cluster_id: record.text("cluster_id")?.into_owned(),
             token_key: token_key(record)?,

@@ -105,6 +105,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::DeleteIndex { .. } => "delete_index",
         Op::BuildIndex { .. } => "build_index",
         Op::Expire => "expire",
+        Op::History(_) => "history",
         Op::ClusterInit { .. } => "cluster_init",
         Op::ClusterRegister { .. } => "cluster_register",
         Op::ClusterDeregister { .. } => "cluster_deregister",
@@ -306,6 +307,7 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             object.number("index", index.0);
         }
         Op::DigestCheck | Op::Expire => {}
+        Op::History(action) => object.value("action", action),
         Op::SetSettings(settings) => object.value("settings", settings),
         Op::RaiseFeatureLevel { level } => object.number("level", *level),
     }

@@ -16,6 +16,7 @@
 mod collection;
 mod decode;
 mod encode;
+mod history;
 mod models;
 mod modify;
 mod names;
@@ -36,6 +37,7 @@ use crate::error::Error;
 pub use collection::{CollectionAction, IndexChange};
 pub use decode::CommandError;
 pub use encode::stamp;
+pub use history::HistoryOp;
 pub use models::Models;
 pub use modify::{Access, Edit, Image, Modify};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};

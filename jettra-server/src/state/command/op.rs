@@ -3,6 +3,7 @@
 use jettra_client::wire::{Role, Status};
 
 use super::collection::CollectionAction;
+use super::history::HistoryOp;
 use super::reads::Reads;
 use super::write::Write;
 use super::{Command, Modify};
@@ -150,6 +151,8 @@ pub enum Op {
     },
     /// `expire`: deletes documents whose time is over.
     Expire,
+    /// `history`: controls the retention of history.
+    History(HistoryOp),
     /// `cluster_init`: gives the cluster its identity, once.
     ClusterInit {
         /// The cluster's id.

@@ -35,6 +35,7 @@ impl Op {
             | Op::DeleteCollection { .. }
             | Op::DeleteIndex { .. }
             | Op::Expire
+            | Op::History(_)
             | Op::ClusterInit { .. }
             | Op::ClusterRegister { .. }
             | Op::ClusterDeregister { .. }
@@ -112,6 +113,10 @@ impl Op {
                     .any(|name| changes.contains_key(*name)) =>
             {
                 return feature::CONTINUOUS_BACKUP;
+            }
+            Op::History(_) => return feature::HISTORY,
+            Op::SetSettings(changes) if changes.keys().any(|name| name.starts_with("recoveryWindow")) => {
+                return feature::HISTORY;
             }
             Op::SetVerifier { .. } => return feature::SCRAM,
             Op::SetSettings(changes) if changes.contains_key(SCRAM_VERIFIERS) => return feature::SCRAM,

@@ -145,6 +145,14 @@ fn commands() -> Vec<Command> {
             Op::DeleteIndex { db: db(), col: "users".parse().unwrap(), name: "n".into(), by: Some(IndexBy::Field) },
             Op::BuildIndex { collection: CollectionId(65_536), index: CollectionId(131_072) },
             Op::Expire,
+            Op::History(HistoryOp::Advance),
+            Op::History(HistoryOp::Shorten),
+            Op::History(HistoryOp::SetRetention {
+                db: "shop".into(),
+                col: "users".into(),
+                retention: jettra_client::wire::Retention { max_versions: Some(3), max_age_ms: Some(5) },
+            }),
+            Op::History(HistoryOp::Purge { db: Some("shop".into()), col: None }),
             Op::SetUser {
                 user: NewUser {
                     name: "bob".into(),

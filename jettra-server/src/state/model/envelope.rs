@@ -4,11 +4,12 @@
 //! format u8 = 1 | flags u8 | rev u64 | time ms u64 | created rev u64
 //! | kept versions u32 | their bytes u64 | oldest kept rev u64 | body, or for a tombstone: expires ms u64
 //! ```
-//! Numbers are big-endian. A superseded state keeps its bytes as they were.
+//! Numbers are big-endian. For previous versions, see `version`.
 
 use bytes::{Buf as _, Bytes};
 
 use super::halt::Halt;
+use super::window::RestorePoint;
 
 const FORMAT: u8 = 1;
 const TOMBSTONE: u8 = 1;
@@ -30,6 +31,8 @@ pub struct Envelope {
 }
 
 /// The window of superseded states of a document, decided by `apply`. Only live ones count.
+///
+/// From [`crate::feature::HISTORY`] on, `count` and `bytes` cover only the newest chain of deltas, and `oldest` is a lower bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Kept {
     /// How many there are.
@@ -67,6 +70,16 @@ impl Envelope {
             Content::Live(body) => Some(body),
             Content::Tombstone { .. } => None,
         }
+    }
+
+    /// When it was written.
+    pub fn written(&self) -> RestorePoint {
+        RestorePoint { rev: self.rev, time_ms: self.time_ms }
+    }
+
+    /// Whether `rev` lies in the span of its previous versions.
+    pub fn may_follow(&self, rev: u64) -> bool {
+        self.kept.oldest > 0 && (self.kept.oldest..self.rev).contains(&rev)
     }
 
     /// Whether it is a tombstone that has expired by `now_ms` of cluster time.

@@ -12,6 +12,7 @@ pub enum Note {
     /// The superseded states of a document up to and with `rev`.
     Versions { collection: CollectionId, id: String, rev: u64 },
     /// A tombstone, if it still is the newest state and has this rev, and all superseded states up to it.
+    /// If it is still retained, it moves to the history instead, out of the way of scans.
     Tombstone { collection: CollectionId, id: String, rev: u64 },
     /// Everything of a dropped collection.
     Collection { collection: CollectionId },
@@ -19,17 +20,6 @@ pub enum Note {
     Entry { index: CollectionId, key: Vec<u8> },
     /// Everything of a dropped index.
     Index { index: CollectionId },
-}
-
-/// Up to where the reclaimer may go.
-#[derive(Debug, Clone, Copy)]
-pub struct Horizon {
-    /// Garbage that was noted up to this revision.
-    pub rev: u64,
-    /// What is due by this moment of cluster time.
-    pub time_ms: u64,
-    /// Changes below this revision.
-    pub changes_floor: u64,
 }
 
 impl Note {

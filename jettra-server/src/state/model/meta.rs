@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use super::window::Window;
+
 /// The names of the records under `META`.
 pub const META_FORMAT: &str = "format";
 pub const META_APPLIED: &str = "applied";
@@ -23,6 +25,8 @@ pub struct Meta {
     pub changes_floor: u64,
     /// How many bytes of changes there were.
     pub changes: ChangeBytes,
+    /// The recovery window, from the entry after the one that set [`crate::feature::HISTORY`].
+    pub window: Option<Window>,
     /// The caller's log id of that entry.
     pub position: Bytes,
     /// The caller's last membership.
@@ -31,9 +35,9 @@ pub struct Meta {
 
 impl Meta {
     /// `format u8 = 2 | has index u8 | index u64 | base u64 | time u64 | floor u64 | position length u32 | position |
-    /// has membership u8 | membership length u32 | membership | bytes of changes`
+    /// has membership u8 | membership length u32 | membership | bytes of changes`. Format 3 appends the recovery window.
     pub fn encode(&self) -> Bytes {
-        let mut out = vec![2, u8::from(self.index.is_some())];
+        let mut out = vec![2 + u8::from(self.window.is_some()), u8::from(self.index.is_some())];
         for number in [self.index.unwrap_or(0), self.base, self.time_ms, self.changes_floor] {
             out.extend_from_slice(&number.to_be_bytes());
         }
@@ -44,6 +48,7 @@ impl Meta {
         out.extend_from_slice(&(membership.len() as u32).to_be_bytes());
         out.extend_from_slice(membership);
         self.changes.encode(&mut out);
+        self.window.iter().for_each(|window| window.encode(&mut out));
         out.into()
     }
 
@@ -54,11 +59,15 @@ impl Meta {
         let behind = 38 + length(34)?;
         let (membership, changes) = match *bytes.first()? {
             1 => (behind + 1..bytes.len(), ChangeBytes::default()),
-            2 => {
+            2 | 3 => {
                 let end = behind + 5 + length(behind + 1)?;
                 (behind + 5..end, ChangeBytes::decode(bytes.get(end..)?)?)
             }
             _ => return None,
+        };
+        let window = match bytes[0] {
+            3 => Some(Window::decode(bytes.get(membership.end + 10 + 16 * changes.marks.len()..)?)?),
+            _ => None,
         };
         let has_membership = *bytes.get(behind)? == 1;
         Some(Meta {
@@ -67,6 +76,7 @@ impl Meta {
             time_ms: number(2)?,
             changes_floor: number(3)?,
             changes,
+            window,
             position: bytes.slice(38..behind),
             membership: if has_membership {
                 Some(bytes.get(membership.clone()).map(|_| bytes.slice(membership))?)

@@ -6,6 +6,7 @@
 //! - `entry`, `outcome`, `halt`: an entry of the log, what it comes to, and what stops the node instead
 //! - `meta`: up to where the log has been applied
 //! - `envelope`, `change`, `garbage`: a document's state, that it has changed, and what of it may be deleted
+//! - `version`, `delta`: a previous version; `window`, `policy`, `retention`: which ones exist; `ledger`: their size
 //! - `index`: an index, and when each of its entries was there
 //! - [`options`]: the options of a collection, and the order of a capped one
 //! - `redo`: the effects of a revision, for the continuous backup
@@ -19,6 +20,7 @@ pub mod audit;
 mod catalog;
 mod change;
 mod cluster;
+mod delta;
 mod digest;
 mod drops;
 mod entry;
@@ -27,12 +29,15 @@ mod event;
 mod garbage;
 mod halt;
 mod index;
+mod ledger;
 mod member;
 mod meta;
 pub mod options;
 mod outcome;
+mod policy;
 mod progress;
 mod redo;
+mod retention;
 mod role;
 mod rules;
 mod settings;
@@ -40,6 +45,8 @@ mod staging;
 mod stats;
 pub mod system;
 mod user;
+mod version;
+mod window;
 
 pub use audit::{Audit, AuditDoc};
 pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_at, options_of_doc, parse_id};
@@ -50,18 +57,23 @@ pub use drops::{DropDoc, MAX_DROPS};
 pub use entry::{Applied, LogEntry, MemberInfo, Payload};
 pub use envelope::{Content, Envelope, Kept};
 pub use event::{NewEvent, event_id};
-pub use garbage::{Horizon, Note};
+pub use garbage::Note;
 pub use halt::{AnswerOrHalt, Halt};
 pub use index::{Index, IndexState, Lives};
+pub use ledger::{Account, Census, Ledger};
 pub use member::MemberDoc;
 pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
+pub use policy::{Dropped, Policies, Policy};
 pub use progress::{Scrub, Swept, Tracker};
 pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
+pub use retention::{RetentionRule, Verdict, VersionWalk};
 pub use role::UserRole;
 pub use rules::{AllRules, RULES};
 pub use settings::{BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS, Settings};
 pub use staging::{RESTORING, Staging, StagingContents, staging_name};
 pub use stats::{Stats, StatsMap};
 pub use user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc};
+pub use version::StoredVersion;
+pub use window::{RestorePoint, When, Window};

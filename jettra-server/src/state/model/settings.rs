@@ -9,6 +9,12 @@ use crate::sys::{age_key, s3};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 const MIB: u64 = 1 << 20;
+/// A limit below one of these three defaults overrides the recovery window, so `apply` depends on them.
+pub const DEFAULT_VERSIONS: u32 = 100;
+pub const DEFAULT_VERSION_BYTES: u64 = 64 * MIB;
+const DEFAULT_CHANGE_REVISIONS: u64 = 1_000_000;
+const DEFAULT_WINDOW_MS: u64 = 60 * 60 * 1000;
+const DEFAULT_WINDOW_BYTES: u64 = 4 << 30;
 
 /// The bounds that `apply` decides by. They are the same on every replica: a command writes them, and the
 /// configuration file only seeds them at bootstrap.
@@ -25,6 +31,12 @@ pub struct Settings {
     pub tombstone_ms: u64,
     /// For how many revisions the changes are kept.
     pub max_change_revisions: u64,
+    /// The length of the recovery window, if it was set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovery_window_ms: Option<u64>,
+    /// The logical size beyond which the recovery window is shortened, if it was set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovery_window_bytes: Option<u64>,
     /// How long the outcome of a request with a key is kept, in milliseconds of cluster time.
     pub request_ms: u64,
     /// Outcomes of requests with a key that are kept.
@@ -86,10 +98,12 @@ impl Default for Settings {
     fn default() -> Self {
         Settings {
             max_document_bytes: 16 * MIB,
-            max_versions: 100,
-            max_version_bytes: 64 * MIB,
+            max_versions: DEFAULT_VERSIONS,
+            max_version_bytes: DEFAULT_VERSION_BYTES,
             tombstone_ms: 7 * DAY_MS,
-            max_change_revisions: 1_000_000,
+            max_change_revisions: DEFAULT_CHANGE_REVISIONS,
+            recovery_window_ms: None,
+            recovery_window_bytes: None,
             request_ms: DAY_MS,
             max_requests: 1_000_000,
             max_request_bytes: 256 * MIB,
@@ -121,6 +135,8 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("maxVersionBytes", 0, 1 << 40),
     ("tombstoneMs", 0, 3_650 * DAY_MS),
     ("maxChangeRevisions", 100, 1_000_000_000),
+    ("recoveryWindowMs", 0, 365 * DAY_MS),
+    ("recoveryWindowBytes", MIB, 1 << 50),
     ("requestMs", 60_000, 365 * DAY_MS),
     ("maxRequests", 1_000, 100_000_000),
     ("maxRequestBytes", MIB, 1 << 40),
@@ -208,6 +224,28 @@ impl Settings {
         serde_json::from_value(Value::Object(all)).map_err(|error| Error::bad_request(format!("the settings: {error}")))
     }
 
+    /// The length of the recovery window. It cannot exceed the time for which deleted documents are retained.
+    pub fn window_ms(&self) -> u64 {
+        self.recovery_window_ms.unwrap_or(DEFAULT_WINDOW_MS).min(self.tombstone_ms)
+    }
+
+    /// The size limit of the recovery window.
+    pub fn window_bytes(&self) -> u64 {
+        self.recovery_window_bytes.unwrap_or(DEFAULT_WINDOW_BYTES)
+    }
+
+    /// Whether `maxChangeRevisions` overrides the recovery window.
+    pub fn lowers_changes(&self) -> bool {
+        self.max_change_revisions < DEFAULT_CHANGE_REVISIONS
+    }
+
+    /// These settings with the defaults of the recovery window spelled out.
+    pub fn with_window(mut self) -> Settings {
+        self.recovery_window_ms.get_or_insert(DEFAULT_WINDOW_MS);
+        self.recovery_window_bytes.get_or_insert(DEFAULT_WINDOW_BYTES);
+        self
+    }
+
     /// Changes as they are told: of a long text the beginning.
     pub fn told(mut changes: Map<String, Value>) -> Map<String, Value> {
         for value in changes.values_mut() {
@@ -273,7 +311,7 @@ mod tests {
             backup_backlog_bytes: 1,
             backup_remove_uploaded: 1,
             scram_verifiers: 1,
-            ..Settings::default()
+            ..Settings::default().with_window()
         }
         .to_map();
         let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();

@@ -36,9 +36,11 @@ pub const AUDIT: CollectionId = CollectionId(12);
 pub const VERIFIERS: CollectionId = CollectionId(13);
 /// The records of dropped collections, oldest first.
 pub const DROPS: CollectionId = CollectionId(14);
+/// The retention policies, and the dropped collections that are retained.
+pub const RETENTION: CollectionId = CollectionId(15);
 
 /// Every collection of the system.
-pub const ALL: [CollectionId; 14] = [
+pub const ALL: [CollectionId; 15] = [
     CLUSTERNODES,
     CATALOG,
     USERS,
@@ -53,6 +55,7 @@ pub const ALL: [CollectionId; 14] = [
     AUDIT,
     VERIFIERS,
     DROPS,
+    RETENTION,
 ];
 
 /// The name of the one that holds the members.
@@ -67,6 +70,11 @@ pub const VISIBLE: [(&str, CollectionId); 2] = [(CLUSTERNODES_NAME, CLUSTERNODES
 /// Whether it is one of the system's.
 pub fn is_system(collection: CollectionId) -> bool {
     collection.0 < 1 << 16
+}
+
+/// Whether the recovery window covers a collection. It covers the catalog, so that past names and indexes are known.
+pub fn is_versioned(collection: CollectionId) -> bool {
+    !is_system(collection) || collection == CATALOG
 }
 
 /// The name of one of the system's collections, for people.
@@ -86,6 +94,7 @@ pub fn name_of(collection: CollectionId) -> &'static str {
         AUDIT => AUDIT_NAME,
         VERIFIERS => "_verifiers",
         DROPS => "_drops",
+        RETENTION => "_retention",
         _ => "_unknown",
     }
 }

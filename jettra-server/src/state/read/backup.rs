@@ -11,7 +11,7 @@ use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
 use crate::state::model::options::positioned;
 use crate::state::model::{
-    BackupUser, CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, options_of_doc, parse_id, system,
+    BackupUser, CatalogDoc, Envelope, Halt, IndexState, Stats, UserDoc, options_of_doc, parse_id, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -116,8 +116,9 @@ impl State {
     /// What reading the state says.
     pub fn remembers_since(&self, pin: &Pin) -> Result<Option<u64>, Halt> {
         let (now, settings) = (pin.time_ms(), &pin.view().core.settings);
+        let window_start = pin.view().meta.window.as_ref().map(|window| window.floor.time_ms);
         if settings.max_versions == 0 {
-            return Ok(None);
+            return Ok(window_start);
         }
         let mut since = now.saturating_sub(settings.tombstone_ms);
         // Less may have been kept until they were changed.
@@ -131,7 +132,7 @@ impl State {
             since = 0;
         }
         let changed = events.iter().rev().find(|event| is_change(event)).map_or(0, |event| event.time);
-        Ok(Some(since.max(changed)))
+        Ok(Some(since.max(changed).min(window_start.unwrap_or(u64::MAX))))
     }
 
     /// The users as they were when `pin` was taken, with their SCRAM verifiers, as JSON, and how many there were.
@@ -193,6 +194,11 @@ impl Saved {
     pub(in crate::state) fn is_valid_body(body: &Bytes) -> bool {
         json::compact(body, ValueModel::Json).is_ok_and(|compact| compact.len() == body.len())
             && ValueModel::Json.value(body).is_object()
+    }
+
+    /// Whether it is the staging collection of a restore, which is not retained after a drop.
+    pub(super) fn is_staging(&self) -> bool {
+        matches!(self, Saved::Collection { name, .. } if staging_name(name).is_some())
     }
 
     /// Reads a record.

@@ -12,7 +12,8 @@ use jettra_client::wire::Position;
 
 use crate::document::ValueModel;
 use crate::state::machine::State;
-use crate::state::model::{Change, Changed, Envelope, Halt, made_at, position_of};
+use crate::state::model::{Change, Changed, Envelope, Halt, id_text, made_at, position_of, system};
+use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Order};
 
@@ -57,9 +58,13 @@ impl State {
         let own = view.core.catalog.database(db);
         let made_at = own.map_or(u64::MAX, |own| made_at(own.id));
         let here: BTreeSet<CollectionId> = own.into_iter().flat_map(|own| own.collections.values().copied()).collect();
+        let record = own.map(|own| Versions::of(self.store(), system::CATALOG, &id_text(own.id)).current());
+        let named_at = record.transpose()?.flatten().map_or(u64::MAX, |record| record.rev);
         self.changes_of(after, upto, wanted, limit, |collection, changed| {
             let is_its_end = matches!(changed.change, Change::Dropped) && changed.position.rev > made_at;
-            here.contains(&collection) || is_its_end
+            // This includes collections that were dropped since. A database that was replaced at `named_at` has only drops there.
+            let is_own = changed.db == db && changed.position.rev >= named_at && changed.change != Change::Dropped;
+            here.contains(&collection) || is_its_end || is_own
         })
     }
 
@@ -177,11 +182,6 @@ impl State {
 
     /// What revision `rev` wrote as this document, where it is still kept.
     fn written_at(&self, collection: CollectionId, id: &str, rev: u64) -> Result<Option<Bytes>, Halt> {
-        let decode = |bytes: Option<Bytes>| bytes.map(|bytes| Envelope::decode(&bytes)).transpose();
-        let state = match decode(self.store().get(&keys::current(collection, id))?)? {
-            Some(newest) if newest.rev == rev => Some(newest),
-            _ => decode(self.store().get(&keys::history(collection, id, rev))?)?,
-        };
-        Ok(state.and_then(|state| state.body().cloned()))
+        Ok(Versions::of(self.store(), collection, id).written_at(rev)?.and_then(Envelope::into_body))
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::{Buf as _, Bytes};
 use parking_lot::Mutex;
 
-use super::documents::{Doc, DocScan, state_at};
+use super::documents::{Doc, DocScan};
 use super::near::Near;
 use super::positions::PositionReader;
 use crate::document::options::CollectionOptions;
@@ -15,6 +15,7 @@ use crate::error::Error;
 use crate::state::machine::State;
 use crate::state::model::{Envelope, Halt, Index, Lives, StoredOptions};
 use crate::state::pins::Pin;
+use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Order, Scan};
 
@@ -147,8 +148,7 @@ impl CollectionView {
         let state = if newest.rev <= self.pin.rev() {
             Some(newest)
         } else {
-            let state = state_at(self.state.store(), collection, id, None, self.pin.rev())?;
-            state.map(|bytes| Envelope::decode(&bytes)).transpose()?
+            Versions::of(self.state.store(), collection, id).previous_at(self.pin.rev())?
         };
         Ok(state.and_then(|state| Some((state.rev, state.into_body()?))))
     }

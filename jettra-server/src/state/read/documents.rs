@@ -6,13 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::document::{CollectionName, DatabaseName, DocumentId};
-use crate::state::apply::version_of;
 use crate::state::command::Version;
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Stats};
+use crate::state::model::{Envelope, Halt, RestorePoint, RetentionRule, Stats, Verdict};
 use crate::state::pins::Pin;
+use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{ChunkLimit, Order, ReadAhead, Scan, Store};
+use crate::storage::{Order, ReadAhead, Scan, Store};
+
+/// The recovery window may hold more versions of a document; a list has the newest ones.
+const MAX_LISTED_VERSIONS: usize = 100_000;
 
 /// A document as it stands at some revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,20 +83,10 @@ impl State {
 
     /// The superseded states of a document that are kept, newest first.
     pub fn versions(&self, db: &DatabaseName, col: &CollectionName, id: &DocumentId) -> Result<Vec<Version>, Halt> {
-        let Some((collection, newest, _)) = self.newest(db, col, id)? else { return Ok(Vec::new()) };
-        if newest.kept.oldest == 0 {
-            return Ok(Vec::new());
-        }
-        let from = Bound::Included(keys::history(collection, id.as_str(), newest.rev));
-        let to = Bound::Included(keys::history(collection, id.as_str(), newest.kept.oldest));
-        let mut versions = Vec::with_capacity(newest.kept.count as usize);
-        for pair in self.store().scan(from, to) {
-            let state = Envelope::decode(&pair?.1)?;
-            if state.body().is_some() && state.rev < newest.rev {
-                versions.push(Version { time_ms: state.time_ms, rev: state.rev });
-            }
-        }
-        Ok(versions)
+        let Some((collection, newest, rule)) = self.newest(db, col, id)? else { return Ok(Vec::new()) };
+        retained(&Versions::of(self.store(), collection, id.as_str()), &newest, rule)
+            .take(MAX_LISTED_VERSIONS)
+            .collect()
     }
 
     /// A superseded state of a document; `None` where it has none such.
@@ -104,24 +97,34 @@ impl State {
         id: &DocumentId,
         version: Version,
     ) -> Result<Option<Doc>, Halt> {
-        let Some((collection, newest, now_ms)) = self.newest(db, col, id)? else { return Ok(None) };
-        let get = |key: &[u8]| Ok(self.store().get(key)?);
-        let state = version_of(get, &newest, collection, id, version, now_ms)?;
-        Ok(state.and_then(|state| doc(id.clone(), state)))
+        let Some((collection, newest, rule)) = self.newest(db, col, id)? else { return Ok(None) };
+        let versions = Versions::of(self.store(), collection, id.as_str());
+        let written = RestorePoint { rev: version.rev, time_ms: version.time_ms };
+        if !newest.may_follow(written.rev) {
+            return Ok(None);
+        }
+        if !rule.protects(written) {
+            let is_reached = |next: &Result<Version, Halt>| !next.as_ref().is_ok_and(|next| next.rev > version.rev);
+            if retained(&versions, &newest, rule).find(is_reached).transpose()? != Some(version) {
+                return Ok(None);
+            }
+        }
+        let found = versions.written_at(written.rev)?.filter(|found| found.written() == written);
+        Ok(found.and_then(|found| doc(id.clone(), found)))
     }
 
-    /// The collection's number, the document's newest state unless that is an expired tombstone, and cluster time.
+    /// The collection's number, the document's newest state unless that is an expired tombstone, and the retention rule.
     fn newest(
         &self,
         db: &DatabaseName,
         col: &CollectionName,
         id: &DocumentId,
-    ) -> Result<Option<(CollectionId, Envelope, u64)>, Halt> {
+    ) -> Result<Option<(CollectionId, Envelope, RetentionRule)>, Halt> {
         let view = self.view();
         let Some(collection) = view.core.catalog.collection(db.as_str(), col.as_str()) else { return Ok(None) };
-        let Some(bytes) = self.store().get(&keys::current(collection, id.as_str()))? else { return Ok(None) };
-        let now_ms = view.meta.time_ms;
-        Ok(Some((collection, Envelope::decode(&bytes)?, now_ms)).filter(|(_, newest, _)| !newest.is_expired(now_ms)))
+        let (newest, rule) =
+            (Versions::of(self.store(), collection, id.as_str()).newest()?, view.retention(collection));
+        Ok(newest.filter(|newest| !rule.has_expired(newest)).map(|newest| (collection, newest, rule)))
     }
 }
 
@@ -134,25 +137,22 @@ impl Pin {
     }
 }
 
-fn doc(id: DocumentId, envelope: Envelope) -> Option<Doc> {
+pub(super) fn doc(id: DocumentId, envelope: Envelope) -> Option<Doc> {
     Some(Doc { id, rev: envelope.rev, time_ms: envelope.time_ms, body: envelope.into_body()? })
 }
 
-/// The state of a document at revision `rev`: its newest one if that is not later, else the first superseded one that
-/// is not, else it was not there.
-pub(super) fn state_at(
-    store: &Store,
-    collection: CollectionId,
-    id: &str,
-    newest: Option<(u64, &Bytes)>,
-    rev: u64,
-) -> Result<Option<Bytes>, Halt> {
-    if let Some((_, bytes)) = newest.filter(|(newest, _)| *newest <= rev) {
-        return Ok(Some(bytes.clone()));
-    }
-    let (from, to) = (keys::history(collection, id, rev), keys::history(collection, id, 0));
-    let found = store.chunk(Bound::Included(&from), Bound::Included(&to), Order::Ascending, ChunkLimit::ONE)?;
-    Ok(found.into_iter().next().map(|(_, bytes)| bytes))
+/// The retained previous versions of a document without its tombstones, newest first.
+fn retained(
+    versions: &Versions<'_, Store>,
+    newest: &Envelope,
+    rule: RetentionRule,
+) -> impl Iterator<Item = Result<Version, Halt>> {
+    let mut walk = rule.walk(newest);
+    versions
+        .before(newest, u64::MAX)
+        .take_while(move |stored| !stored.as_ref().is_ok_and(|stored| walk.judge(stored) == Verdict::Expired))
+        .filter(|stored| !stored.as_ref().is_ok_and(|stored| stored.length.is_none()))
+        .map(|stored| stored.map(|stored| Version { rev: stored.written().rev, time_ms: stored.written().time_ms }))
 }
 
 /// Documents in id order, as they were at a pinned revision. It needs no lock: the revisions decide.
@@ -195,8 +195,8 @@ impl DocScan {
             let state = if newest.rev <= self.pin.rev() {
                 newest
             } else {
-                match state_at(&self.store, collection, id, None, self.pin.rev())? {
-                    Some(bytes) => Envelope::decode(&bytes)?,
+                match Versions::of(&self.store, collection, id).previous_at(self.pin.rev())? {
+                    Some(previous) => previous,
                     None => return Ok(None),
                 }
             };

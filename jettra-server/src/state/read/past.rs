@@ -7,23 +7,15 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use bytes::Bytes;
 
+use super::past_catalog::{PastCatalog, document, is_newest};
 use crate::document::extended::id::for_report;
 use crate::feature;
-use crate::state::model::{DropDoc, Envelope, FEATURE_DOC, FeatureDoc, Halt, MAX_DROPS, Note, system};
+use crate::state::model::{DropDoc, Envelope, FEATURE_DOC, FeatureDoc, Halt, MAX_DROPS, Note, When, system};
 use crate::storage::Pair;
 use crate::storage::keys::{self, CollectionId};
 
 /// Documents that may have been written since the moment: each takes some 50 bytes of memory.
 const MOST: usize = 5_000_000;
-
-/// A moment of the past.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum When {
-    /// After this revision.
-    Rev(u64),
-    /// At this cluster time, in milliseconds since 1970.
-    Time(u64),
-}
 
 /// Which collections are wanted.
 #[derive(Debug, Clone, Default)]
@@ -36,9 +28,12 @@ pub struct Wanted {
 #[derive(Debug)]
 pub struct Past {
     when: When,
+    catalog: PastCatalog,
     /// The documents that were written since, by a hash, and from which revision on their superseded states are kept. Of what is
     /// older there may be rests.
     written: HashMap<[u8; 16], u64>,
+    /// Those of them of which no previous version was read yet, and the revision from which each may have existed.
+    without_versions: HashMap<[u8; 16], u64>,
     /// The documents that were deleted since, or maybe before, by a hash. The note of a deletion stays longer than superseded states.
     deleted: HashSet<[u8; 16]>,
     /// The last revision of which it is known that it was not later, and cluster time then; and the first that was.
@@ -47,7 +42,7 @@ pub struct Past {
     /// The document whose superseded states are being read, and the oldest so far.
     oldest: Option<(CollectionId, String, Envelope)>,
     /// The document that began first of those whose states of then are gone, and when it did.
-    missing: Option<(u64, String)>,
+    missing: Option<(u64, Option<String>)>,
     /// The collections that were dropped since, at most [`MAX_DROPS`].
     drops: Vec<DropDoc>,
     /// Whether the cluster already recorded drops then.
@@ -64,6 +59,8 @@ impl Past {
     pub fn new(when: When) -> Past {
         Past {
             when,
+            catalog: PastCatalog::new(when),
+            without_versions: HashMap::new(),
             written: HashMap::new(),
             deleted: HashSet::new(),
             last: (0, 0),
@@ -76,10 +73,20 @@ impl Past {
     }
 
     fn is_later(&self, state: &Envelope) -> bool {
-        match self.when {
-            When::Rev(rev) => state.rev > rev,
-            When::Time(ms) => state.time_ms > ms,
-        }
+        state.written().is_after(self.when)
+    }
+
+    /// A record of the system as a restore should see it: within the recovery window, the catalog is that of the restore point.
+    ///
+    /// # Errors
+    /// Corruption.
+    pub fn system_record(&mut self, key: &Bytes, value: &Bytes) -> Result<Option<Pair>, Halt> {
+        self.catalog.rewind(key, value)
+    }
+
+    /// Why a collection cannot be restored, if so, once all records were noted.
+    pub fn obstacle(&self, collection: CollectionId) -> Option<&'static str> {
+        self.catalog.obstacle(collection, self.last.1)
     }
 
     /// Whether a record is a state of a user's document, a deleted one too.
@@ -108,6 +115,7 @@ impl Past {
         {
             self.deleted.insert(hash(collection, &id));
         }
+        self.catalog.note(key, value)?;
         let Some((collection, id)) = document(key)? else { return Ok(()) };
         let state = Envelope::decode(value)?;
         if self.is_later(&state) {
@@ -121,11 +129,12 @@ impl Past {
         if !wanted.collections.contains(&collection) {
             return Ok(());
         }
-        if key[0] == keys::HISTORY {
+        if !is_newest(key) {
             if self.oldest.as_ref().is_some_and(|(of, name, _)| (*of, name.as_str()) != (collection, id)) {
                 self.end_document();
             }
             if self.written.get(&hash(collection, id)).is_some_and(|oldest| state.rev >= *oldest) {
+                self.without_versions.remove(&hash(collection, id));
                 self.oldest = Some((collection, id.to_owned(), state));
             }
         } else if self.is_later(&state) {
@@ -133,6 +142,7 @@ impl Past {
                 0 => self.look_for_more(collection, id, &state),
                 oldest => {
                     self.written.insert(hash(collection, id), oldest);
+                    self.without_versions.insert(hash(collection, id), oldest.min(state.created));
                 }
             }
         }
@@ -152,10 +162,10 @@ impl Past {
 
     /// Whether [`Self::dropped`] is complete: every drop since the restore point was recorded, and its record retained.
     pub fn knows_all_drops(&self) -> bool {
-        self.recorded_drops && (self.drops.len() as u64) < MAX_DROPS
+        self.catalog.window().is_some() || (self.recorded_drops && (self.drops.len() as u64) < MAX_DROPS)
     }
 
-    /// The last names of the collections of a database that existed at the restore point and were dropped since.
+    /// The last names of the collections of a database that existed at the restore point and are no longer retained.
     pub fn dropped(&self, database: u64) -> BTreeSet<&str> {
         let existed = |record: &DropDoc| match self.when {
             When::Rev(rev) => record.created_rev <= rev,
@@ -163,7 +173,7 @@ impl Past {
             When::Time(ms) => record.named_ms <= ms || record.created_rev < record.named_rev.min(self.next),
         };
         let records = self.drops.iter().filter(|record| record.database == database && existed(record));
-        records.map(|record| record.name.as_str()).collect()
+        records.filter(|_| self.catalog.window().is_none()).map(|record| record.name.as_str()).collect()
     }
 
     fn end_document(&mut self) {
@@ -176,26 +186,35 @@ impl Past {
 
     /// The oldest state that is known of a document is later: was it there before, or another one under its id?
     fn look_for_more(&mut self, collection: CollectionId, id: &str, state: &Envelope) {
-        let was_another = state.created < state.rev && self.deleted.contains(&hash(collection, id));
-        let before = if was_another { 0 } else { state.created };
+        let may_be_recreated = self.deleted.contains(&hash(collection, id)) || self.catalog.lacks_deletion_notes();
+        let before = match state.kept.oldest {
+            _ if state.created < state.rev && may_be_recreated => 0,
+            0 => state.created,
+            oldest => oldest.min(state.created),
+        };
         if before < state.rev && self.missing.as_ref().is_none_or(|(since, _)| before < *since) {
-            self.missing = Some((before, id.to_owned()));
+            self.missing = Some((before, Some(id.to_owned())));
         }
     }
 
     /// The revision that is shown, and cluster time then, as far as they are known, once all records were noted.
     ///
     /// # Errors
-    /// The id of a document whose state of then is gone.
-    pub fn end(&mut self) -> Result<(u64, u64), String> {
+    /// The id of a document whose state of then is gone, if it is known.
+    pub fn end(&mut self) -> Result<(u64, u64), Option<String>> {
         self.end_document();
+        let unnamed = std::mem::take(&mut self.without_versions).into_values().min().map(|since| (since, None));
+        self.missing = self.missing.take().into_iter().chain(unnamed).min();
+        if let Some(window) = self.catalog.window() {
+            self.last = self.last.max((window.floor.rev, window.floor.time_ms));
+        }
         // Between the two nothing is known to have happened.
         let (rev, latest) = match self.when {
             When::Rev(rev) => (rev, rev),
             When::Time(_) => (self.last.0, self.next - 1),
         };
         match self.missing.take().filter(|(since, _)| *since <= latest) {
-            Some((_, id)) => Err(for_report(&id, None).into_owned()),
+            Some((_, id)) => Err(id.map(|id| for_report(&id, None).into_owned())),
             None => Ok((rev, self.last.1)),
         }
     }
@@ -207,7 +226,7 @@ impl Past {
     /// Damage.
     pub fn show(&mut self, key: Bytes, value: Bytes) -> Result<Option<Pair>, Halt> {
         let Some((collection, id)) = document(&key)?.filter(|(collection, _)| !system::is_system(*collection)) else {
-            return Ok(Some((key, value)));
+            return self.system_record(&key, &value);
         };
         let state = Envelope::decode(&value)?;
         if self.is_later(&state) {
@@ -224,16 +243,4 @@ impl Past {
             _ => None,
         })
     }
-}
-
-/// Which document a record is a state of, if it is one.
-fn document(key: &Bytes) -> Result<Option<(CollectionId, &str)>, Halt> {
-    let broken = || Halt::damage(format!("the record at {key:?} is invalid"));
-    Ok(match key.first() {
-        Some(&keys::CURRENT) => {
-            Some((keys::collection(key).ok_or_else(broken)?, keys::current_id(key).ok_or_else(broken)?))
-        }
-        Some(&keys::HISTORY) => keys::history_parts(key).map(|(collection, id, _)| (collection, id)),
-        _ => None,
-    })
 }

@@ -11,14 +11,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::documents::state_at;
 use crate::document::DatabaseName;
 use crate::planted::{self, Bug};
 use crate::state::machine::State;
 use crate::state::model::{
-    CLUSTER_DOC, Envelope, Halt, Lives, META_APPLIED, META_FORMAT, Meta, STATE_FORMAT, Stats, system,
+    CLUSTER_DOC, Envelope, Halt, Lives, META_APPLIED, META_FORMAT, Meta, STATE_FORMAT, Stats, StoredVersion, Verdict,
+    VersionWalk, system,
 };
 use crate::state::pins::Pin;
+use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, Order, Pair, Scan, Store};
 
@@ -35,26 +36,48 @@ pub struct Export {
     pin: Pin,
     /// The collections and indexes that there were; what is left of dropped ones stays behind.
     collections: BTreeSet<CollectionId>,
-    /// Of the document whose superseded states are being read: its key's start, and from which rev on they are not
-    /// superseded at the pin.
-    document: Option<(Vec<u8>, u64)>,
+    /// The document whose previous versions are being read.
+    document: Option<ExportedDocument>,
     ready: std::vec::IntoIter<Pair>,
     scan: Option<Scan<Arc<Store>>>,
     /// Changes read so far; counted for [`Bug::DropAKeyOfASnapshot`] only.
     changes: u64,
-    /// Spaces still to read.
-    spaces: std::slice::Iter<'static, u8>,
-    /// Whether the cluster's own key is left out.
-    without_key: bool,
+    /// The key ranges still to read.
+    spaces: std::vec::IntoIter<KeyRange>,
+    /// A backup leaves out the cluster's key, and has full versions so that it can be read as a stream.
+    is_backup: bool,
 }
 
-/// What a backup of one database has: it is written anew where it is restored.
-const DOCUMENTS: [u8; 1] = [keys::CURRENT];
-/// The same with the insertion order of capped collections.
-const ORDERED_DOCUMENTS: [u8; 2] = [keys::CURRENT, keys::ENTRIES];
-/// What a backup of all has: others watch anew, so there are no changes.
-const ALL_BUT_CHANGES: [u8; 5] = [keys::GARBAGE, keys::EXPIRY, keys::CURRENT, keys::HISTORY, keys::ENTRIES];
-const SPACES: [u8; 6] = [keys::GARBAGE, keys::EXPIRY, keys::CHANGES, keys::CURRENT, keys::HISTORY, keys::ENTRIES];
+struct ExportedDocument {
+    /// The start of the keys of its versions.
+    prefix: Vec<u8>,
+    /// Its revision at the pin and its retention; `None` if it did not exist.
+    newest: Option<(u64, VersionWalk)>,
+    /// The last version that was expanded.
+    successor: Option<Envelope>,
+}
+
+type KeyRange = (Vec<u8>, Vec<u8>);
+
+fn whole(space: u8) -> KeyRange {
+    (vec![space], vec![space + 1])
+}
+
+/// The ranges of a snapshot. The catalog and its history precede all documents of users, which a restore relies on.
+fn all_spaces() -> Vec<KeyRange> {
+    let first_of_users = CollectionId(1 << 16);
+    let (current, history) = (keys::current_prefix(first_of_users), keys::history_prefix(first_of_users));
+    vec![
+        whole(keys::GARBAGE),
+        whole(keys::EXPIRY),
+        whole(keys::CHANGES),
+        (vec![keys::CURRENT], current.clone()),
+        (vec![keys::HISTORY], history.clone()),
+        (current, vec![keys::CURRENT + 1]),
+        (history, vec![keys::HISTORY + 1]),
+        whole(keys::ENTRIES),
+    ]
+}
 
 impl Export {
     fn new(store: Arc<Store>, pin: Pin) -> Self {
@@ -64,10 +87,10 @@ impl Export {
             (Bytes::from(keys::meta(META_APPLIED)), view.meta.encode()),
         ];
         first.extend(view.stats.all().iter().map(|(id, stats)| (Bytes::from(keys::stats(*id)), stats.encode())));
-        let mut collections = view.core.catalog.collection_ids();
+        let mut collections = view.core.stored_collections();
         collections.extend(view.core.catalog.entry_ids());
-        let (ready, spaces) = (first.into_iter(), SPACES.iter());
-        Export { store, pin, collections, document: None, ready, scan: None, changes: 0, spaces, without_key: false }
+        let (ready, spaces) = (first.into_iter(), all_spaces().into_iter());
+        Export { store, pin, collections, document: None, ready, scan: None, changes: 0, spaces, is_backup: false }
     }
 
     /// The records of a backup: of the database `db`, or of all databases, with the settings. Members, users, tokens, keys
@@ -89,15 +112,13 @@ impl Export {
                 collections.insert(id);
                 stats.insert(id, view.stats.get(id));
             }
-            collections.insert(system::DROPS);
-            stats.insert(system::DROPS, view.stats.get(system::DROPS));
+            for id in view.core.policies.dropped().map(|(id, _)| id).chain([system::DROPS, system::RETENTION]) {
+                collections.insert(id);
+                stats.insert(id, view.stats.get(id));
+            }
             // The settings without the cluster's key.
             let mut settings = view.stats.get(system::SETTINGS);
-            let newest = store.get(&keys::current(system::SETTINGS, CLUSTER_DOC))?;
-            let newest = newest.map(|bytes| Ok::<_, Halt>((Envelope::decode(&bytes)?.rev, bytes))).transpose()?;
-            let newest = newest.as_ref().map(|(rev, bytes)| (*rev, bytes));
-            if let Some(bytes) = state_at(&store, system::SETTINGS, CLUSTER_DOC, newest, pin.rev())? {
-                let state = Envelope::decode(&bytes)?;
+            if let Some(state) = Versions::of(&store, system::SETTINGS, CLUSTER_DOC).at(pin.rev())? {
                 state.body().into_iter().for_each(|body| settings.remove(CLUSTER_DOC, state.rev, body));
             }
             collections.insert(system::SETTINGS);
@@ -110,13 +131,15 @@ impl Export {
             (Bytes::from(keys::meta(META_APPLIED)), meta.encode()),
         ];
         first.extend(stats.iter().map(|(id, stats)| (Bytes::from(keys::stats(*id)), stats.encode())));
-        let spaces = match db {
-            Some(_) if orders.is_empty() => DOCUMENTS.iter(),
-            Some(_) => ORDERED_DOCUMENTS.iter(),
-            None => ALL_BUT_CHANGES.iter(),
-        };
-        let ready = first.into_iter();
-        Ok(Export { store, pin, collections, document: None, ready, scan: None, changes: 0, spaces, without_key: true })
+        let mut spaces = if db.is_some() { vec![whole(keys::CURRENT)] } else { all_spaces() };
+        if db.is_some() && !orders.is_empty() {
+            // The insertion order of capped collections.
+            spaces.push(whole(keys::ENTRIES));
+        }
+        // Watchers start again after a restore.
+        spaces.retain(|range| *range != whole(keys::CHANGES));
+        let (ready, spaces) = (first.into_iter(), spaces.into_iter());
+        Ok(Export { store, pin, collections, document: None, ready, scan: None, changes: 0, spaces, is_backup: true })
     }
 
     /// What a stored pair is at the pin; `None` where it was not there.
@@ -134,17 +157,16 @@ impl Export {
                     return Ok(None);
                 }
                 let id = keys::current_id(&key).ok_or_else(broken)?;
-                if self.without_key && collection == system::SETTINGS && id == CLUSTER_DOC {
+                if self.is_backup && collection == system::SETTINGS && id == CLUSTER_DOC {
                     return Ok(None);
                 }
-                let newest = Envelope::decode(&value)?.rev;
-                let state = state_at(&self.store, collection, id, Some((newest, &value)), rev)?;
-                return Ok(state.map(|value| (key, value)));
+                if Envelope::decode(&value)?.rev > rev {
+                    let previous = Versions::of(&self.store, collection, id).previous_at(rev)?;
+                    return Ok(previous.map(|previous| (key, previous.encode())));
+                }
+                true
             }
-            Some(keys::HISTORY) => {
-                let (collection, id, state_rev) = keys::history_parts(&key).ok_or_else(broken)?;
-                self.collections.contains(&collection) && state_rev < self.newest_at_pin(&key, collection, id)?
-            }
+            Some(keys::HISTORY) => return Ok(self.version(&key, value)?.map(|value| (key, value))),
             Some(keys::ENTRIES) => {
                 let index = keys::collection(&key).ok_or_else(broken)?;
                 let mut lives = Lives::decode(&value)?;
@@ -159,23 +181,35 @@ impl Export {
         Ok(within.then_some((key, value)))
     }
 
-    /// The rev of the document's state at the pin: what is older was superseded there.
-    fn newest_at_pin(&mut self, key: &[u8], collection: CollectionId, id: &str) -> Result<u64, Halt> {
-        let start = &key[..key.len() - 8];
-        if let Some((known, rev)) = &self.document
-            && known == start
-        {
-            return Ok(*rev);
+    /// The value to export for a record of the history, if the pinned state retains it.
+    fn version(&mut self, key: &[u8], value: Bytes) -> Result<Option<Bytes>, Halt> {
+        let (collection, id, rev) =
+            keys::history_parts(key).ok_or_else(|| Halt::damage(format!("the key {key:?} is invalid")))?;
+        if !self.collections.contains(&collection) {
+            return Ok(None);
         }
-        let newest = self.store.get(&keys::current(collection, id))?;
-        let newest = match &newest {
-            Some(bytes) => Some((Envelope::decode(bytes)?.rev, bytes)),
-            None => None,
+        let (prefix, versions) = (&key[..key.len() - 8], Versions::of(&self.store, collection, id));
+        if self.document.as_ref().is_none_or(|document| document.prefix != prefix) {
+            let rule = self.pin.view().retention(collection);
+            let successor = versions.at(self.pin.rev())?.filter(|newest| !rule.has_expired(newest));
+            let newest = successor.as_ref().map(|newest| (newest.rev, rule.walk(newest)));
+            self.document = Some(ExportedDocument { prefix: prefix.to_vec(), newest, successor });
+        }
+        let Some(ExportedDocument { newest: Some((newest, walk)), successor, .. }) = &mut self.document else {
+            return Ok(None);
         };
-        let state = state_at(&self.store, collection, id, newest, self.pin.rev())?;
-        let rev = state.map(|bytes| Envelope::decode(&bytes)).transpose()?.map_or(0, |state| state.rev);
-        self.document = Some((start.to_vec(), rev));
-        Ok(rev)
+        let stored = StoredVersion::decode(&value)?;
+        if rev == keys::TOMBSTONE_REV {
+            return Ok((stored.written().rev == *newest).then_some(value));
+        }
+        if rev >= *newest || walk.judge(&stored) == Verdict::Expired {
+            return Ok(None);
+        }
+        if !self.is_backup {
+            return Ok(Some(value));
+        }
+        *successor = Some(stored.expand(successor.as_ref())?);
+        Ok(successor.as_ref().map(Envelope::encode))
     }
 
     /// Whether [`Bug::DropAKeyOfASnapshot`] leaves this out: now and then a change, of which there is no digest.
@@ -196,8 +230,8 @@ impl Export {
                     None => self.scan = None,
                 }
             }
-            let space = *self.spaces.next()?;
-            let bounds = (Bound::Included(vec![space]), Bound::Excluded(vec![space + 1]));
+            let (from, to) = self.spaces.next()?;
+            let bounds = (Bound::Included(from), Bound::Excluded(to));
             self.scan = Some(Scan::new(Arc::clone(&self.store), bounds.0, bounds.1, Order::Ascending));
         }
     }

@@ -6,16 +6,19 @@
 
 mod backlog;
 mod gaps;
+mod history;
 mod index;
 mod queue;
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::model::{DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, Saves, Stats, StatsMap, Tracker};
+use super::versions::Versions;
 use super::view::{Core, View};
 use crate::document::ValueModel;
 use crate::document::steps::StepBudget;
@@ -69,6 +72,13 @@ pub struct Stage<'a> {
     pub saved_bytes: usize,
     /// The bytes of the change records of this entry's finished commands.
     recorded_bytes: u64,
+    /// The logical bytes that this entry has turned into history, and their value at the savepoint.
+    pub window_bytes: u64,
+    window_bytes_before: u64,
+    /// The stored bytes of the previous versions that the run has written, by collection.
+    pub archived: BTreeMap<CollectionId, u64>,
+    /// Collections that are known to have no moved tombstone.
+    pub without_tombstones: Arc<BTreeSet<CollectionId>>,
     numbers: Numbers,
     /// `numbers` after the previous command of this entry, if there is one.
     numbers_before: Option<Numbers>,
@@ -140,6 +150,10 @@ impl<'a> Stage<'a> {
             legacy_descriptions: LegacyDescriptions::default(),
             saved_bytes: 0,
             recorded_bytes: 0,
+            window_bytes: 0,
+            window_bytes_before: 0,
+            archived: BTreeMap::new(),
+            without_tombstones: Arc::default(),
             numbers: Numbers::default(),
             numbers_before: None,
             saves: None,
@@ -169,7 +183,11 @@ impl<'a> Stage<'a> {
         self.rev = self.meta.base + index;
         let floor = (self.rev + 1).saturating_sub(self.core.settings.max_change_revisions);
         let by_bytes = self.meta.changes.floor(self.change_bytes());
-        self.meta.changes_floor = self.meta.changes_floor.max(floor).max(by_bytes);
+        let floor = match &mut self.meta.window {
+            Some(window) => window.changes_floor(floor.max(by_bytes), self.meta.time_ms, &self.core.settings),
+            None => floor.max(by_bytes),
+        };
+        self.meta.changes_floor = self.meta.changes_floor.max(floor);
         (self.numbers, self.numbers_before, self.saved_bytes) = (Numbers::default(), None, 0);
         self.set_savepoint();
         Ok(())
@@ -191,6 +209,7 @@ impl<'a> Stage<'a> {
     fn set_savepoint(&mut self) {
         self.redo.set_savepoint();
         self.core_before = self.core.clone();
+        self.window_bytes_before = self.window_bytes;
         self.scrub_before.clone_from(&self.scrub);
         self.fronts_before = None;
         self.begun.clear();
@@ -209,6 +228,7 @@ impl<'a> Stage<'a> {
         self.legacy_descriptions = LegacyDescriptions::default();
         self.entry_stats.clear();
         self.core = self.core_before.clone();
+        self.window_bytes = self.window_bytes_before;
         self.scrub.clone_from(&self.scrub_before);
         self.numbers = self.numbers_before.unwrap_or_default();
         for collection in self.begun.drain(..) {
@@ -223,6 +243,8 @@ impl<'a> Stage<'a> {
     pub fn commit(&mut self) {
         self.add_to_run();
         self.finish_redo();
+        let archived = std::mem::take(&mut self.window_bytes);
+        self.advance_window(archived + self.recorded_bytes);
         let most = self.change_bytes();
         self.meta.changes.add(self.rev, std::mem::take(&mut self.recorded_bytes), most);
     }
@@ -301,7 +323,9 @@ impl<'a> Stage<'a> {
         if self.tops.get(&collection).is_some_and(|top| id > top.as_str()) {
             return Ok(None);
         }
-        self.get(&keys::current(collection, id))?.map(|bytes| Envelope::decode(&bytes)).transpose()
+        let versions = Versions { records: self, collection, id };
+        let may_be_moved = self.has_window(collection) && !self.without_tombstones.contains(&collection);
+        if may_be_moved { versions.newest() } else { versions.current() }
     }
 
     /// The first pair between the bounds in `order` as this entry sees it.

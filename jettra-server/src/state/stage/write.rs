@@ -43,7 +43,7 @@ impl Stage<'_> {
         self.scrub_in(collection, id, &body);
         self.set_stats(collection, stats);
         let created = old.filter(|old| old.body().is_some()).map_or(self.rev, |old| old.created);
-        let kept = self.supersede(collection, id, old)?;
+        let kept = self.supersede(collection, id, old, Some(&body))?;
         self.put_envelope(collection, id, created, kept, Content::Live(body));
         self.note_system_change(collection, || Change::Saved { id: id.to_owned() });
         Ok(())
@@ -59,10 +59,13 @@ impl Stage<'_> {
         stats.remove(id, old.rev, old_body);
         self.scrub_out(collection, id, old.rev, old_body);
         self.set_stats(collection, stats);
-        let kept = self.supersede(collection, id, Some(&old))?;
+        let kept = self.supersede(collection, id, Some(&old), None)?;
         let tombstone = Note::Tombstone { collection, id: id.to_owned(), rev: self.rev };
-        if !system::is_system(collection) {
-            let expires_ms = self.now_ms().saturating_add(self.core.settings.tombstone_ms);
+        let expires_ms = self.now_ms().saturating_add(self.core.settings.tombstone_ms);
+        if self.has_window(collection) {
+            self.put_envelope(collection, id, old.created, kept, Content::Tombstone { expires_ms });
+            self.note_garbage(&tombstone);
+        } else if !system::is_system(collection) {
             self.put_envelope(collection, id, old.created, kept, Content::Tombstone { expires_ms });
             let n = self.next_garbage();
             self.create(keys::expiry(expires_ms, self.rev, n), tombstone.encode());
@@ -153,8 +156,17 @@ impl Stage<'_> {
     }
 
     /// Moves the newest state to the superseded ones, and returns what is kept of these after it.
-    fn supersede(&mut self, collection: CollectionId, id: &str, old: Option<&Envelope>) -> Result<Kept, Halt> {
+    fn supersede(
+        &mut self,
+        collection: CollectionId,
+        id: &str,
+        old: Option<&Envelope>,
+        new: Option<&[u8]>,
+    ) -> Result<Kept, Halt> {
         let Some(old) = old else { return Ok(Kept::default()) };
+        if self.has_window(collection) {
+            return self.archive(collection, id, old, new);
+        }
         if old.rev == self.rev {
             // Written by this same entry: at this revision there is only what comes last.
             return Ok(old.kept);

@@ -52,6 +52,8 @@ impl State {
             let (name, _) = held.collections.iter().find(|(_, id)| **id == collection)?;
             Some(format!("{database}/{name}"))
         });
+        let dropped = view.core.policies.of(collection).dropped.as_ref();
+        let named = named.or_else(|| dropped.map(|dropped| format!("{}/{} (dropped)", dropped.db, dropped.col)));
         named.unwrap_or_else(|| format!("a dropped collection ({:016x})", collection.0))
     }
 }

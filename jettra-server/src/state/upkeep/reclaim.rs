@@ -6,7 +6,8 @@ use std::collections::HashMap;
 use std::ops::Bound;
 
 use crate::state::machine::{Owed, State};
-use crate::state::model::{Content, Envelope, Halt, Horizon, Lives, Note, Swept};
+use crate::state::model::{Content, Envelope, Halt, Lives, Note, Swept, system};
+use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice};
 
@@ -37,8 +38,8 @@ impl State {
 
     fn reclaim_within(&self, most: Owed) -> Result<usize, Halt> {
         let _one_writer = self.writer();
-        let (is_pinned, horizon) = (self.is_pinned(), self.horizon());
-        let deleted = reclaim(self.store(), horizon, most, &mut self.swept().lock())?;
+        let (is_pinned, view) = (self.is_pinned(), self.oldest_view());
+        let deleted = reclaim(self, &view, most, &mut self.swept().lock())?;
         if deleted == 0 && !is_pinned {
             self.is_level();
         }
@@ -46,8 +47,23 @@ impl State {
     }
 }
 
-/// Deletes at most about so much of what lies before `horizon` and returns how many keys.
-fn reclaim(store: &Store, horizon: Horizon, most: Owed, swept: &mut Swept) -> Result<usize, Halt> {
+/// Moves a tombstone out of the way of scans. No view may be older than it, and the caller holds the writer's lock.
+pub(super) fn move_tombstone(
+    state: &State,
+    batch: &mut Batch,
+    collection: CollectionId,
+    id: &str,
+    tombstone: &Envelope,
+) {
+    let (key, value) = (keys::tombstone(collection, id), tombstone.encode());
+    state.ledger().lock().add_tombstone(collection, key.len() + value.len());
+    batch.put(key, value);
+    batch.delete(keys::current(collection, id));
+}
+
+/// Deletes at most about so much of what the oldest `view` does not need, and returns how many keys.
+fn reclaim(state: &State, view: &View, most: Owed, swept: &mut Swept) -> Result<usize, Halt> {
+    let store = state.store();
     let (within, max_keys) = (std::mem::take(&mut swept.within), most.keys);
     let mut sweep = Sweep {
         store,
@@ -55,15 +71,19 @@ fn reclaim(store: &Store, horizon: Horizon, most: Owed, swept: &mut Swept) -> Re
         left: max_keys,
         bytes: most.bytes,
         deleted_bytes: 0,
-        horizon: horizon.rev,
+        has_moved: false,
+        state,
+        view,
         within,
         reached: Vec::new(),
         deleted: HashMap::new(),
     };
-    sweep.changes(horizon.changes_floor, &mut swept.changes)?;
-    sweep.notes(keys::GARBAGE, &mut swept.garbage, |key| Some(keys::number(key, 1)? <= horizon.rev))?;
+    sweep.changes(view.meta.changes_floor, &mut swept.changes)?;
+    sweep.notes(keys::GARBAGE, &mut swept.garbage, |key| Some(keys::number(key, 1)? <= view.rev()))?;
     sweep.notes(keys::EXPIRY, &mut swept.expiry, |key| {
-        Some(keys::number(key, 1)? <= horizon.time_ms && keys::number(key, 9)? <= horizon.rev)
+        // With a recovery window, the tombstones of earlier feature levels move to the history right away.
+        let is_due = view.meta.window.is_some() || keys::number(key, 1)? <= view.meta.time_ms;
+        Some(is_due && keys::number(key, 9)? <= view.rev())
     })?;
     swept.within = std::mem::take(&mut sweep.within);
     // Notes may name a key twice: what was looked at counts, not what was found.
@@ -84,8 +104,11 @@ struct Sweep<'a> {
     bytes: usize,
     /// Bytes of the keys and values in the ranges that were deleted.
     deleted_bytes: usize,
-    /// The revision of the oldest view that is needed.
-    horizon: u64,
+    /// Whether the batch moves a tombstone.
+    has_moved: bool,
+    state: &'a State,
+    /// The oldest view that is needed.
+    view: &'a View,
     /// See [`Swept::within`].
     within: Vec<u8>,
     /// The last key of a range that was deleted.
@@ -139,17 +162,30 @@ impl Sweep<'_> {
             Note::Versions { collection, id, rev } => self.versions(*collection, id, *rev),
             Note::Tombstone { collection, id, rev } => {
                 let key = keys::current(*collection, id);
-                let Some(newest) = self.store.get(&key)? else { return Ok(true) };
+                // This batch may have deleted its collection.
+                let stored = if self.batch.get(&key).is_some() { None } else { self.store.get(&key)? };
+                let Some(newest) = stored else { return Ok(true) };
                 let newest = Envelope::decode(&newest)?;
                 if newest.rev != *rev || !matches!(newest.content, Content::Tombstone { .. }) {
+                    return Ok(true);
+                }
+                if !self.view.retention(*collection).has_expired(&newest) {
+                    move_tombstone(self.state, &mut self.batch, *collection, id, &newest);
+                    self.has_moved = true;
                     return Ok(true);
                 }
                 if !self.versions(*collection, id, *rev)? {
                     return Ok(false);
                 }
+                let outdated = keys::tombstone(*collection, id);
+                if system::is_versioned(*collection) && self.store.get(&outdated)?.is_some() {
+                    self.delete(outdated);
+                }
                 self.delete(key);
                 Ok(true)
             }
+            // Its moved tombstones must be in the store first, or they would stay behind.
+            Note::Collection { .. } if self.has_moved => Ok(false),
             Note::Collection { collection } => {
                 let (history, current) = (keys::history_prefix(*collection), keys::current_prefix(*collection));
                 let is_past_history = self.within.starts_with(&current);
@@ -168,7 +204,7 @@ impl Sweep<'_> {
         let place = keys::entry(index, key, "");
         let Some(bytes) = self.store.get(&place)? else { return Ok(true) };
         let mut lives = Lives::decode(&bytes)?;
-        lives.spans.retain(|(_, gone)| *gone == 0 || *gone > self.horizon);
+        lives.spans.retain(|(_, gone)| *gone == 0 || *gone > self.view.rev());
         if lives.spans.is_empty() {
             self.delete(place);
         } else {

@@ -13,7 +13,7 @@ use serde::de::IgnoredAny;
 
 use crate::document::extended::id::for_client;
 use crate::state::machine::State;
-use crate::state::model::{Changed, Envelope, Halt, Lives, Note, Scrub, Stats, Tracker};
+use crate::state::model::{Changed, Envelope, Halt, Lives, Note, Scrub, Stats, StoredVersion, Tracker};
 use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Order};
@@ -44,7 +44,7 @@ impl State {
         let mut scrub = self.scrubbing().lock();
         if !scrub.begun {
             scrub.begun = true;
-            scrub.todo = view.core.catalog.collection_ids().into_iter().collect();
+            scrub.todo = view.core.stored_collections().into_iter().collect();
             scrub.others = OTHERS.into();
         }
         loop {
@@ -145,7 +145,7 @@ impl State {
             return Ok(());
         }
         // A collection that was dropped meanwhile is being deleted.
-        if !view.core.catalog.collection_ids().contains(&tracker.collection) {
+        if !view.core.stored_collections().contains(&tracker.collection) {
             return Ok(());
         }
         let said =
@@ -181,7 +181,7 @@ impl State {
         let chunk = self.store().chunk(Bound::Excluded(after), Bound::Included(end), Order::Ascending, limit)?;
         for (key, value) in &chunk {
             let is_whole = match space {
-                keys::HISTORY => keys::history_parts(key).is_some() && Envelope::decode(value).is_ok(),
+                keys::HISTORY => keys::history_parts(key).is_some() && StoredVersion::decode(value).is_ok(),
                 keys::ENTRIES => self.is_right_entry(key, value)?,
                 keys::CHANGES => {
                     key.len() == 13 && (Changed::is_nameless(value) || Changed::decode(key, value).is_ok())

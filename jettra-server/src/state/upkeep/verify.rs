@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Lives, Stats};
+use crate::state::model::{Envelope, Halt, Lives, Stats, StoredVersion};
 use crate::storage::keys::{self, CollectionId};
 
 /// What a whole state holds.
@@ -45,7 +45,7 @@ impl State {
                 }
                 Some(keys::HISTORY) => {
                     keys::history_parts(&key).ok_or_else(broken)?;
-                    Envelope::decode(&value)?;
+                    StoredVersion::decode(&value)?;
                 }
                 Some(keys::ENTRIES) => {
                     let index = keys::collection(&key).ok_or_else(broken)?;
@@ -60,7 +60,7 @@ impl State {
         let view = self.view();
         let stated = view.stats.all();
         // What is left of a dropped collection has no digest any more.
-        let mut existing = view.core.catalog.collection_ids();
+        let mut existing = view.core.stored_collections();
         existing.extend(view.core.catalog.entry_ids());
         let differs = |id: &&CollectionId| {
             stated.get(id).copied().unwrap_or_default() != counted.get(id).copied().unwrap_or_default()

@@ -11,10 +11,11 @@ use lsm_tree::compaction::Leveled;
 use lsm_tree::{AbstractTree as _, SeqNo};
 use parking_lot::{Mutex, MutexGuard};
 
-use super::garbage::{Collector, Step};
+use super::garbage::{Collector, Replacements, Step};
 use super::manifest::{self, Levels};
 use super::pace::Pace;
 use super::rewrite::{self, Output, free_bytes};
+use super::tombstones::{self, KeyRange};
 use super::tree::Tree;
 use super::{MAX_RUNS, guarded, tables};
 use crate::storage::{Result, StorageError, Urgency};
@@ -111,6 +112,21 @@ impl Compaction {
         Ok(writing)
     }
 
+    /// Removes the garbage from the start of `range`. Returns the part that remains, which is all of it during a shortage.
+    pub fn clear(&self, range: KeyRange) -> Result<Option<KeyRange>> {
+        let merger = &self.merger;
+        let Some(_one) = merger.one.try_lock_for(DELAY).filter(|_| fd_limit::has_room(FILES_BESIDE_RUNS)) else {
+            return Ok(Some(range));
+        };
+        merger.works()?;
+        let end = tombstones::step_end(&merger.tree.tables(), &range);
+        let Some(replacements) = tombstones::compact(&merger.tree, &range.0, &end)? else { return Ok(Some(range)) };
+        if !replacements.0.is_empty() && !merger.replace(&replacements)? {
+            return Ok(Some(range));
+        }
+        Ok((end < range.1).then(|| ([&end[..], &[0]].concat(), range.1)))
+    }
+
     /// Does one step of freeing the disk space of deleted data. Returns whether there may be more to do.
     pub fn release_space(&self, urgency: Urgency) -> Result<bool> {
         let merger = &self.merger;
@@ -121,12 +137,7 @@ impl Compaction {
             return Ok(true);
         }
         match collector.step(&merger.tree, urgency)? {
-            Step::Replace(replacements) => {
-                let _no_write = merger.writing.lock();
-                let mut levels = merger.tree.tables().entries();
-                replacements.apply(&mut levels);
-                merger.install(&levels, &replacements.new_tables())
-            }
+            Step::Replace(replacements) => merger.replace(&replacements),
             Step::Later => Ok(true),
             // The disk reserve includes the space to merge level 0, so merging a large one lowers the reserve.
             Step::NothingFound
@@ -239,6 +250,14 @@ impl Merger {
         drop(tables);
         levels[0].splice(chosen, merged.map(|table| vec![table]));
         self.install(&levels, &[output.id])
+    }
+
+    /// Puts rewritten tables in use. Returns whether it did. The caller holds `one`.
+    fn replace(&self, replacements: &Replacements) -> Result<bool> {
+        let _no_write = self.writing.lock();
+        let mut levels = self.tree.tables().entries();
+        replacements.apply(&mut levels);
+        self.install(&levels, &replacements.new_tables())
     }
 
     /// Puts `levels` in use, which lists `new_tables` for the first time. Returns whether it did. The caller holds both locks.

@@ -50,7 +50,7 @@ pub(super) enum Step {
 }
 
 /// What replaces each rewritten table, by its number; `None` if it held only garbage.
-pub(super) struct Replacements(BTreeMap<u64, Option<TableEntry>>);
+pub(super) struct Replacements(pub BTreeMap<u64, Option<TableEntry>>);
 
 impl Replacements {
     /// A rewritten table has a subset of the keys of the original, so it takes the same position.
@@ -110,7 +110,7 @@ impl Collector {
             };
             let Some(left) = budget.checked_sub(candidate.bytes - candidate.garbage_bytes) else { continue };
             let output = Output { dir: &tree.dir, id: tree.new_table_id()?, pace: &tree.settings.pace };
-            match guarded(tree.path(), "removing garbage", || rewrite::without_garbage(&located, &output)) {
+            match guarded(tree.path(), "removing garbage", || rewrite::without_garbage(&located, None, &output)) {
                 Ok(table) => {
                     replacements.insert(candidate.id, table);
                     budget = left;
@@ -128,7 +128,7 @@ impl Collector {
     }
 }
 
-fn locate<'a>(runs: &'a [&'a Run]) -> impl Iterator<Item = Located<'a>> {
+pub(super) fn locate<'a>(runs: &'a [&'a Run]) -> impl Iterator<Item = Located<'a>> {
     runs.iter().enumerate().flat_map(move |(at, run)| {
         run.iter().map(move |table| Located { table, newer: &runs[..at], older: &runs[at + 1..] })
     })
@@ -140,7 +140,12 @@ fn survey(tables: &Tables, urgency: Urgency) -> lsm_tree::Result<Vec<Candidate>>
     let mut candidates = Vec::new();
     for located in locate(&runs).filter(|located| located.table.metadata.file_size >= MIN_GARBAGE_BYTES) {
         let (bytes, garbage_bytes) = (located.table.metadata.file_size, located.garbage_bytes()?);
-        if garbage_bytes >= MIN_GARBAGE_BYTES && (urgency == Urgency::DiskLow || garbage_bytes >= bytes / 2) {
+        let worthwhile = match urgency {
+            Urgency::Idle => bytes / 2,
+            Urgency::Quiet => bytes / 6,
+            Urgency::DiskLow => 0,
+        };
+        if garbage_bytes >= MIN_GARBAGE_BYTES.max(worthwhile) {
             candidates.push(Candidate { id: located.table.id(), bytes, garbage_bytes });
         }
     }

@@ -4,6 +4,7 @@
 //! - `tree`, `tables`: the open tree, and reads over its tables; `extents`: the runs that a read can skip
 //! - `compaction`: merges what was written, on a thread of its own
 //! - `rewrite`, `garbage`: compactions that need little free disk space, and which tables they pick
+//! - `tombstones`: compactions of the ranges in which deleted keys slow scans
 //! - [`manifest`]: which files make up the tree, and whether that can be believed
 //! - `pace`: how flushes and merges give way to others
 //! - `failure`: what the library's errors mean
@@ -32,6 +33,7 @@ mod tables;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
+mod tombstones;
 mod tree;
 
 use std::ops::Bound;
@@ -42,10 +44,14 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use lsm_tree::AbstractTree as _;
+use parking_lot::Mutex;
 
 use self::compaction::Compaction;
+use self::tombstones::DeletedRanges;
 use self::tree::{Settings, Tree};
-use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range};
+use super::{
+    Batch, ChunkLimit, Engine, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys,
+};
 use crate::sys::fatal::Kind;
 use crate::sys::fd_limit;
 
@@ -62,6 +68,7 @@ const FILES_A_WRITE: usize = 8;
 pub struct FjallEngine {
     compaction: Compaction,
     tree: Arc<Tree>,
+    deleted: Mutex<DeletedRanges>,
 }
 
 impl FjallEngine {
@@ -71,7 +78,7 @@ impl FjallEngine {
         let dir = manifest::prepare(path, |dir| guarded(path, "opening", || settings.open(dir)).map(drop))?;
         rewrite::repair_run_count(path, &dir, &settings.pace)?;
         let tree = Arc::new(Tree::open(settings, dir)?);
-        Ok(FjallEngine { compaction: Compaction::start(tree.clone())?, tree })
+        Ok(FjallEngine { compaction: Compaction::start(tree.clone())?, tree, deleted: Mutex::default() })
     }
 }
 
@@ -125,13 +132,20 @@ impl Engine for FjallEngine {
         self.tree.read("scan", |tables| {
             let mut range = tables::scan(&mut tables.runs_for(from, to), from, to);
             let (mut chunk, mut bytes) = (Vec::with_capacity(limit.pairs.min(ROOM)), 0);
+            let (mut skipped, mut first, mut last) = (0, None, None);
             while chunk.len() < limit.pairs && (bytes < limit.bytes || chunk.is_empty()) {
                 let next = if order == Order::Ascending { range.next() } else { range.next_back() };
                 let Some(item) = next.transpose()? else { break };
                 if !item.is_tombstone() {
                     bytes += item.key.user_key.len() + item.value.len();
                     chunk.push((item.key.user_key.into(), item.value.into()));
+                } else if keys::is_queried(&item.key.user_key) {
+                    *(if skipped == 0 { &mut first } else { &mut last }) = Some(item.key.user_key);
+                    skipped += 1;
                 }
+            }
+            if let Some((a, b)) = first.zip(last).filter(|_| skipped >= MANY_TOMBSTONES.max(chunk.len())) {
+                self.deleted.lock().add((a[..].min(&b[..]).to_vec(), a[..].max(&b[..]).to_vec()), true);
             }
             Ok(chunk)
         })
@@ -147,6 +161,22 @@ impl Engine for FjallEngine {
 
     fn release_space(&self, urgency: Urgency) -> Result<bool> {
         self.compaction.release_space(urgency)
+    }
+
+    fn drop_tombstones(&self, is_quiet: bool) -> Result<bool> {
+        let Some((range, is_scanned)) = self.deleted.lock().take(is_quiet) else { return Ok(false) };
+        let began = Instant::now();
+        let is_dense = is_scanned || self.tree.read("scan", |tables| tombstones::is_dense(tables, &range))?;
+        let rest = if is_dense { self.compaction.clear(range.clone())? } else { None };
+        let has_advanced = rest.as_ref() != Some(&range);
+        let mut deleted = self.deleted.lock();
+        rest.into_iter().for_each(|rest| deleted.add(rest, is_scanned));
+        deleted.note_step(began);
+        Ok(has_advanced)
+    }
+
+    fn erase_deleted(&self, from: &[u8]) -> Result<Option<Vec<u8>>> {
+        Ok(self.compaction.clear((from.to_vec(), vec![u8::MAX]))?.map(|(next, _)| next))
     }
 
     fn is_busy(&self) -> bool {
@@ -179,6 +209,7 @@ impl Engine for FjallEngine {
         manifest::mark(self.path(), self.tree.tables().version)?;
         // Writing the mark takes two syncs.
         pace.note_sync_latency(marking.elapsed() / 2);
+        DeletedRanges::add_deletes(&self.deleted, batch);
         self.compaction.wake(batch.size());
         Ok(())
     }

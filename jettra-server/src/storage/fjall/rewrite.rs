@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use lsm_tree::table::block::decoder::ParsedItem as _;
 use lsm_tree::table::{Block, IndexBlock, KeyedBlockHandle, Writer};
-use lsm_tree::{Cache, Checksum, DescriptorTable, InternalValue, Table};
+use lsm_tree::{Cache, Checksum, DescriptorTable, InternalValue, Slice, Table};
 
 use super::manifest::{self, TableEntry};
 use super::pace::{Pace, SpaceGuard};
@@ -90,6 +90,24 @@ impl Located<'_> {
         tables::find([&vec![self.table.clone()]], key)?.map_or(Ok(false), |item| self.is_spent_tombstone(&item))
     }
 
+    /// Whether the table has a tombstone or a hidden entry from `first` to `last`.
+    pub fn has_garbage_in(&self, first: &[u8], last: &[u8]) -> lsm_tree::Result<bool> {
+        if tables::last_key(self.table) < first || last < tables::first_key(self.table) {
+            return Ok(false);
+        }
+        let mut previous = None;
+        for item in self.table.range(Slice::from(first)..=Slice::from(last)) {
+            let key = item?.key;
+            let is_hidden = previous.as_ref() == Some(&key.user_key)
+                || tables::find(self.newer.iter().copied(), &key.user_key)?.is_some();
+            if is_hidden || key.is_tombstone() {
+                return Ok(true);
+            }
+            previous = Some(key.user_key);
+        }
+        Ok(false)
+    }
+
     /// Estimates how many bytes of the table are garbage, from the last keys of evenly spaced blocks.
     pub fn garbage_bytes(&self) -> lsm_tree::Result<u64> {
         let table = self.table;
@@ -113,7 +131,12 @@ impl Located<'_> {
 }
 
 /// Copies a table without the keys that newer runs have and without tombstones that hide nothing. Returns `None` if nothing is left.
-pub(super) fn without_garbage(located: &Located<'_>, output: &Output<'_>) -> lsm_tree::Result<Option<TableEntry>> {
+/// All tombstones in the `cleared` range go too: the caller rewrites the older tables of that range in the same step.
+pub(super) fn without_garbage(
+    located: &Located<'_>,
+    cleared: Option<(&[u8], &[u8])>,
+    output: &Output<'_>,
+) -> lsm_tree::Result<Option<TableEntry>> {
     let table = located.table;
     let (from, to) = (Bound::Included(tables::first_key(table)), Bound::Included(tables::last_key(table)));
     let mut newer = tables::scan(&mut located.newer.iter().copied(), from, to);
@@ -123,7 +146,9 @@ pub(super) fn without_garbage(located: &Located<'_>, output: &Output<'_>) -> lsm
             next_newer = newer.next().transpose()?;
         }
         let is_hidden = next_newer.as_ref().is_some_and(|newer| newer.key.user_key == item.key.user_key);
-        Ok((!is_hidden && !located.is_spent_tombstone(&item)?).then_some(item))
+        let is_cleared = item.is_tombstone()
+            && cleared.is_some_and(|(first, last)| (first..=last).contains(&&item.key.user_key[..]));
+        Ok((!is_hidden && !is_cleared && !located.is_spent_tombstone(&item)?).then_some(item))
     };
     // A table may hold several versions of a key, and a tombstone must not be dropped without those that it hides.
     let run = vec![table.clone()];

@@ -118,7 +118,7 @@ fn extent(run: &Run, from: &[u8], to: &[u8]) -> lsm_tree::Result<Extent> {
 }
 
 /// The tables of `run` that may have keys between the bounds.
-fn overlapping<'a>(run: &'a [Table], from: Bound<&[u8]>, to: Bound<&[u8]>) -> &'a [Table] {
+pub(super) fn overlapping<'a>(run: &'a [Table], from: Bound<&[u8]>, to: Bound<&[u8]>) -> &'a [Table] {
     let start = match from {
         Bound::Included(key) => run.partition_point(|table| last_key(table) < key),
         Bound::Excluded(key) => run.partition_point(|table| last_key(table) <= key),

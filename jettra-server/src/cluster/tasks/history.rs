@@ -1,0 +1,71 @@
+//! Advances the recovery window of an idle cluster, and shortens it while the disk of any member is nearly full.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::context::TaskContext;
+use super::runner::{Due, PeriodicTask};
+use crate::cluster::routing::call::Call;
+use crate::cluster::status::report::Report;
+use crate::raft::Consensus;
+use crate::state::{Command, HistoryOp, Op};
+
+const INTERVAL: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that members get to free space before the window is shortened again.
+const DISK_INTERVAL: Duration = Duration::from_secs(3);
+/// Giving up a smaller window would not help a full disk.
+const MIN_WINDOW_BYTES: u64 = 64 << 10;
+
+#[derive(Default)]
+pub(super) struct WindowKeeper {
+    last_disk_check: Option<Instant>,
+    is_shortening: bool,
+}
+
+impl PeriodicTask for WindowKeeper {
+    const NAME: &'static str = "the recovery window task";
+    const LEADER_ONLY: bool = true;
+
+    fn due(&self) -> Due {
+        Due::Every(INTERVAL)
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let op = if self.must_shorten(cx, consensus).await {
+            HistoryOp::Shorten
+        } else if consensus.state().is_history_due(cx.clock.time_ms()) {
+            HistoryOp::Advance
+        } else {
+            return;
+        };
+        if let Err(error) = cx.writer.submit(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await {
+            tracing::debug!(%error, "the recovery window was not advanced; retrying");
+        }
+    }
+}
+
+impl WindowKeeper {
+    async fn must_shorten(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) -> bool {
+        if self.last_disk_check.is_some_and(|last| last.elapsed() < DISK_INTERVAL)
+            || !consensus.state().window_holds(MIN_WINDOW_BYTES)
+        {
+            return false;
+        }
+        self.last_disk_check = Some(Instant::now());
+        let members = consensus.state().members();
+        let is_low = cx.disk.missing_bytes() > 0 || {
+            let reports = cx.reports.all(consensus, &members).await;
+            reports.values().filter_map(|peer| peer.report.as_ref()).any(is_nearly_full)
+        };
+        if is_low && !self.is_shortening {
+            tracing::warn!("shortening the recovery window because the disk of a member is nearly full");
+        }
+        self.is_shortening = is_low;
+        is_low
+    }
+}
+
+fn is_nearly_full(report: &Report) -> bool {
+    report.disk_total > 0 && report.disk_free < report.disk_reserve.saturating_add(report.disk_reserve / 4)
+}

@@ -1,0 +1,131 @@
+//! `history`: retention policies, purges, and the release of dropped collections.
+
+use std::sync::Arc;
+
+use jettra_client::wire::Retention;
+
+use super::json;
+use crate::error::Error;
+use crate::state::command::HistoryOp;
+use crate::state::model::{
+    Answer, AnswerOrHalt, Dropped, Note, Policy, Settings, Stats, id_text, staging_name, system,
+};
+use crate::state::stage::Stage;
+use crate::storage::keys::CollectionId;
+
+type Result<T> = std::result::Result<T, AnswerOrHalt>;
+
+/// The dropped collections that one `advance` releases.
+const MAX_RELEASES: usize = 1_000;
+
+pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<Answer> {
+    match op {
+        HistoryOp::Advance => release_expired(stage)?,
+        HistoryOp::Shorten => {
+            if let Some(window) = &mut stage.meta.window {
+                window.shrink(None, window.bytes() / 2);
+            }
+            release_expired(stage)?;
+        }
+        HistoryOp::SetRetention { db, col, retention } => return set_retention(stage, db, col, *retention),
+        HistoryOp::Purge { db, col } => purge(stage, db.as_deref(), col.as_deref())?,
+    }
+    Ok(Answer::Done { changed: true })
+}
+
+fn change_policy(stage: &mut Stage<'_>, id: CollectionId, change: impl FnOnce(&mut Policy)) -> Result<()> {
+    let mut policy = Policy { changed: stage.rev, ..stage.core.policies.of(id).clone() };
+    change(&mut policy);
+    stage.save(system::RETENTION, &id_text(id.0), json(&policy)?)?;
+    Arc::make_mut(&mut stage.core.policies).set(id, policy);
+    Ok(())
+}
+
+fn close_limits(stage: &mut Stage<'_>, id: CollectionId) -> Result<()> {
+    let Some(window) = stage.meta.window.clone() else { return Ok(()) };
+    let (settings, now) = (Arc::clone(&stage.core.settings), stage.now());
+    change_policy(stage, id, |policy| policy.close_limits(&settings, &window, now))
+}
+
+/// Must be called before the cluster's settings change to `new`.
+pub(super) fn prepare_for_settings(stage: &mut Stage<'_>, new: &Settings) -> Result<()> {
+    let limits = |settings: &Settings| (settings.max_versions, settings.max_version_bytes, settings.tombstone_ms);
+    if limits(&stage.core.settings) == limits(new) {
+        return Ok(());
+    }
+    stage.core.policies.ids().into_iter().try_for_each(|id| close_limits(stage, id))
+}
+
+fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retention) -> Result<Answer> {
+    let id = stage.core.catalog.collection(db, col).filter(|id| !system::is_system(*id));
+    let id = id.ok_or_else(|| Error::not_found(format!("database {db} has no collection {col}: create it first")))?;
+    let changed = stage.core.policies.of(id).own != retention;
+    if changed {
+        close_limits(stage, id)?;
+        change_policy(stage, id, |policy| policy.own = retention)?;
+    }
+    Ok(Answer::Done { changed })
+}
+
+/// Retains the documents of a collection that has just left the catalog, or releases them if they cannot be restored.
+pub(super) fn retire(stage: &mut Stage<'_>, id: CollectionId, dropped: Dropped) -> Result<()> {
+    let settings = &stage.core.settings;
+    let is_retained = stage.meta.window.is_some()
+        && settings.window_ms() > 0
+        && !stage.core.policies.of(id).retains_nothing(settings)
+        && staging_name(&dropped.db).is_none()
+        && staging_name(&dropped.col).is_none();
+    if !is_retained {
+        return release(stage, id);
+    }
+    stage.window_bytes += stage.stats(id).bytes;
+    change_policy(stage, id, |policy| policy.dropped = Some(dropped))
+}
+
+/// Hands the documents of a dropped collection to the reclaimer.
+fn release(stage: &mut Stage<'_>, id: CollectionId) -> Result<()> {
+    if stage.remove(system::RETENTION, &id_text(id.0))? {
+        Arc::make_mut(&mut stage.core.policies).remove(id);
+    }
+    stage.note_garbage(&Note::Collection { collection: id });
+    stage.set_stats(id, Stats::default());
+    Ok(())
+}
+
+fn release_expired(stage: &mut Stage<'_>) -> Result<()> {
+    let Some(window) = &stage.meta.window else { return Ok(()) };
+    let expired = stage.core.policies.releasable(&stage.core.settings, window, stage.now_ms());
+    expired.into_iter().take(MAX_RELEASES).try_for_each(|id| release(stage, id))
+}
+
+fn purge(stage: &mut Stage<'_>, db: Option<&str>, col: Option<&str>) -> Result<()> {
+    let (core, now) = (stage.core.clone(), stage.now());
+    let database = db.and_then(|db| core.catalog.database(db));
+    let is_selected = |name: &str| col.is_none_or(|col| col == name);
+    for (id, dropped) in core.policies.dropped() {
+        let is_inside = db.is_none_or(|db| db == dropped.db) || database.is_some_and(|db| db.id == dropped.database);
+        if is_inside && is_selected(&dropped.col) {
+            release(stage, id)?;
+        }
+    }
+    let collections = database.into_iter().flat_map(|database| &database.collections);
+    let ids = match db {
+        Some(_) => collections.filter(|(name, _)| is_selected(name.as_str())).map(|(_, id)| *id).collect(),
+        None => stage.core.policies.ids(),
+    };
+    if let Some(db) = db.filter(|_| ids.is_empty() && Arc::ptr_eq(&core.policies, &stage.core.policies)) {
+        let name = col.map_or_else(|| db.to_owned(), |col| format!("{db}/{col}"));
+        let message = format!("{name} does not exist and is not retained: check the name, or purge all databases");
+        return Err(Error::not_found(message).into());
+    }
+    for id in ids {
+        change_policy(stage, id, |policy| (policy.purged, policy.former) = (now, Vec::new()))?;
+    }
+    if let Some(window) = &mut stage.meta.window {
+        window.purged = now;
+        if db.is_none() {
+            window.clear(now);
+        }
+    }
+    Ok(())
+}

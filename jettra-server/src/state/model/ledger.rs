@@ -1,0 +1,84 @@
+//! What this node knows about the history in its own store. It is kept in memory; the first sweep after a start rebuilds it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::storage::keys::CollectionId;
+
+/// Records that will expire without a further write, at revisions or times between two bounds.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Expiring {
+    pub count: u64,
+    /// The earliest and the latest expiry.
+    pub span: Option<(u64, u64)>,
+}
+
+impl Expiring {
+    pub fn add(&mut self, due: u64) {
+        self.count += 1;
+        self.span = Some(self.span.map_or((due, due), |(first, last)| (first.min(due), last.max(due))));
+    }
+
+    /// An estimate of how many have expired at `now`. It is 0 only if none has.
+    pub fn expired(&self, now: u64) -> u64 {
+        let Some((first, last)) = self.span.filter(|(first, _)| *first <= now) else { return 0 };
+        (self.count.saturating_mul(now.min(last) - first + 1) / (last - first + 1)).max(1)
+    }
+}
+
+/// The result of one sweep over the history of a collection.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Census {
+    /// The `changed` of the policy and the floor of the recovery window when the sweep began.
+    pub policy: u64,
+    pub window_floor: u64,
+    /// The records that remained, and their stored size.
+    pub records: u64,
+    pub bytes: u64,
+    pub has_tombstones: bool,
+    /// Whether a pin kept the sweep from judging some records.
+    pub is_partial: bool,
+    /// Records that expire when the window's floor passes a revision.
+    pub by_window: Expiring,
+    /// Records that expire at a cluster time.
+    pub by_time: Expiring,
+}
+
+/// The history of one collection.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Account {
+    /// The last complete sweep.
+    pub census: Option<Census>,
+    /// The stored bytes that were added since that sweep began.
+    pub added_bytes: u64,
+    /// The number of tombstones that were moved here since the node started.
+    pub moved_tombstones: u64,
+}
+
+impl Account {
+    pub fn bytes(&self) -> u64 {
+        self.added_bytes + self.census.map_or(0, |census| census.bytes)
+    }
+}
+
+/// The accounts of all collections.
+#[derive(Debug, Default)]
+pub struct Ledger {
+    pub accounts: BTreeMap<CollectionId, Account>,
+    /// Collections that have no moved tombstone, so that an insert need not look for one.
+    pub without_tombstones: Arc<BTreeSet<CollectionId>>,
+}
+
+impl Ledger {
+    pub fn account(&mut self, collection: CollectionId) -> &mut Account {
+        self.accounts.entry(collection).or_default()
+    }
+
+    /// Records that a tombstone of `bytes` has moved out of `CURRENT`.
+    pub fn add_tombstone(&mut self, collection: CollectionId, bytes: usize) {
+        let account = self.account(collection);
+        account.added_bytes += bytes as u64;
+        account.moved_tombstones += 1;
+        Arc::make_mut(&mut self.without_tombstones).remove(&collection);
+    }
+}

@@ -1,0 +1,145 @@
+//! The retention of each collection, and the dropped collections that are retained: the documents of `_retention`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jettra_client::wire::Retention;
+use serde::{Deserialize, Serialize};
+
+use super::catalog::parse_id;
+use super::halt::Halt;
+use super::settings::{DEFAULT_VERSION_BYTES, DEFAULT_VERSIONS, Settings};
+use super::system;
+use super::window::{RestorePoint, Window};
+use crate::storage::keys::CollectionId;
+
+/// The id of the policy of all collections that have none of their own.
+pub const DEFAULT_POLICY: CollectionId = CollectionId(0);
+const MAX_FORMER_LIMITS: usize = 32;
+const MAX_DROPPED_COLLECTIONS: usize = 10_000;
+
+/// A limit on the previous versions of each document, counted from the newest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct VersionLimit {
+    pub count: u32,
+    pub bytes: u64,
+    /// Versions that were replaced after this point are not counted.
+    pub until: RestorePoint,
+    /// Versions that were replaced after this revision are retained regardless. `None` overrides the recovery window.
+    pub window_floor: Option<u64>,
+}
+
+/// A collection that was dropped within the recovery window.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dropped {
+    /// The id of its database.
+    pub database: u64,
+    pub db: String,
+    pub col: String,
+    pub at: RestorePoint,
+}
+
+/// The retention of a collection. It includes the effect of earlier limits: replicas delete versions at their own pace, so
+/// raising a limit must not expose those that one replica still stores.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Policy {
+    pub own: Retention,
+    /// Earlier limits, oldest first.
+    pub former: Vec<VersionLimit>,
+    /// Versions that were replaced up to this time exceeded an earlier age limit.
+    pub aged_ms: u64,
+    pub purged: RestorePoint,
+    pub dropped: Option<Dropped>,
+    /// The revision that last changed the policy or the cluster's limits.
+    pub changed: u64,
+}
+
+impl Policy {
+    /// The limit that is in force, ending at `until`.
+    pub fn limit(&self, settings: &Settings, window: &Window, until: RestorePoint) -> VersionLimit {
+        let (count, bytes) = (self.own.max_versions.unwrap_or(settings.max_versions), settings.max_version_bytes);
+        let is_lowered = count < DEFAULT_VERSIONS || bytes < DEFAULT_VERSION_BYTES;
+        VersionLimit { count, bytes, until, window_floor: (!is_lowered).then_some(window.floor.rev) }
+    }
+
+    /// Whether no previous version is retained.
+    pub fn retains_nothing(&self, settings: &Settings) -> bool {
+        self.own.max_versions.unwrap_or(settings.max_versions) == 0
+    }
+
+    /// Versions that were replaced up to the returned time are too old at `now_ms`.
+    pub fn aged_at(&self, now_ms: u64) -> u64 {
+        self.aged_ms.max(self.own.max_age_ms.map_or(0, |age| now_ms.saturating_sub(age)))
+    }
+
+    /// Makes the effect of the present limits permanent, before they change.
+    pub fn close_limits(&mut self, settings: &Settings, window: &Window, now: RestorePoint) {
+        let last = self.limit(settings, window, now);
+        self.former.retain(|earlier| earlier.count < last.count || earlier.bytes < last.bytes);
+        self.former.push(last);
+        if self.former.len() > MAX_FORMER_LIMITS {
+            let first = self.former.remove(0);
+            let second = &mut self.former[0];
+            (second.count, second.bytes) = (first.count.min(second.count), first.bytes.min(second.bytes));
+            second.window_floor = first.window_floor.and(second.window_floor);
+        }
+        self.aged_ms = self.aged_at(now.time_ms);
+    }
+}
+
+/// All policies by collection.
+#[derive(Debug, Clone, Default)]
+pub struct Policies {
+    default: Policy,
+    own: BTreeMap<CollectionId, Arc<Policy>>,
+}
+
+impl Policies {
+    /// The policy that applies to a collection.
+    pub fn of(&self, collection: CollectionId) -> &Policy {
+        self.own.get(&collection).map_or(&self.default, |policy| &**policy)
+    }
+
+    /// The ids of all policies, including [`DEFAULT_POLICY`].
+    pub fn ids(&self) -> Vec<CollectionId> {
+        self.own.keys().copied().chain([DEFAULT_POLICY]).collect()
+    }
+
+    pub fn set(&mut self, collection: CollectionId, policy: Policy) {
+        if collection == DEFAULT_POLICY {
+            self.default = policy;
+        } else {
+            self.own.insert(collection, Arc::new(policy));
+        }
+    }
+
+    pub fn remove(&mut self, collection: CollectionId) {
+        self.own.remove(&collection);
+    }
+
+    /// Adds a document of `_retention`.
+    pub fn load(&mut self, id: &str, body: &[u8]) -> Result<(), Halt> {
+        let id = parse_id(id).ok_or_else(|| Halt::damage(format!("the id {id} of a retention policy is invalid")))?;
+        self.set(CollectionId(id), system::parse(body, "a retention policy")?);
+        Ok(())
+    }
+
+    /// The dropped collections whose documents are still stored.
+    pub fn dropped(&self) -> impl Iterator<Item = (CollectionId, &Dropped)> {
+        self.own.iter().filter_map(|(id, policy)| Some((*id, policy.dropped.as_ref()?)))
+    }
+
+    /// The dropped collections that are no longer retained at `now_ms`, oldest first.
+    pub fn releasable(&self, settings: &Settings, window: &Window, now_ms: u64) -> Vec<CollectionId> {
+        let mut dropped: Vec<_> = self.dropped().map(|(id, dropped)| (id, dropped.at)).collect();
+        dropped.sort_by_key(|(_, at)| at.rev);
+        let surplus = dropped.len().saturating_sub(MAX_DROPPED_COLLECTIONS);
+        let is_over = |policy: &Policy, at: &RestorePoint| {
+            at.rev <= window.floor.rev || at.time_ms <= policy.aged_at(now_ms) || policy.retains_nothing(settings)
+        };
+        let over = dropped.iter().enumerate().filter(|(n, (id, at))| *n < surplus || is_over(self.of(*id), at));
+        over.map(|(_, (id, _))| *id).collect()
+    }
+}

@@ -1,0 +1,138 @@
+//! The retention rule: which previous versions and tombstones exist.
+//!
+//! The rule depends only on replicated state and logical sizes, and it never readmits a version. Commands, reads, backups and
+//! the background sweep all consult it, so no result depends on how much a replica has deleted or converted.
+
+use super::envelope::{Content, Envelope};
+use super::meta::Meta;
+use super::policy::{Policies, VersionLimit};
+use super::settings::Settings;
+use super::system;
+use super::version::StoredVersion;
+use super::window::{RestorePoint, When};
+use crate::storage::keys::CollectionId;
+
+const FOREVER: RestorePoint = RestorePoint { rev: u64::MAX, time_ms: u64::MAX };
+
+/// The retention of one collection at one revision.
+#[derive(Debug, Clone, Default)]
+pub struct RetentionRule {
+    limits: Vec<VersionLimit>,
+    purged: RestorePoint,
+    /// Versions that were replaced up to this time are too old.
+    aged_ms: Option<u64>,
+    /// Tombstones up to this time have expired.
+    deleted_ms: Option<u64>,
+    window_floor: Option<u64>,
+    now_ms: u64,
+}
+
+impl RetentionRule {
+    /// Without a recovery window, `apply` enforces the limits as it writes, and only [`Envelope::kept`] counts.
+    pub fn new(meta: &Meta, settings: &Settings, policies: &Policies, collection: CollectionId) -> RetentionRule {
+        let mut rule = RetentionRule { now_ms: meta.time_ms, ..RetentionRule::default() };
+        let Some(window) = meta.window.as_ref().filter(|_| system::is_versioned(collection)) else { return rule };
+        rule.window_floor = Some(window.floor.rev);
+        if collection == system::CATALOG {
+            return RetentionRule { purged: window.floor, ..rule };
+        }
+        let policy = policies.of(collection);
+        rule.limits = policy.former.iter().copied().chain([policy.limit(settings, window, FOREVER)]).collect();
+        let aged_ms = Some(policy.aged_at(meta.time_ms)).filter(|ms| *ms > 0);
+        RetentionRule { purged: policy.purged, aged_ms, deleted_ms: Some(window.deleted_ms), ..rule }
+    }
+
+    fn is_erased(&self, replaced: RestorePoint) -> bool {
+        replaced.rev <= self.purged.rev || Some(replaced.time_ms) <= self.aged_ms
+    }
+
+    /// Whether `newest` is a tombstone that is no longer retained. The document then counts as never having existed.
+    pub fn has_expired(&self, newest: &Envelope) -> bool {
+        let Content::Tombstone { expires_ms } = newest.content else { return false };
+        let is_old = expires_ms <= self.now_ms || Some(newest.time_ms) <= self.deleted_ms;
+        self.is_erased(newest.written()) || (is_old && self.window_floor.is_none_or(|floor| newest.rev <= floor))
+    }
+
+    /// Whether a version that was written at this point is retained however many followed it.
+    pub fn protects(&self, written: RestorePoint) -> bool {
+        let spares = |limit: &VersionLimit| written.rev >= limit.window_floor.unwrap_or(limit.until.rev);
+        !self.is_erased(written) && self.limits.iter().all(spares)
+    }
+
+    /// Whether all of a document's `count` versions of `bytes` in total are within the limits.
+    pub fn admits(&self, count: usize, bytes: u64, oldest: RestorePoint) -> bool {
+        !self.is_erased(oldest) && self.limits.iter().all(|limit| count <= limit.count as usize && bytes <= limit.bytes)
+    }
+
+    /// Whether a limit that overrides the recovery window was in force after `when`.
+    pub fn is_lowered_after(&self, when: When) -> bool {
+        self.limits.iter().any(|limit| limit.window_floor.is_none() && limit.until.is_after(when))
+    }
+
+    /// Why the collection cannot be read as of `when`, if so. Every write after `when` is later than `time_ms`.
+    pub fn obstacle(&self, when: When, time_ms: u64) -> Option<&'static str> {
+        if self.purged.is_after(when) {
+            Some("its history was purged after that point")
+        } else if self.limits.iter().any(|limit| limit.count == 0 && limit.until.is_after(when)) {
+            Some("it retained no previous versions (maxVersions is or was 0)")
+        } else if Some(time_ms) < self.aged_ms {
+            Some(match when {
+                When::Time(_) => "that point is older than its maxAgeMs",
+                When::Rev(_) => "that revision may be older than its maxAgeMs (a time is checked exactly)",
+            })
+        } else {
+            None
+        }
+    }
+
+    /// Starts a walk over the previous versions of the document whose newest version is `newest`.
+    pub fn walk(self, newest: &Envelope) -> VersionWalk {
+        let has_versions = newest.kept.oldest > 0 && !self.has_expired(newest);
+        let oldest = if has_versions { newest.kept.oldest } else { u64::MAX };
+        VersionWalk { used: vec![(0, 0); self.limits.len()], rule: self, replaced: newest.written(), oldest }
+    }
+}
+
+/// The result of the rule for one version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    Retained,
+    /// It exceeds a limit, and only the recovery window retains it.
+    InWindow,
+    /// It and all older versions are no longer retained.
+    Expired,
+}
+
+/// Applies the rule to the previous versions of one document, from the newest to the oldest.
+#[derive(Debug)]
+pub struct VersionWalk {
+    rule: RetentionRule,
+    /// The count and bytes so far, for each limit.
+    used: Vec<(u64, u64)>,
+    /// When the next version was replaced.
+    pub replaced: RestorePoint,
+    oldest: u64,
+}
+
+impl VersionWalk {
+    /// Judges the next older version.
+    pub fn judge(&mut self, version: &StoredVersion) -> Verdict {
+        let replaced = std::mem::replace(&mut self.replaced, version.written());
+        let mut is_expired = version.written().rev < self.oldest || self.rule.is_erased(replaced);
+        let mut verdict = Verdict::Retained;
+        for (limit, (count, bytes)) in self.rule.limits.iter().zip(&mut self.used) {
+            if let Some(length) = version.length.filter(|_| replaced.rev <= limit.until.rev) {
+                (*count, *bytes) = (*count + 1, *bytes + length);
+            }
+            if *count > u64::from(limit.count) || *bytes > limit.bytes {
+                is_expired |= limit.window_floor.is_none_or(|floor| replaced.rev <= floor);
+                verdict = if limit.until == FOREVER { Verdict::InWindow } else { verdict };
+            }
+        }
+        if is_expired {
+            self.oldest = u64::MAX;
+            return Verdict::Expired;
+        }
+        verdict
+    }
+}

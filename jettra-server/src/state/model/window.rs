@@ -1,0 +1,167 @@
+//! The recovery window: the recent revisions for which all versions, changes and dropped collections are retained.
+
+use std::collections::VecDeque;
+
+use serde::{Deserialize, Serialize};
+
+use super::delta::{push_number, take_number};
+use super::settings::Settings;
+
+/// The window advances in this many steps per length.
+const SEGMENTS: u64 = 16;
+const MAX_SEGMENTS: usize = 64;
+/// Watchers have this long to read the changes before a purge, so that only those that lag lose their position.
+const PURGE_GRACE_MS: u64 = 5_000;
+
+/// A revision and the cluster time at it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RestorePoint {
+    /// The revision.
+    pub rev: u64,
+    /// Milliseconds since 1970.
+    pub time_ms: u64,
+}
+
+/// A moment of the past.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum When {
+    /// After this revision.
+    Rev(u64),
+    /// At this cluster time, in milliseconds since 1970.
+    Time(u64),
+}
+
+impl RestorePoint {
+    /// Whether a write at this point is invisible at `when`.
+    pub fn is_after(self, when: When) -> bool {
+        match when {
+            When::Rev(rev) => self.rev > rev,
+            When::Time(ms) => self.time_ms > ms,
+        }
+    }
+}
+
+/// Consecutive revisions that leave the window together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Segment {
+    start_ms: u64,
+    end: RestorePoint,
+    bytes: u64,
+}
+
+/// The replicated position of the window. Every bound only grows, so expired history never returns.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Window {
+    /// The oldest restorable point.
+    pub floor: RestorePoint,
+    /// The last purge of any history.
+    pub purged: RestorePoint,
+    /// The point from which the cluster has had a window.
+    pub opened: RestorePoint,
+    /// Deletions up to this time are older than `tombstoneMs`, now or under an earlier value.
+    pub deleted_ms: u64,
+    /// The oldest revision whose changes `maxChangeRevisions` alone would retain.
+    changes_limit: u64,
+    /// Oldest first.
+    segments: VecDeque<Segment>,
+}
+
+impl Window {
+    /// An empty window.
+    pub fn starting_at(floor: RestorePoint) -> Window {
+        Window { floor, opened: floor, ..Window::default() }
+    }
+
+    /// The logical size of the versions and changes in the window.
+    pub fn bytes(&self) -> u64 {
+        self.segments.iter().map(|segment| segment.bytes).sum()
+    }
+
+    /// Adds the entry at `now`, which turned `bytes` into history, and advances the floor.
+    pub fn add(&mut self, now: RestorePoint, bytes: u64, settings: &Settings) {
+        let (length_ms, max_bytes) = (settings.window_ms(), settings.window_bytes());
+        // The drop of a large collection must not push itself out of the window.
+        let bytes = bytes.min(max_bytes / 4);
+        let is_full = self.segments.len() >= MAX_SEGMENTS;
+        let is_open = |last: &Segment| {
+            is_full || (now.time_ms < last.start_ms + length_ms / SEGMENTS && last.bytes < max_bytes / SEGMENTS)
+        };
+        match self.segments.back_mut() {
+            Some(last) if is_open(last) => (last.end, last.bytes) = (now, last.bytes + bytes),
+            _ => self.segments.push_back(Segment { start_ms: now.time_ms, end: now, bytes }),
+        }
+        self.shrink(now.time_ms.checked_sub(length_ms), max_bytes);
+        self.deleted_ms = self.deleted_ms.max(now.time_ms.saturating_sub(settings.tombstone_ms));
+    }
+
+    /// Gives up the segments that end by `until_ms`, and the oldest ones beyond `max_bytes`.
+    pub fn shrink(&mut self, until_ms: Option<u64>, max_bytes: u64) {
+        while let Some(first) = self.segments.front()
+            && (Some(first.end.time_ms) <= until_ms || self.bytes() > max_bytes)
+        {
+            self.floor = first.end;
+            self.segments.pop_front();
+        }
+    }
+
+    /// Gives up everything before `now`.
+    pub fn clear(&mut self, now: RestorePoint) {
+        self.segments.clear();
+        self.floor = now;
+    }
+
+    /// The oldest revision whose changes are retained, if `maxChangeRevisions` alone asks for `limit`.
+    pub fn changes_floor(&mut self, limit: u64, now_ms: u64, settings: &Settings) -> u64 {
+        self.changes_limit = self.changes_limit.max(limit);
+        let protected = if settings.lowers_changes() { u64::MAX } else { self.floor.rev + 1 };
+        let purged = if now_ms >= self.purged.time_ms + PURGE_GRACE_MS { self.purged.rev } else { 0 };
+        self.changes_limit.min(protected).max(purged)
+    }
+
+    /// The cluster time at which an entry would release history.
+    pub fn due_ms(&self, changes_floor: u64, settings: &Settings) -> Option<u64> {
+        let first = self.segments.iter().find(|segment| segment.bytes > 0);
+        let purge = (changes_floor < self.purged.rev).then_some(self.purged.time_ms + PURGE_GRACE_MS);
+        first.map(|first| first.end.time_ms + settings.window_ms()).into_iter().chain(purge).min()
+    }
+
+    /// A time before that of every revision after `rev`, which lies in the window.
+    pub fn time_before(&self, rev: u64) -> u64 {
+        let next = self.segments.iter().find(|segment| segment.end.rev > rev);
+        next.map_or(u64::MAX, |segment| segment.start_ms.saturating_sub(1))
+    }
+
+    /// Appends the fields in their order, as LEB128 numbers.
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        let Window { floor, purged, opened, deleted_ms, changes_limit, .. } = *self;
+        let head = [
+            floor.rev,
+            floor.time_ms,
+            purged.rev,
+            purged.time_ms,
+            opened.rev,
+            opened.time_ms,
+            deleted_ms,
+            changes_limit,
+        ];
+        let segments = self.segments.iter().flat_map(|one| [one.start_ms, one.end.rev, one.end.time_ms, one.bytes]);
+        out.reserve(48 + 24 * self.segments.len());
+        head.into_iter()
+            .chain([self.segments.len() as u64])
+            .chain(segments)
+            .for_each(|number| push_number(out, number));
+    }
+
+    pub(super) fn decode(mut bytes: &[u8]) -> Option<Window> {
+        let mut next = || take_number(&mut bytes);
+        let floor = RestorePoint { rev: next()?, time_ms: next()? };
+        let purged = RestorePoint { rev: next()?, time_ms: next()? };
+        let opened = RestorePoint { rev: next()?, time_ms: next()? };
+        let (deleted_ms, changes_limit) = (next()?, next()?);
+        let segments = (0..next()?).map(|_| {
+            Some(Segment { start_ms: next()?, end: RestorePoint { rev: next()?, time_ms: next()? }, bytes: next()? })
+        });
+        Some(Window { floor, purged, opened, deleted_ms, changes_limit, segments: segments.collect::<Option<_>>()? })
+    }
+}

@@ -1,0 +1,91 @@
+//! The recovery window, and the size and retention of each collection.
+
+use jettra_client::wire::{CollectionUsage, RecoveryWindow};
+
+use crate::state::machine::State;
+use crate::state::view::View;
+use crate::storage::keys::CollectionId;
+
+impl State {
+    /// The extent and the limits of the recovery window; `None` below [`crate::feature::HISTORY`].
+    pub fn recovery_window(&self) -> Option<RecoveryWindow> {
+        let view = self.view();
+        view.meta.window.as_ref().map(|window| RecoveryWindow {
+            oldest_restorable_time: window.floor.time_ms,
+            oldest_restorable_rev: window.floor.rev,
+            length_ms: view.core.settings.window_ms(),
+            bytes: window.bytes(),
+            max_bytes: view.core.settings.window_bytes(),
+        })
+    }
+
+    /// Whether the recovery window retains at least `bytes`.
+    pub fn window_holds(&self, bytes: u64) -> bool {
+        self.recovery_window().is_some_and(|window| window.bytes >= bytes)
+    }
+
+    /// Whether an entry at `now_ms` would release history. Cluster time stands still while nothing is written.
+    pub fn is_history_due(&self, now_ms: u64) -> bool {
+        let view = self.view();
+        let Some(window) = &view.meta.window else { return false };
+        let has_expired = self
+            .ledger()
+            .lock()
+            .accounts
+            .values()
+            .filter_map(|account| account.census)
+            .any(|census| census.by_time.expired(now_ms) > census.by_time.expired(view.meta.time_ms));
+        has_expired
+            || window.due_ms(view.meta.changes_floor, &view.core.settings).is_some_and(|due_ms| due_ms <= now_ms)
+            || !view.core.policies.releasable(&view.core.settings, window, now_ms).is_empty()
+    }
+
+    /// The sizes and the retention of a collection, if it exists.
+    pub fn collection_usage(&self, db: &str, col: &str) -> Option<CollectionUsage> {
+        let view = self.view();
+        view.core.catalog.collection(db, col).map(|id| self.usage_of(&view, id, db, col))
+    }
+
+    /// The collections of the databases that are `wanted`, followed by the dropped ones that are retained. `wanted` receives
+    /// the name of a database and whether it still exists.
+    pub fn usage(&self, wanted: impl Fn(&str, bool) -> bool) -> Vec<CollectionUsage> {
+        let view = self.view();
+        let (mut all, mut names) = (Vec::new(), std::collections::BTreeMap::new());
+        for (db, database) in view.core.catalog.databases() {
+            names.insert(database.id, db.as_str());
+            if wanted(db.as_str(), true) {
+                let collections = database.collections.iter();
+                all.extend(collections.map(|(col, id)| self.usage_of(&view, *id, db.as_str(), col.as_str())));
+            }
+        }
+        for (id, dropped) in view.core.policies.dropped() {
+            let name = names.get(&dropped.database).copied();
+            let db = name.unwrap_or(&dropped.db);
+            if wanted(db, name.is_some()) {
+                let mut usage = self.usage_of(&view, id, db, &dropped.col);
+                usage.history_bytes += std::mem::take(&mut usage.document_bytes);
+                all.push(CollectionUsage {
+                    dropped_time: Some(dropped.at.time_ms),
+                    dropped_rev: Some(dropped.at.rev),
+                    ..usage
+                });
+            }
+        }
+        all
+    }
+
+    fn usage_of(&self, view: &View, id: CollectionId, db: &str, col: &str) -> CollectionUsage {
+        let (stats, indexes) = (view.stats.get(id), view.core.catalog.indexes(id));
+        CollectionUsage {
+            db: db.to_owned(),
+            col: col.to_owned(),
+            documents: stats.count,
+            document_bytes: stats.bytes,
+            index_bytes: indexes.iter().map(|index| view.stats.get(index.id).bytes).sum(),
+            history_bytes: self.ledger().lock().accounts.get(&id).map_or(0, |account| account.bytes()),
+            retention: view.core.policies.of(id).own,
+            dropped_time: None,
+            dropped_rev: None,
+        }
+    }
+}
