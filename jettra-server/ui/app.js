@@ -10,6 +10,7 @@ import { fill, h, say, setText } from "./dom.js";
 import { connectionNotice, protectedNotice } from "./notices.js";
 import { live } from "./live.js";
 import { activityPage } from "./pages/activity.js";
+import { storagePage } from "./pages/storage.js";
 import { backupsPage } from "./pages/backups.js";
 import { clusterPage } from "./pages/cluster.js";
 import { dataPage } from "./pages/data.js";
@@ -22,6 +23,7 @@ const PAGES = [
   { path: "data", name: "Data", page: dataPage },
   { path: "query", name: "Query", page: queryPage },
   { path: "activity", name: "Activity", page: activityPage },
+  { path: "storage", name: "Storage", page: storagePage },
   { path: "backups", name: "Backups", page: backupsPage },
   { path: "users", name: "Users", page: usersPage },
 ];

@@ -234,6 +234,18 @@ async fn find_and_modify_prints_a_document_and_a_bulk_write_its_counts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn history_is_measured_limited_and_purged() {
+    let node = Node::standalone(json!({})).await;
+    node.post("/api/doc?db=shop&col=items", "{}").await.ok();
+    let script = "set retention items versions=3 age=120s\nshow storage\npurge history shop items\ncluster status";
+    let output = printed(&node, script).await;
+    for part in ["versions=3 age=2m", "History bytes", "DataDir/log", "Oldest restorable time"] {
+        assert!(output.contains(part), "{part}: {output}");
+    }
+    assert!(run(&node, "set retention items age=5").await.2.contains("invalid limit"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_slow_query_is_listed_killed_and_given_an_index() {
     let node = Node::standalone(json!({})).await;
     activity::fill(&node).await;

@@ -16,6 +16,7 @@ mod explain;
 mod find;
 mod find_and_modify;
 mod health;
+mod history;
 mod indexes;
 mod membership;
 mod rules;

@@ -21,7 +21,8 @@ pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
         "GET" => read(store, place, call),
         "POST" if call.path == "/api/query" => queries::query(store, call).unwrap_or_else(|error| error),
         "POST" if call.path == "/api/aggregate" => queries::aggregate(store, call).unwrap_or_else(|error| error),
-        "PUT" if call.path == "/api/cluster/settings" => {
+        "POST" if call.path == "/api/history/purge" => Reply::json(&json!({"rev": 0, "copies": []})),
+        "PUT" if ["/api/cluster/settings", "/api/history/retention"].contains(&call.path.as_str()) => {
             Reply::json(&serde_json::from_str::<Value>(&call.body).unwrap_or_default())
         }
         _ if call.path.starts_with("/api/cluster/") => change_members(store, call),
@@ -81,6 +82,7 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
         }
         "/api/operations" => Reply::json(&json!({"operations": [], "missingNodes": []})),
         "/api/slow-queries" => Reply::json(&json!({"queries": [], "thresholdMs": 100, "missingNodes": []})),
+        "/api/history" => Reply::json(&json!({"collections": [], "purging": false})),
         "/api/index/usage" => Reply::json(&json!({"indexes": [], "missingNodes": []})),
         "/api/cluster" => cluster(store, place),
         "/api/cluster/settings" => Reply::json(&json!({"maxVersions": 100})),

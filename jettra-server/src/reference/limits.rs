@@ -142,6 +142,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("CSV columns", Count(Private("formats/table/mod.rs", "MAX_COLUMNS"))),
         ("Total size of the CSV column names", Bytes(Private("formats/table/mod.rs", "MAX_HEADER_BYTES"))),
         ("Concurrent backups per node", Count(Reported("backups"))),
+        ("Versions listed for one document", Count(Private("state/read/documents.rs", "MAX_LISTED_VERSIONS"))),
         ("Documents written since the target of a point-in-time restore", Count(Private("state/read/past.rs", "MOST"))),
     ]),
     ("Users and the cluster", &[

@@ -92,6 +92,8 @@ pub struct CollectionSize {
     pub documents: u64,
     /// The size of the documents as JSON.
     pub bytes: u64,
+    /// The stored size of the previous versions and tombstones on this node.
+    pub history_bytes: u64,
     /// The name and the size of the keys of each secondary index.
     pub indexes: Vec<(String, u64)>,
 }
@@ -107,7 +109,8 @@ pub async fn sizes(service: &Service, context: &Context, db: &DatabaseName) -> R
         let (stats, indexes) = (state.stats(db, &name), state.indexes(db, &name));
         let indexes =
             indexes.iter().map(|(index, _)| (index.definition.name.clone(), state.index_bytes(index))).collect();
-        CollectionSize { name, documents: stats.count, bytes: stats.bytes, indexes }
+        let history_bytes = state.collection_usage(db.as_str(), name.as_str()).map_or(0, |usage| usage.history_bytes);
+        CollectionSize { name, history_bytes, documents: stats.count, bytes: stats.bytes, indexes }
     };
     Ok(names.into_iter().filter(|name| !name.is_reserved() && !db.is_system()).map(size).collect())
 }

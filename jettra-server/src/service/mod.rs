@@ -11,6 +11,7 @@
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage
+//! - [`history`]: the size, retention and erasure of history
 //! - [`relay`]: operations of a transaction that another node owns
 //! - [`stream`], [`parsing`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
 
@@ -28,6 +29,7 @@ pub mod documents;
 pub mod execute;
 pub mod export;
 pub mod health;
+pub mod history;
 pub mod import;
 pub mod indexes;
 pub mod limit_table;

@@ -9,6 +9,7 @@ mod files;
 mod help;
 mod query;
 mod relaxed;
+mod retention;
 mod schema;
 mod session;
 mod users;
@@ -91,6 +92,9 @@ pub const TABLE: &[Command] = &[
     documents::history::COMMAND,
     documents::show_version::COMMAND,
     documents::revert::COMMAND,
+    retention::show_storage::COMMAND,
+    retention::set_retention::COMMAND,
+    retention::purge_history::COMMAND,
     documents::watch::COMMAND,
     session::clear::COMMAND,
     help::COMMAND,

@@ -383,6 +383,7 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
     node.post("/api/restore", young).await.error("not_found");
     assert_eq!(node.get("/api/count?db=young&col=c").await.ok()["count"], 1);
     refused(&one["file"], rev.into(), "a backup of all databases").await;
+    node.put("/api/cluster/settings", json!({"recoveryWindowMs": 0})).await.ok();
     for n in 0..101 {
         node.put("/api/doc?db=db1&col=c&id=0005", json!({ "n": n })).await.ok();
     }

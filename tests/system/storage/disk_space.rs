@@ -68,7 +68,7 @@ pub(super) async fn checkpoint_covers(node: &Node, index: u64) {
     .await;
 }
 
-fn file_bytes(dir: &Path) -> u64 {
+pub(super) fn file_bytes(dir: &Path) -> u64 {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let bytes = |entry: std::fs::DirEntry| match entry.metadata() {
         Ok(found) if found.is_dir() => file_bytes(&entry.path()),

@@ -5,6 +5,7 @@ mod continuous;
 mod corruption;
 mod disaster_recovery;
 mod disk_space;
+mod history;
 mod restart;
 mod restore;
 mod schedule;

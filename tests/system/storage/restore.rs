@@ -189,8 +189,9 @@ async fn a_restore_without_ttl_keeps_documents_that_have_expired_since_the_backu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_to_a_point_before_a_drop_fails_and_names_what_is_missing() {
+async fn a_restore_to_a_point_before_a_drop_beyond_the_window_fails_and_names_what_is_missing() {
     let node = Node::standalone(json!({})).await;
+    node.put("/api/cluster/settings", json!({"recoveryWindowMs": 0})).await.ok();
     let save = async |db: &str, col: &str| node.post(&format!("/api/doc?db={db}&col={col}"), "{}").await.ok();
     let remove =
         async |db: &str, col: &str| node.delete(&format!("/api/cols?database={db}&collection={col}")).await.ok();

@@ -7,3 +7,4 @@ mod cluster;
 mod data;
 mod import;
 mod query;
+mod storage;

@@ -12,7 +12,7 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::raft::Committed;
-use crate::state::{Action, Answer, Audit, CollectionAction, Command, Op, RULES, Settings, Write};
+use crate::state::{Action, Answer, Audit, CollectionAction, Command, HistoryOp, Op, RULES, Settings, Write};
 
 /// Documents of rules that one entry names.
 const NAMED: usize = 20;
@@ -90,6 +90,10 @@ fn audited_action(op: &Op) -> Option<AuditedAction> {
     Some(match op {
         Op::Write(write) => return rules(std::slice::from_ref(write)),
         Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => return rules(writes),
+        Op::History(HistoryOp::SetRetention { db, col, .. }) => ("set_retention", format!("{db}/{col}")),
+        Op::History(HistoryOp::Purge { db, col }) => {
+            ("purge_history", [db, col].map(|name| name.as_deref().unwrap_or("*")).join("/"))
+        }
         Op::CreateDatabase { name, .. } => ("create_db", name.to_string()),
         Op::DeleteDatabase { name } => ("delete_db", name.to_string()),
         Op::RenameDatabase { from, to, .. } => ("rename_db", format!("{from} to {to}")),

@@ -14,6 +14,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The time that members get to free space before the window is shortened again.
 const DISK_INTERVAL: Duration = Duration::from_secs(3);
+/// A disk that has rejected writes counts as low for this long, so that a drop in response frees its space.
+const LOW_AFTER_FULL: Duration = Duration::from_secs(20);
 /// Giving up a smaller window would not help a full disk.
 const MIN_WINDOW_BYTES: u64 = 64 << 10;
 
@@ -21,6 +23,7 @@ const MIN_WINDOW_BYTES: u64 = 64 << 10;
 pub(super) struct WindowKeeper {
     last_disk_check: Option<Instant>,
     is_shortening: bool,
+    last_full: Option<Instant>,
 }
 
 impl PeriodicTask for WindowKeeper {
@@ -47,6 +50,8 @@ impl PeriodicTask for WindowKeeper {
 
 impl WindowKeeper {
     async fn must_shorten(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) -> bool {
+        self.last_full =
+            cx.disk.is_full().then(Instant::now).or(self.last_full.filter(|at| at.elapsed() < LOW_AFTER_FULL));
         if self.last_disk_check.is_some_and(|last| last.elapsed() < DISK_INTERVAL)
             || !consensus.state().window_holds(MIN_WINDOW_BYTES)
         {
@@ -54,7 +59,7 @@ impl WindowKeeper {
         }
         self.last_disk_check = Some(Instant::now());
         let members = consensus.state().members();
-        let is_low = cx.disk.missing_bytes() > 0 || {
+        let is_low = self.last_full.is_some() || cx.disk.missing_bytes() > 0 || {
             let reports = cx.reports.all(consensus, &members).await;
             reports.values().filter_map(|peer| peer.report.as_ref()).any(is_nearly_full)
         };

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
+use jettra_client::wire::{ClusterView, RecoveryWindow};
+use serde::{Deserialize, Serialize};
 
 use crate::cluster::ClusterCall;
 use crate::error::{Error, Result};
@@ -33,8 +34,18 @@ pub(super) const ROUTES: &[Route] = &[
 pub(super) const REGISTER: BodyKind = BodyKind::lenient::<Register>();
 pub(super) const NODE: BodyKind = BodyKind::lenient::<Node>();
 
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    #[serde(flatten)]
+    view: ClusterView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recovery_window: Option<RecoveryWindow>,
+}
+
 async fn show(app: &Arc<App>, _: Request) -> Result<Response> {
-    Response::json(&app.service.cluster.view().await?)
+    let recovery_window = app.service.cluster.state().ok().and_then(|state| state.recovery_window());
+    Response::json(&Status { view: app.service.cluster.view().await?, recovery_window })
 }
 
 #[derive(Deserialize)]

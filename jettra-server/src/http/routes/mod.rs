@@ -10,6 +10,7 @@ mod databases;
 mod documents;
 mod federated;
 pub(super) mod health;
+mod history;
 mod import_export;
 mod indexes;
 mod queries;
@@ -39,6 +40,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         queries::ROUTES,
         indexes::ROUTES,
         activity::ROUTES,
+        history::ROUTES,
         commands::ROUTES,
         cluster_stream::ROUTES,
         ui::ROUTES,

@@ -133,7 +133,7 @@ fn reply(name: &str, id: Option<i64>, batch: Batch, token: Token) -> Result<Repl
 fn history_lost() -> Error {
     fail(
         Cause::HISTORY_LOST,
-        "this version of the document has been compacted: read the collection again, or raise the setting maxVersions",
+        "this version of the document has been compacted: read the collection again, or raise recoveryWindowMs or maxVersions",
     )
 }
 

@@ -29,6 +29,7 @@ pub async fn database(request: &Request<'_>) -> Result<Reply> {
     let collections = catalog::sizes(request.service, &request.context, &db).await?;
     let sum = |of: fn(&CollectionSize) -> u64| collections.iter().map(of).sum::<u64>();
     let (documents, bytes, index_bytes) = (sum(|one| one.documents), sum(|one| one.bytes), sum(index_bytes));
+    let history_bytes = sum(|one| one.history_bytes);
     Reply::of(&json!({
         "db": db.as_str(),
         "collections": collections.len(),
@@ -36,10 +37,11 @@ pub async fn database(request: &Request<'_>) -> Result<Reply> {
         "objects": documents,
         "avgObjSize": bytes / documents.max(1),
         "dataSize": bytes / scale,
-        "storageSize": bytes / scale,
+        "storageSize": (bytes + history_bytes) / scale,
+        "historySize": history_bytes / scale,
         "indexes": sum(|one| one.indexes.len() as u64 + 1),
         "indexSize": index_bytes / scale,
-        "totalSize": (bytes + index_bytes) / scale,
+        "totalSize": (bytes + history_bytes + index_bytes) / scale,
         "scaleFactor": scale,
     }))
 }
@@ -54,12 +56,13 @@ async fn describe(request: &Request<'_>, options: &Fields<'_>) -> Result<Value> 
         "count": collection.documents,
         "size": collection.bytes / scale,
         "avgObjSize": collection.bytes / collection.documents.max(1),
-        "storageSize": collection.bytes / scale,
+        "storageSize": (collection.bytes + collection.history_bytes) / scale,
+        "historySize": collection.history_bytes / scale,
         "capped": false,
         "nindexes": collection.indexes.len() + 1,
         "indexSizes": std::iter::once(("_id_".to_owned(), json!(0))).chain(indexes).collect::<Map<_, _>>(),
         "totalIndexSize": index_bytes(&collection) / scale,
-        "totalSize": (collection.bytes + index_bytes(&collection)) / scale,
+        "totalSize": (collection.bytes + collection.history_bytes + index_bytes(&collection)) / scale,
         "scaleFactor": scale,
     }))
 }

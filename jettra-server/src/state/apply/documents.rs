@@ -22,7 +22,7 @@ use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocume
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
-use crate::state::model::{Answer, AnswerOrHalt, Change, Halt, RULES, WriteResult};
+use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope, Halt, RULES, WriteResult};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 

@@ -4,6 +4,7 @@ mod budget;
 mod changes;
 mod concurrency;
 mod dates;
+mod history;
 mod indexes;
 mod journal;
 mod model;

@@ -145,7 +145,7 @@ impl Engine for FjallEngine {
                 }
             }
             if let Some((a, b)) = first.zip(last).filter(|_| skipped >= MANY_TOMBSTONES.max(chunk.len())) {
-                self.deleted.lock().add((a[..].min(&b[..]).to_vec(), a[..].max(&b[..]).to_vec()), true);
+                self.deleted.lock().add((Ord::min(&a, &b).to_vec(), Ord::max(&a, &b).to_vec()), true);
             }
             Ok(chunk)
         })

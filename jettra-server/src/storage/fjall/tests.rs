@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use super::compaction::MOST_RUNS;
 use super::tree::Settings;
 use super::{FjallEngine, MAX_RUNS};
-use crate::storage::{Batch, ChunkLimit, Engine as _, Order, Urgency};
+use crate::storage::{Batch, ChunkLimit, Engine as _, Order, Urgency, keys};
 use crate::sys::files::disk_bytes;
 
 const ALL: ChunkLimit = ChunkLimit { pairs: usize::MAX, bytes: usize::MAX };
@@ -244,5 +244,29 @@ proptest! {
                 prop_assert!(engine.get(&key).unwrap().as_ref() == model.get(&key));
             }
         }
+    }
+}
+
+#[test]
+fn dense_tombstones_are_removed_after_a_checkpoint_or_a_scan() {
+    for is_reopened in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let mut engine = FjallEngine::open(dir.path(), 1 << 20).unwrap();
+        let key = |n: u32| keys::current(keys::CollectionId(1 << 16), &format!("{n:04}"));
+        let (mut puts, mut deletes) = (Batch::default(), Batch::default());
+        (0..1_010).for_each(|n| puts.put(key(n), "job".into()));
+        (0..1_000).for_each(|n| deletes.delete(key(n)));
+        engine.write(&puts).and_then(|()| engine.write(&deletes)).unwrap();
+        let first = |engine: &FjallEngine| {
+            engine.chunk(Unbounded, Unbounded, Order::Ascending, ChunkLimit::ONE).unwrap().remove(0).0
+        };
+        if is_reopened {
+            drop(engine);
+            engine = FjallEngine::open(dir.path(), 1 << 20).unwrap();
+            assert_eq!(first(&engine), key(1_000));
+        }
+        assert!(engine.drop_tombstones(!is_reopened).unwrap());
+        assert_eq!(engine.tree.tables().runs().flatten().map(|table| table.metadata.item_count).sum::<u64>(), 10);
+        assert_eq!(first(&engine), key(1_000));
     }
 }

@@ -50,13 +50,19 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
 async fn status(shell: &Shell) -> Result<Report, Failure> {
     let view = shell.client.get_cluster().await?;
-    let version = format!(
+    let mut version = format!(
         "Version {}, feature level {}",
         text::plain(view.version.as_deref().unwrap_or("?")),
         known(view.feature_level)
     );
+    let mut json = json!(view);
+    if let Some(window) = shell.client.get_recovery_window().await? {
+        let (time, rev) = (text::time::utc(window.oldest_restorable_time), window.oldest_restorable_rev);
+        version += &format!("\nOldest restorable time {time} UTC (revision {rev})");
+        json["recoveryWindow"] = json!(window);
+    }
     if !view.enabled {
-        return Ok(Report::Message(format!("This node is standalone (not distributed)\n{version}"), json!(view)));
+        return Ok(Report::Message(format!("This node is standalone (not distributed)\n{version}"), json));
     }
     let row = |node: &NodeView| {
         let mark = if node.role == Role::Leader { " *" } else { "" };
@@ -89,7 +95,7 @@ async fn status(shell: &Shell) -> Result<Report, Failure> {
     );
     let header = ["Node ID", "URL", "Status", "Role", "Votes", "Matched", "Lag", "Heard ms"];
     let rows: Vec<Vec<String>> = view.nodes.iter().map(row).collect();
-    Ok(Report::Message(format!("{}\n{summary}", table(&header, &rows)), json!(view)))
+    Ok(Report::Message(format!("{}\n{summary}", table(&header, &rows)), json))
 }
 
 fn known(number: Option<u64>) -> String {

@@ -327,6 +327,10 @@ pub struct ClusterSettings {
     tombstone_ms: u64,
     /// The number of revisions that the change feed retains.
     max_change_revisions: u64,
+    /// The length of the recovery window in milliseconds.
+    recovery_window_ms: u64,
+    /// The size limit of the recovery window in bytes.
+    recovery_window_bytes: u64,
     /// How long the result of a request with an `Idempotency-Key` is retained, in milliseconds.
     request_ms: u64,
     /// The maximum number of retained request results.

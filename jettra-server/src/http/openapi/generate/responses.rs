@@ -23,6 +23,17 @@ pub enum CommandResponse {
     NoDocument,
 }
 
+/// The cluster as one node sees it.
+#[derive(JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterView {
+    #[serde(flatten)]
+    view: wire::ClusterView,
+    /// Only in `GET /api/cluster`, from feature level 9.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    recovery_window: Option<wire::RecoveryWindow>,
+}
+
 /// The result of a statement that returns no rows.
 #[derive(JsonSchema)]
 pub struct CommandSummary {

@@ -1,6 +1,6 @@
 //! Creates, lists, downloads, verifies, deletes and restores backups.
 
-mod peers;
+pub(super) mod peers;
 mod range;
 mod schedule;
 

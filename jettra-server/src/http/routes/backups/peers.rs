@@ -38,13 +38,13 @@ pub(super) enum Location {
     Remote(Box<MemberDoc>),
 }
 
-pub(super) fn other_members(service: &Service) -> Result<Vec<MemberDoc>> {
+pub fn other_members(service: &Service) -> Result<Vec<MemberDoc>> {
     let consensus = service.cluster.consensus()?;
     Ok(consensus.state().members().into_iter().filter(|member| member.raft_id != consensus.id()).collect())
 }
 
 /// Another member's response to `GET /api/backups`.
-pub(super) async fn list(service: &Service, request: &Request, member: &MemberDoc, detail: bool) -> Result<Vec<Value>> {
+pub async fn list(service: &Service, request: &Request, member: &MemberDoc, detail: bool) -> Result<Vec<Value>> {
     let listing = request.subrequest("/api/backups", &[("detail", &detail.to_string())]);
     let response = proxy::to_member(service, member, &listing, LIST_TIMEOUT).await?;
     Ok(response.whole().and_then(|body| serde_json::from_slice(body).ok()).unwrap_or_default())

@@ -1,8 +1,7 @@
 //! Cluster status and membership, and their routes in JettraDBVM's federated mode.
 
 use jettra_client::wire::{
-    ChangePlan, ClusterEvent, ClusterView, Diagnosis, FederatedConfig, FederatedNode, FederatedView, Quorum,
-    TransferAnswer,
+    ChangePlan, ClusterEvent, Diagnosis, FederatedConfig, FederatedNode, FederatedView, Quorum, TransferAnswer,
 };
 use serde_json::{Value, json};
 
@@ -10,6 +9,7 @@ use super::{node, users};
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
 use crate::http::openapi::generate::parameters::{choice, integer, text};
 use crate::http::openapi::generate::requests::{ClusterSettings, MemberRequest, RegisterRequest, UpgradeRequest};
+use crate::http::openapi::generate::responses::ClusterView;
 use crate::http::openapi::generate::responses::{
     FederatedStatus, MembershipResponse, SafeToStop, UpgradePlan, UpgradeResult,
 };

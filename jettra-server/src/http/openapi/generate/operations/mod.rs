@@ -5,6 +5,7 @@ mod catalog;
 mod cluster;
 mod documents;
 mod files;
+mod history;
 mod node;
 mod users;
 
@@ -22,6 +23,7 @@ pub fn by_area() -> Vec<(&'static str, &'static str, Vec<Operation>)> {
         ("Transactions", "Atomic writes to several documents.", documents::transactions()),
         ("Catalog", "Databases, collections, indexes and rules.", catalog::operations()),
         ("Activity", "Running operations, slow queries and index usage of all nodes.", activity::operations()),
+        ("History", "The recovery window, sizes, retention and purges.", history::operations()),
         ("Files", "Import and export of JSON, NDJSON and CSV.", files::transfers()),
         (
             "Backups",

@@ -1,0 +1,116 @@
+// The Storage page: the recovery window, and the size and retention of each collection.
+
+import { api, pause, session } from "../api.js";
+import { confirm, failure } from "../dialog.js";
+import { fill, h } from "../dom.js";
+import { bytes, count, counted, dateOf, duration } from "../format.js";
+import { chip, link, panel, update } from "../panel.js";
+
+/**
+ * @typedef {{maxVersions?: number, maxAgeMs?: number}} Retention
+ * @typedef {{db: string, col: string, documents: number, documentBytes: number, indexBytes: number, historyBytes: number,
+ *   retention: Retention, droppedTime?: number, droppedRev?: number}} Usage
+ * @typedef {{oldestRestorableTime: number, lengthMs: number, bytes: number, maxBytes: number}} RecoveryWindow
+ * @typedef {{kind: string, node?: string, location: string, removal: string}} Copy
+ * @typedef {(usage: Usage) => Promise<unknown>} Action Resolves to the content that reports its result, or to null if cancelled.
+ */
+
+const REFRESH_MS = 3000;
+
+/** @type {(usage: Usage) => number} */
+const total = (usage) => usage.documentBytes + usage.indexBytes + usage.historyBytes;
+
+/** @param {HTMLElement} main */
+export function storagePage(main) {
+  const left = new AbortController();
+  const summary = h("div", { id: "recovery-window" });
+  const outcome = h("div", { id: "storage-outcome", "aria-live": "polite" });
+  /** @type {(label: string, action: Action, usage: Usage) => HTMLElement} */
+  const control = (label, action, usage) => h("button", {
+    type: "button", class: "small", "aria-label": `${label} of ${usage.db}/${usage.col}`,
+    async onclick() {
+      fill(outcome, await action(listed.find((now) => key(now) === key(usage)) ?? usage).catch(failure));
+      if (outcome.hasChildNodes()) outcome.scrollIntoView({ block: "nearest" });
+      await refresh();
+    },
+  }, label);
+  /** @type {(usage: Usage) => string} */
+  const key = ({ db, col, droppedRev }) => JSON.stringify([db, col, droppedRev]);
+  /** @type {Usage[]} */
+  let listed = [];
+  const sizes = panel("sizes", "Collections", [
+    { name: "Collection", cell: ({ db, col, droppedTime }) => (droppedTime
+      ? h("div", { class: "row" }, h("bdi", null, `${db}/${col}`), chip(`dropped ${dateOf(droppedTime)}`, "warn"))
+      : link({ database: db, collection: col })) },
+    { name: "Count", class: "number", cell: (usage) => count(usage.documents) },
+    { name: "Documents", class: "number", cell: (usage) => bytes(usage.documentBytes) },
+    { name: "Indexes", class: "number", cell: (usage) => bytes(usage.indexBytes) },
+    { name: "History", class: "number", cell: (usage) => bytes(usage.historyBytes) },
+    { name: "Retention", cell: (usage) => describe(usage.retention) },
+    { name: "Actions", cell: (usage) => h("div", { class: "row" },
+      session.may("owner") && !usage.droppedTime && control("Set retention", setRetention, usage),
+      session.may("admin") && control("Purge history", purge, usage)) },
+  ], key);
+  fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Storage"), summary, outcome, sizes.element));
+
+  async function refresh() {
+    try {
+      const report = await api.get("/api/history");
+      listed = report.collections;
+      sizes.show(listed.sort((a, b) => total(b) - total(a)), "Largest first, before compression", "There are no collections.");
+      update(summary, h("p", { class: "callout" }, describeWindow(report.window), report.purging && " This node is still removing purged data."));
+    } catch (error) {
+      update(summary, failure(error));
+    }
+  }
+
+  (async () => {
+    while (!left.signal.aborted) {
+      if (!document.hidden) await refresh();
+      await pause(REFRESH_MS);
+    }
+  })();
+  return () => left.abort();
+}
+
+/** @param {RecoveryWindow} [recovery] */
+function describeWindow(recovery) {
+  if (!recovery) return "There is no recovery window below feature level 9.";
+  return `The oldest restorable time is ${dateOf(recovery.oldestRestorableTime)}. The recovery window of ${duration(recovery.lengthMs)} ` +
+    `holds ${bytes(recovery.bytes)} of at most ${bytes(recovery.maxBytes)}.`;
+}
+
+/** @param {Retention} retention */
+function describe({ maxVersions, maxAgeMs }) {
+  const limits = [maxVersions !== undefined && counted(maxVersions, "version"), maxAgeMs !== undefined && duration(maxAgeMs)];
+  return limits.filter(Boolean).join(", ") || "default";
+}
+
+/** @type {Action} */
+async function setRetention({ db, col, retention }) {
+  /** @type {(id: string, value?: number) => HTMLInputElement} */
+  const input = (id, value) => h("input", { id, type: "text", inputmode: "decimal", placeholder: "default", value: String(value ?? "") });
+  const [versions, age] = [input("max-versions", retention.maxVersions), input("max-age", retention.maxAgeMs && retention.maxAgeMs / 1000)];
+  const content = [h("label", { class: "field" }, h("span", null, "Previous versions per document"), versions),
+    h("label", { class: "field" }, h("span", null, "Maximum age in seconds"), age)];
+  const text = "An age, or fewer than 100 versions, overrides the recovery window. Versions beyond the limits are deleted for good.";
+  if (!await confirm({ title: `Retention of ${db}/${col}`, text, content, confirm: "Save" })) return null;
+  const [maxVersions, seconds] = [versions, age].map(({ value }) => {
+    if (!/^\s*(\d{1,15}(\.\d+)?)?\s*$/.test(value)) throw new Error(`“${value}” is not a non-negative number. The retention is unchanged.`);
+    return value.trim() ? Number(value) : undefined;
+  });
+  const body = { maxVersions, maxAgeMs: seconds && Math.round(seconds * 1000) };
+  await api.put("/api/history/retention", body, { db, col });
+  return h("p", { class: "callout good" }, `Retention of ${db}/${col}: ${describe(body)}.`);
+}
+
+/** @type {Action} */
+async function purge({ db, col }) {
+  const text = "Previous versions, deleted documents and dropped collections of this name are erased for good; current documents stay. " +
+    "Change streams of all databases can no longer resume from before the purge.";
+  if (!await confirm({ title: `Purge the history of ${db}/${col}?`, text, confirm: "Purge", danger: true })) return null;
+  /** @type {{copies: Copy[]}} */
+  const { copies } = await api.post("/api/history/purge", undefined, { db, col });
+  return h("div", { class: "callout good" }, h("p", null, `Purged the history of ${db}/${col}. Copies may remain in:`),
+    h("ul", null, copies.map(({ node, location, removal }) => h("li", null, h("code", null, location), node && ` on ${node}`, `: ${removal}`))));
+}

@@ -1,0 +1,29 @@
+//! The Storage page, in a real browser.
+
+use serde_json::json;
+
+use crate::browser::Browser;
+use crate::common::Node;
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn retention_is_lowered_and_history_is_purged() {
+    let node = Node::standalone(json!({})).await;
+    for n in 0..4 {
+        node.post("/api/doc?db=shop&col=items", json!({"_id": "a", "n": n})).await.ok();
+    }
+    let versions = async || node.get("/api/versions?db=shop&col=items&id=a").await.ok().as_array().unwrap().len();
+    let browser = Browser::open(&format!("{}/#/storage", node.url())).await;
+    browser.shows("#recovery-window", "oldest restorable time").await;
+    browser.press("#sizes", "Set retention").await;
+    browser.fill("#max-versions", "2").await;
+    browser.press("dialog", "Save").await;
+    browser.shows("#sizes", "2 versions").await;
+    assert_eq!(versions().await, 2);
+    browser.press("#sizes", "Purge history").await;
+    browser.press("dialog", "Purge").await;
+    browser.shows("#storage-outcome", "DataDir/log").await;
+    assert_eq!(versions().await, 0);
+    browser.pictures("storage", true).await;
+    assert_eq!(browser.complaints().await, [""; 0]);
+}
