@@ -9,7 +9,7 @@ use super::cluster_time::ClusterTime;
 use super::commands::{self, Command, Kind};
 use super::counters::Class;
 use super::encode::Writer;
-use super::failure::{self, Cause, Recovery, fail, recast, unsupported};
+use super::failure::{self, Cause, Recovery, fail, unsupported};
 use super::fields::{Fields, GENERIC};
 use super::frame::Message;
 use super::request::{Reply, Request};
@@ -155,7 +155,11 @@ async fn run(
         transactions::abandon(service, &request.context, id).await;
     }
     let is_late = |error: &_| request.context.has_timeout && Cause::of(error) == Cause::TIMEOUT;
-    result.map_err(|error| if is_late(&error) { recast(&error, Cause::MAX_TIME_EXPIRED) } else { error })
+    result.map_err(|error| match is_late(&error) {
+        // Programs match on MongoDB's words.
+        true => fail(Cause::MAX_TIME_EXPIRED, format!("operation exceeded time limit: {}", error.message())),
+        false => error,
+    })
 }
 
 /// Calls the handler, and updates the counters.

@@ -8,9 +8,9 @@ const UPDATE: &str = "$addToSet $bit $currentDate $each $inc $max $min $mul $pop
     $rename $set $setOnInsert $slice $sort $unset";
 /// Stages, accumulators and expressions of pipelines.
 const PIPELINE: &str = "$abs $add $addFields $addToSet $allElementsTrue $and $anyElementTrue $arrayElemAt $arrayToObject \
-    $avg $bottom $bottomN $bucket $ceil $cmp $concat $concatArrays $cond $convert $count $dateAdd \
+    $avg $bottom $bottomN $bucket $bucketAuto $ceil $cmp $concat $concatArrays $cond $convert $count $dateAdd \
     $dateDiff $dateFromParts $dateFromString $dateSubtract $dateToParts $dateToString $dateTrunc \
-    $dayOfMonth $dayOfWeek $dayOfYear $divide $eq $facet $filter $first $firstN $floor $getField \
+    $dayOfMonth $dayOfWeek $dayOfYear $divide $documents $eq $facet $filter $first $firstN $floor $getField \
     $group $gt $gte $hour $ifNull $in $indexOfArray $indexOfBytes $indexOfCP $isArray $isNumber \
     $isoDayOfWeek $isoWeek $isoWeekYear $last $lastN $let $limit $literal $lookup $lt $lte $ltrim \
     $map $match $max $maxN $mergeObjects $millisecond $min $minN $minute $mod $month $multiply $ne \

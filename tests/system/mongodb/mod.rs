@@ -32,6 +32,7 @@ mod parsing;
 mod replica_set;
 mod sessions;
 mod sizes;
+mod stages;
 mod streams;
 mod suspended;
 mod unique;

@@ -12,7 +12,6 @@ use crate::document::field_set::FieldSet;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::path::Path;
 use crate::document::size::bson_bytes_over;
-use crate::document::value::Value;
 use crate::document::{CollectionName, Filter, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -93,10 +92,13 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
             return activity::index_stats(request, &stage.nested(name)?, &json).await;
         }
         Some((name @ "$collStats", stage)) => return statistics::stage(request, &stage.nested(name)?, &json).await,
-        Some(("$documents", _)) if request.namespace().is_err() => {
+        Some(("$documents", _)) if request.namespace().is_ok() => {
+            return Err(fail(Cause::INVALID_NAMESPACE, "$documents needs {aggregate: 1}, not a collection"));
+        }
+        Some(("$documents", _)) => {
+            // A cursor needs a namespace, even if it reads no collection.
             let collection = CollectionName::parse(STANDARD_COLLECTIONS[0])?;
-            let stages = documents_pipeline(parser.model.value(&json));
-            let operation = cost.run(|| parse_aggregate(&parser, &collection, (&stages, fields), Hint::default()))?;
+            let operation = cost.run(|| parse_aggregate(&parser, &collection, (&json, fields), Hint::default()))?;
             return open(request, (db, collection), parser.model, operation, size, false).await;
         }
         _ if fields.first().is_some_and(|(_, target)| target.as_str().is_none()) => {
@@ -110,18 +112,6 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let hint = hinted_index(request, &namespace, fields).await?;
     let operation = cost.run(|| parse_aggregate(&parser, &namespace.1, (&json, fields), hint))?;
     open(request, namespace, parser.model, operation, size, false).await
-}
-
-/// Rewrites a pipeline that begins with `$documents` into one for any collection: `$facet` makes one row from no input.
-fn documents_pipeline(pipeline: Value<'_>) -> Vec<u8> {
-    let mut stages = pipeline.elements();
-    let rows = stages.next().and_then(|stage| stage.member("$documents")).map_or(b"null".as_slice(), Value::bytes);
-    let mut json = br#"[{"$match":{"_id":{"$in":[]}}},{"$facet":{"none":[{"$limit":1}]}},"#.to_vec();
-    json.extend([br#"{"$project":{"row":{"$concatArrays":["#, rows, b"]}}},"].concat());
-    json.extend(br#"{"$unwind":"$row"},{"$replaceWith":"$row"}"#);
-    stages.for_each(|stage| json.extend([b",", stage.bytes()].concat()));
-    json.push(b']');
-    json
 }
 
 pub fn pipeline_json(parser: &Parser, fields: &Fields<'_>) -> Result<Vec<u8>> {

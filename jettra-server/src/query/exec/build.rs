@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::context::{Executor, Sources};
 use super::row::{self, Row, Rows};
-use super::{distinct, facet, group, join, lookup, sort, unwind};
+use super::{auto_buckets, distinct, documents, facet, group, join, lookup, sort, unwind};
 use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::metadata;
@@ -61,8 +61,9 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     // `$facet` may read its input several times, so it starts the stages before it by itself.
     let last_facet = plan.pipeline.stages.iter().rposition(|stage| matches!(stage.operator, Operator::Facet(_)));
     let (stages, model) = (plan.pipeline.stages.split_off(last_facet.unwrap_or(0)), plan.pipeline.model);
+    let is_source = |stage: &Stage| matches!(stage.operator, Operator::Facet(_) | Operator::Documents(_));
     let mut rows: Rows = match &plan.input {
-        _ if last_facet.is_some() => Box::new(std::iter::empty()),
+        _ if stages.first().is_some_and(is_source) => Box::new(std::iter::empty()),
         Input::Scan(scan) => {
             let ranked = scan.filter.has_search().then(|| Scan { has_metadata: true, ..scan.clone() });
             Box::new(executor.scan(ranked.as_ref().unwrap_or(scan))?.map(|found| Ok(Row::Document(found?.body))))
@@ -100,6 +101,8 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         })),
         Operator::Values(path) => unwind::values(path, input, model, memory),
         Operator::Group(spec) => group::run(spec, input, memory)?,
+        Operator::AutoBuckets(spec, buckets) => auto_buckets::run(spec, buckets, input, memory)?,
+        Operator::Documents(expression) => documents::run(&expression, memory)?,
         Operator::Distinct => distinct::run(input, model, memory),
         Operator::Sort { key, limit } => sort::run(key, limit, input, model, memory)?,
         Operator::SortNullRuns { keys, limit } => sort::null_runs(keys, limit, input, model, memory),

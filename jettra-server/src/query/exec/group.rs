@@ -24,16 +24,16 @@ const GROUP_BYTES: usize = 128;
 const MIN_EXTRACTED_FIELDS: usize = 3;
 
 /// A group that is being computed.
-struct Partial {
+pub(super) struct Partial {
     /// The values of the keys, packed.
-    values: Box<[u8]>,
-    states: Box<[State]>,
+    pub values: Box<[u8]>,
+    pub states: Box<[State]>,
     /// The memory of the values that the states retain, and that cannot be spilled.
     bytes: usize,
 }
 
 impl Partial {
-    fn new(spec: &Group, values: &[u8]) -> Partial {
+    pub fn new(spec: &Group, values: &[u8]) -> Partial {
         Partial {
             bytes: 0,
             values: values.into(),
@@ -41,7 +41,7 @@ impl Partial {
         }
     }
 
-    fn finish(self, spec: &Group, at: &str) -> Result<Row> {
+    pub fn finish(self, spec: &Group, at: &str) -> Result<Row> {
         let results = spec.accumulators.iter().zip(self.states);
         let Some(names) = &spec.names else {
             let results = results.map(|(accumulator, state)| {

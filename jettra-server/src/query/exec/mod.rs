@@ -5,13 +5,15 @@
 //!
 //! - `context`: the collections that a query reads; `row`: the data between operators
 //! - `build`: from a plan to operators
-//! - `scan`, `sort`, `group`, `distinct`, `unwind`, `facet`: the operators of those names
+//! - `scan`, `documents`, `sort`, `group`, `auto_buckets`, `distinct`, `unwind`, `facet`: the operators of those names
 //! - `join`, `lookup`: the two forms of a join, which share `join_table`
 //! - `suspended`: a query between two batches of a cursor
 
+mod auto_buckets;
 mod build;
 mod context;
 mod distinct;
+mod documents;
 mod facet;
 mod group;
 mod join;

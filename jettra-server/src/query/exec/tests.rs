@@ -118,6 +118,45 @@ fn check(table: &[(&str, &str)]) {
 }
 
 #[test]
+fn automatic_buckets_keep_equal_values_together() {
+    check(&[
+        (
+            r#"[{"$bucketAuto":{"groupBy":"$_id","buckets":2,"output":{"cities":{"$push":"$city"}}}}]"#,
+            r#"[{"_id":{"min":"o1","max":"o4"},"cities":["Rome","Oslo","Rome"]},{"_id":{"min":"o4","max":"o5"},"cities":[null]}]"#,
+        ),
+        (
+            r#"[{"$bucketAuto":{"groupBy":"$city","buckets":99}}]"#,
+            r#"[{"_id":{"min":null,"max":"Oslo"},"count":2},{"_id":{"min":"Oslo","max":"Rome"},"count":1},{"_id":{"min":"Rome","max":"Rome"},"count":2}]"#,
+        ),
+        (
+            r#"[{"$bucketAuto":{"groupBy":"$_id","buckets":4}},{"$skip":3}]"#,
+            r#"[{"_id":{"min":"o4","max":"o5"},"count":2}]"#,
+        ),
+        (r#"[{"$skip":9},{"$bucketAuto":{"groupBy":"$_id","buckets":4}}]"#, "[]"),
+    ]);
+    let error = run(&shop(), r#"[{"$bucketAuto":{"groupBy":"$_id","buckets":4,"granularity":"R5"}}]"#).unwrap_err();
+    assert!(error.message().contains("granularity"), "{error}");
+}
+
+#[test]
+fn documents_take_the_place_of_the_collection() {
+    let store = shop();
+    let pipeline = r#"[{"$documents":[{"n":1},{"n":{"$add":[1,1]}}]},{"$match":{"n":2}},
+        {"$unionWith":{"pipeline":[{"$documents":[{"n":3}]}]}}]"#;
+    assert_eq!(run(&store, pipeline).unwrap(), [r#"{"n":2}"#, r#"{"n":3}"#]);
+    assert!(store.asked.lock().is_empty());
+    for invalid in [
+        r#"[{"$documents":[1]}]"#,
+        r#"[{"$documents":{"n":1}}]"#,
+        r#"[{"$skip":1},{"$documents":[]}]"#,
+        r#"[{"$facet":{"a":[{"$documents":[]}]}}]"#,
+        r#"[{"$lookup":{"from":"users","as":"a","pipeline":[{"$documents":[]}]}}]"#,
+    ] {
+        assert!(run(&store, invalid).unwrap_err().message().contains("$documents"), "{invalid}");
+    }
+}
+
+#[test]
 fn groups_come_in_the_order_of_their_first_documents() {
     check(&[
         (

@@ -105,6 +105,19 @@ impl Group {
         ))
     }
 
+    /// The key and the output of `$bucketAuto`.
+    pub fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Group> {
+        if let Some((other, _)) = json.members().find(|(name, _)| !["groupBy", "buckets", "output"].contains(&&**name))
+        {
+            let message = format!("$bucketAuto does not support {}; it takes groupBy, buckets, output", shown(&other));
+            return Err(at.below(&other).error(message));
+        }
+        let key = json.member("groupBy").filter(|key| key.is_object() || key.text().starts_with('$'));
+        let key = key.ok_or_else(|| at.error("$bucketAuto needs groupBy, with an expression such as \"$price\""))?;
+        let output = json.member("output").filter(|output| *output != b"{}").unwrap_or(at.model.value(COUNT));
+        Ok(Group::documents(Expression::parse(key, &at.below("groupBy"))?, None, fields(output, &at.below("output"))?))
+    }
+
     /// The top-level fields that it reads.
     pub fn inputs(&self) -> FieldSet {
         let mut fields = FieldSet::EMPTY;

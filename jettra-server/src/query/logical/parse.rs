@@ -11,7 +11,7 @@ use super::geo_near;
 use super::group::Group;
 use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
-use super::plan::{Lookup, Operator, Pipeline, Plan, Stage};
+use super::plan::{Input, Lookup, Operator, Pipeline, Plan, Stage};
 use super::shape::Shape;
 use super::unwind::Unwind;
 use crate::document::ValueModel;
@@ -74,6 +74,16 @@ static STAGES: &[Entry<Definition>] = &[
     entry("$sample", "`{size, seed?}`: random documents", (sample, always)),
     entry("$replaceRoot", "`{newRoot}`: replaces each document by an object", (replace_root, never)),
     entry("$replaceWith", "The same, with the expression as the operand", (replace_with, never)),
+    entry(
+        "$documents",
+        "An array of objects, read in place of the collection. It must be the first stage",
+        (documents, never),
+    ),
+    entry(
+        "$bucketAuto",
+        "`{groupBy, buckets, output?}`: groups by ranges with about equally many documents",
+        (auto_buckets, never),
+    ),
     entry("$bucket", "`{groupBy, boundaries, default?, output?}`: groups by ranges", (bucket, never)),
 ];
 
@@ -152,6 +162,9 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
         };
         let here = Place { has_text_ids, ..here.below(&name) };
         let (parse, keeps_id) = table::find(STAGES, &name).ok_or_else(|| unknown(&name, &here))?.value;
+        if name == "$documents" && first + n > 0 {
+            return Err(here.error("$documents must be the first stage"));
+        }
         has_text_ids &= keeps_id(operand);
         let label = Consumer::Stage(here.text.as_str().into());
         let operators = parse(operand, &here)?;
@@ -232,6 +245,16 @@ fn bucket(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Group(Arc::new(Group::bucket(json, at)?)), sort_by(Sort::by_id(at.model))])
 }
 
+fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let group = Group::auto_buckets(json, at)?;
+    let buckets = json.member("buckets").ok_or_else(|| at.error("$bucketAuto needs the number of buckets"))?;
+    Ok(vec![Operator::AutoBuckets(Arc::new(group), whole("buckets", buckets, 1, &at.below("buckets"))?)])
+}
+
+fn documents(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Documents(Arc::new(Expression::parse(json, at)?))])
+}
+
 fn sort_by(sort: Sort) -> Operator {
     Operator::Sort { key: SortKey::Paths(sort), limit: None }
 }
@@ -261,10 +284,19 @@ fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         Some(template) => bound_pipeline(template, &nulls, &template.at)?,
         None => Pipeline::empty(at.model),
     };
+    if pipeline.has_own_documents() {
+        return Err(at.error("$documents is not supported in $lookup"));
+    }
     Ok(vec![Operator::Lookup(Arc::new(Lookup { operands, pipeline }))])
 }
 
 fn union(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    if let Some(stages) = json.member("pipeline").filter(|_| json.members().count() == 1) {
+        let pipeline = pipeline(stages, &at.below("pipeline"))?;
+        if pipeline.has_own_documents() {
+            return Ok(vec![Operator::Union(Arc::new(Plan { input: Input::Documents([].into()), pipeline }))]);
+        }
+    }
     let name = json.member("coll").unwrap_or(json);
     if name.kind() != Kind::String || json.members().any(|(name, _)| name != "coll" && name != "pipeline") {
         let forms = "a collection name or {\"coll\":…,\"pipeline\":[…]}";
@@ -285,6 +317,7 @@ fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         let facet = pipeline(stages, &at.below(&name))?;
         match facet.stages.iter().find(|stage| matches!(stage.operator, Operator::Facet(_))) {
             Some(inner) => Err(Place::of(inner.label.name(), at.model).error("$facet cannot be nested in $facet")),
+            None if facet.has_own_documents() => Err(at.below(&name).error("$documents cannot be used in $facet")),
             None => Ok((name.into(), facet)),
         }
     });

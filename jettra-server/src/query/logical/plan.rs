@@ -100,6 +100,10 @@ pub enum Operator {
     /// One row for each value at a path, with the elements of arrays one by one.
     Values(Path),
     Group(Arc<Group>),
+    /// Groups by at most this many ranges of the key.
+    AutoBuckets(Arc<Group>, usize),
+    /// The elements of an array, in place of the input.
+    Documents(Arc<Expression>),
     /// Keeps the first of equal rows.
     Distinct,
     /// A stable sort, of which only the first `limit` rows are needed.
@@ -221,6 +225,11 @@ impl Plan {
 impl Pipeline {
     pub fn empty(model: ValueModel) -> Pipeline {
         Pipeline { stages: Vec::new(), model, memory: 0 }
+    }
+
+    /// Whether it begins with `$documents`, and therefore does not read its input.
+    pub fn has_own_documents(&self) -> bool {
+        self.stages.first().is_some_and(|stage| matches!(stage.operator, Operator::Documents(_)))
     }
 
     /// Applies a projection, or a pipeline from [`Pipeline::parse_update`], to one document.

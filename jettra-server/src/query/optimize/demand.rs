@@ -19,7 +19,11 @@ fn goal(stages: &[Stage]) -> Option<usize> {
         match stage.operator {
             Operator::Limit(count) => return Some(count.saturating_add(skipped)),
             Operator::Skip(count) => skipped = skipped.saturating_add(count),
-            Operator::Sort { .. } | Operator::Group(_) | Operator::Count(_) | Operator::Facet(_) => return None,
+            Operator::Sort { .. }
+            | Operator::Group(_)
+            | Operator::AutoBuckets(..)
+            | Operator::Count(_)
+            | Operator::Facet(_) => return None,
             _ => {}
         }
     }

@@ -28,7 +28,7 @@ pub(super) fn rewrite(plan: &mut Plan) {
 /// The fields that an operator needs in its input, given those that are needed in its output.
 fn inputs(operator: &Operator, mut fields: FieldSet) -> FieldSet {
     match operator {
-        Operator::Group(group) => return group.inputs(),
+        Operator::Group(group) | Operator::AutoBuckets(group, _) => return group.inputs(),
         Operator::Count(_) => return FieldSet::EMPTY,
         Operator::Shape(shape) => return shape.inputs(fields),
         Operator::Replace(root) => {
