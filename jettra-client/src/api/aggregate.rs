@@ -48,7 +48,15 @@ impl JettraClient {
         pipeline: impl ToString,
         options: &ReadOptions,
     ) -> Result<Vec<R>> {
-        let request = place(Request::post("/api/aggregate", Safety::Read), database, collection).reading(options);
-        self.call_json(request.bytes(pipeline.to_string().into()).at_length()).await
+        let pipeline = pipeline.to_string();
+        let safety = if may_write(&pipeline) { Safety::Numbered } else { Safety::Read };
+        let request = place(Request::post("/api/aggregate", safety), database, collection).reading(options);
+        self.call_json(request.bytes(pipeline.into()).at_length()).await
     }
+}
+
+/// Whether JSON or mongosh text has `$out` or `$merge` as a key. Such a pipeline is numbered, so that a retry writes once.
+pub(super) fn may_write(pipeline: &str) -> bool {
+    let is_key = |rest: &str| rest.trim_start_matches(['"', '\'']).trim_start().starts_with(':');
+    ["$out", "$merge"].into_iter().any(|stage| pipeline.split(stage).skip(1).any(is_key))
 }

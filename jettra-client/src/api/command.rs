@@ -104,7 +104,7 @@ impl JettraClient {
         params: &[P],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
-        let written = !only_reads(command);
+        let written = !only_reads(command) || super::aggregate::may_write(command);
         let request = if written {
             let mut request = Request::write(Method::POST, COMMAND);
             request.deadline = options.timeout;

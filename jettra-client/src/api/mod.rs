@@ -8,6 +8,7 @@ mod bulk;
 mod bulk_write;
 mod cluster;
 mod collection;
+mod collection_options;
 mod command;
 mod database;
 mod databases;

@@ -35,11 +35,17 @@ pub struct Change {
     pub id: Option<String>,
     /// Of a saved document, what that revision wrote, unless it is no longer kept.
     pub document: Option<Document>,
+    before: Option<Box<Document>>,
     /// Of a renamed collection, where it is from then on.
     pub renamed_to: Option<CollectionPath>,
 }
 
 impl Change {
+    /// The previous version of the document, if its collection records pre-images and the version is still retained.
+    pub fn before(&self) -> Option<&Document> {
+        self.before.as_deref()
+    }
+
     /// The revision that made the change.
     pub fn rev(&self) -> u64 {
         self.position.rev
@@ -252,6 +258,7 @@ impl Watch {
                     collection: data.col,
                     id: data.id,
                     document: data.doc.map(|doc| Document::from_raw(doc, Some(data.rev))),
+                    before: pre_image(&event.data).map(Box::new),
                     renamed_to: data.to,
                 }))
             }
@@ -322,6 +329,14 @@ enum Told {
     Change(Change),
     Progress,
     Nothing,
+}
+
+fn pre_image(data: &str) -> Option<Document> {
+    #[derive(serde::Deserialize)]
+    struct Fields {
+        before: Option<Box<serde_json::value::RawValue>>,
+    }
+    Some(Document::from_raw(serde_json::from_str::<Fields>(data).ok()?.before?, None))
 }
 
 /// Whether a change is well-formed JSON with an `op` that only a later version knows.

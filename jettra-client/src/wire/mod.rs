@@ -6,6 +6,7 @@
 mod activity;
 mod backup;
 mod cluster;
+mod collection;
 mod database;
 mod doctor;
 mod error;
@@ -29,6 +30,7 @@ pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,
     Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,
 };
+pub use collection::{CollectionInfo, TailBatch};
 pub use database::{DatabaseDetails, ValueModel};
 pub use doctor::{Diagnosis, Finding};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};

@@ -98,6 +98,20 @@ pub enum Operation<'a> {
     DropCollection {
         collection: CollectionName,
     },
+    ChangeCollection {
+        collection: CollectionName,
+        change: CollectionChange,
+    },
+    /// The name, type and options of the collections that match.
+    ListCollections(Filter),
+}
+
+/// What happens to a collection. Options are JSON.
+#[derive(Debug, Clone)]
+pub enum CollectionChange {
+    Create(Vec<u8>),
+    Alter(Vec<u8>),
+    Rename { to: CollectionName, drops_target: bool },
 }
 
 /// An operation in SQL, JQL or mongosh text, which is parsed as a whole.
@@ -158,7 +172,8 @@ impl Operation<'_> {
             | Operation::Count(_)
             | Operation::Distinct { .. }
             | Operation::ListIndexes { .. }
-            | Operation::Aggregate { .. } => false,
+            | Operation::ListCollections(_) => false,
+            Operation::Aggregate { pipeline, .. } => pipeline.target.is_some(),
             Operation::Insert { .. }
             | Operation::Replace { .. }
             | Operation::Returning(..)
@@ -168,6 +183,7 @@ impl Operation<'_> {
             | Operation::Modify { .. }
             | Operation::CreateIndex { .. }
             | Operation::DropIndex { .. }
+            | Operation::ChangeCollection { .. }
             | Operation::DropCollection { .. } => true,
         }
     }
@@ -197,11 +213,12 @@ pub struct Modification {
 impl Modification {
     /// The scan that finds the documents. `condition` is this one's, with its subqueries resolved.
     pub fn scan(&self, collection: &CollectionName, condition: &Condition) -> Scan {
-        // An update that is split continues after an id, so it must not take the nearest documents first.
+        // An update that is split continues after an id, so it must not take the nearest or oldest documents first.
         let needs_ids = self.is_many && condition.filter.has_near();
         let by_id = needs_ids.then(|| Sort::parse("_id", self.sort.model()).ok()).flatten();
+        let sort = by_id.unwrap_or_else(|| self.sort.clone());
         Scan {
-            sort: by_id.unwrap_or_else(|| self.sort.clone()),
+            sort: if self.is_many { sort.ignoring_insertion() } else { sort },
             // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
             limit: (!self.sort.parts.is_empty() && !self.is_many && condition.is_plain()).then_some(1),
             goal: (!self.is_many).then_some(1),

@@ -82,7 +82,7 @@ fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates)
         Some('[') => write_array(reader, out, depth, dates),
         Some('"' | '\'') => {
             let (place, text) = (reader.place(), reader.quoted()?);
-            if text == "$$NOW" && reader.dollars == Dollars::Paths {
+            if text == "$$NOW" && reader.binds_now && reader.dollars == Dollars::Paths {
                 // The same cluster time as `new Date()`, in every argument of the statement.
                 return write_date(&[], out, dates, reader.model).map_err(|message| place.error(message));
             }
@@ -122,6 +122,7 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates:
         let around = reader.dollars;
         reader.dollars = match &*name {
             "$expr" if around != Dollars::Plain => Dollars::Paths,
+            "validator" if depth == 0 && !reader.binds_now => Dollars::Operators,
             "$match" if around == Dollars::Paths => Dollars::Operators,
             "document" | "replacement" if dates.position == Position::Bulk => Dollars::Plain,
             "$literal" if around == Dollars::Paths => Dollars::Plain,

@@ -87,13 +87,23 @@ pub(super) struct Reader<'a> {
     parameters: Parameters<'a>,
     /// What `$` means where it is.
     pub dollars: Dollars,
+    /// Whether `$$NOW` becomes the time of the statement.
+    pub binds_now: bool,
     pub model: ValueModel,
 }
 
 impl<'a> Reader<'a> {
     pub fn new(text: &'a str, parameters: &'a [Vec<u8>], model: ValueModel) -> Self {
         let counted = Cell::new((0, Place::START));
-        Reader { text, at: 0, counted, parameters: Parameters::new(parameters), dollars: Dollars::Plain, model }
+        Reader {
+            text,
+            at: 0,
+            counted,
+            parameters: Parameters::new(parameters),
+            binds_now: true,
+            dollars: Dollars::Plain,
+            model,
+        }
     }
 
     /// The value of a parameter, which comes next.

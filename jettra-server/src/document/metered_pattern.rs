@@ -13,7 +13,7 @@ pub(super) struct MeteredPattern {
 
 impl MeteredPattern {
     pub fn new(pattern: Pattern) -> Self {
-        MeteredPattern { cost: RegexCost::of(&pattern.text, &pattern.options), pattern }
+        MeteredPattern { cost: pattern.cost(), pattern }
     }
 
     /// Charges for one match against a text.

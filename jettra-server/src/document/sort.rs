@@ -18,6 +18,8 @@ pub(crate) const MOST: usize = 16;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sort {
     pub(crate) parts: Vec<SortPart>,
+    /// Whether a capped collection is read in insertion order instead, in the direction of `_id`.
+    is_natural: bool,
     model: ValueModel,
 }
 
@@ -33,12 +35,47 @@ pub struct SortPart {
 impl Sort {
     /// The order by `parts`, and then by `_id`.
     pub fn new(parts: Vec<SortPart>, model: ValueModel) -> Sort {
-        Sort { parts, model }
+        Sort { is_natural: parts.is_empty(), parts, model }
     }
 
     /// The order of a query that specifies none.
     pub fn by_id(model: ValueModel) -> Sort {
         Sort::new(Vec::new(), model)
+    }
+
+    /// Like [`Sort::of_json`] for a query, which may also ask for `{"$natural":1}` or `{"$natural":-1}`.
+    ///
+    /// # Errors
+    /// As [`Sort::parse`].
+    pub fn of_query(json: Value<'_>) -> Result<Sort> {
+        match json.member("$natural").filter(|_| json.members().count() == 1).and_then(Value::integer) {
+            Some(direction @ (1 | -1)) => Sort::natural(direction < 0, json.model()),
+            _ => Sort::of_json(json),
+        }
+    }
+
+    fn natural(is_descending: bool, model: ValueModel) -> Result<Sort> {
+        Ok(Sort {
+            is_natural: true,
+            ..Sort::new(vec![SortPart { path: Path::parse("_id", model)?, is_descending }], model)
+        })
+    }
+
+    /// Whether it is the order of the collection: by insertion if that is capped, and otherwise by `_id`.
+    pub fn is_natural(&self) -> bool {
+        self.is_natural
+    }
+
+    /// The same order, which is by `_id` in a capped collection too.
+    #[must_use]
+    pub fn ignoring_insertion(self) -> Sort {
+        Sort { is_natural: false, ..self }
+    }
+
+    /// The same order for documents of another model.
+    #[must_use]
+    pub fn in_model(self, model: ValueModel) -> Sort {
+        Sort { model, ..self }
     }
 
     /// The value model of the documents that it applies to.
@@ -54,7 +91,10 @@ impl Sort {
         if text.trim_start().starts_with('{') {
             let json = json::compact(text.as_bytes(), model)
                 .map_err(|error| Error::bad_request(format!("sort is not JSON: {error}")))?;
-            return Sort::of_json(model.value(&json));
+            return Sort::of_query(model.value(&json));
+        }
+        if let Some(direction @ ("" | ":asc" | ":desc")) = text.trim().strip_prefix("$natural") {
+            return Sort::natural(direction == ":desc", model);
         }
         let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(|part| {
             // So it is written elsewhere; a field of such a name is named in an object.

@@ -22,7 +22,7 @@ use crate::document::extended::Typed;
 use crate::document::place::cut;
 use crate::error::Result;
 use crate::limits;
-use crate::service::{Context, ReadLevel, ReadOptions, transactions};
+use crate::service::{Context, ReadLevel, ReadOptions, access, transactions};
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
 fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
@@ -219,7 +219,9 @@ fn context(
         id: String::new(),
         address: Some(client.origin.address),
         is_step: false,
-        bypasses_validation: false,
+        // For other users the option has no effect, since they could not remove the validator either.
+        bypasses_validation: principal.role >= access::CHANGE_SCHEMA
+            && fields.is_set("bypassDocumentValidation") == Ok(true),
         models: AssumedModels::with_default(ValueModel::Bson),
     };
     check_read_arguments(fields)?;

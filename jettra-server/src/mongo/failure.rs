@@ -6,7 +6,8 @@ use super::encode::Writer;
 use super::{duplicate_key, expression_codes};
 use crate::document::extended::Typed;
 use crate::document::index_fault::IndexFault;
-use crate::error::{self, Error, ValueFault};
+use crate::document::{ValueModel, json};
+use crate::error::{self, CollectionFault, Error, ValueFault};
 use crate::state::KeyRejection;
 
 /// The name of a code that has only a number.
@@ -88,6 +89,22 @@ causes! {
     UNKNOWN_STAGE = ValueFault::UnknownStage.id(), 40324, "Location40324";
     NO_RECOVERY_TOKEN = "no_recovery_token", 50940, "Location50940";
     USER_EXISTS = "user_exists", 51003, "Location51003";
+    NO_PRE_IMAGE = "no_pre_image", 47, "NoMatchingDocument";
+    VIEW_CYCLE = CollectionFault::ViewCycle.id(), 5, "GraphContainsCycle";
+    SAME_NAME = CollectionFault::SameName.id(), 20, "IllegalOperation";
+    TAIL_OVERTAKEN = CollectionFault::TailOvertaken.id(), 136, "CappedPositionLost";
+    VIEW_DEPTH = CollectionFault::ViewDepth.id(), 165, "ViewDepthLimitExceeded";
+    IS_VIEW = CollectionFault::IsView.id(), 166, "CommandNotSupportedOnView";
+    VIEW_STAGE = CollectionFault::ViewStage.id(), 167, "OptionNotSupportedOnView";
+    TAIL_DROPPED = CollectionFault::TailDropped.id(), 175, "QueryPlanKilled";
+    MERGE_UNMATCHED = CollectionFault::MergeUnmatched.id(), 13113, "MergeStageNoMatchingDocument";
+    CAPPED_OUTPUT = CollectionFault::CappedOutput.id(), 17152, "Location17152";
+    OUTPUT_NOT_LAST = CollectionFault::OutputNotLast.id(), 40601, "Location40601";
+    CAPPED_SIZE = CollectionFault::CappedSize.id(), 51024, "Location51024";
+    MERGE_KEY = CollectionFault::MergeKey.id(), 51132, "Location51132";
+    MERGE_MODES = CollectionFault::MergeModes.id(), 51181, "Location51181";
+    MERGE_NOT_UNIQUE = CollectionFault::MergeNotUnique.id(), 51183, "Location51183";
+    MERGE_VARIABLES = CollectionFault::MergeVariables.id(), 51199, "Location51199";
 }
 
 /// An error with one of MongoDB's codes.
@@ -186,6 +203,12 @@ pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
     match cause.name {
         LOCATION => out.string("codeName", &format!("{LOCATION}{}", cause.code)),
         name => out.string("codeName", name),
+    }
+    let report =
+        error.detail("errInfo").and_then(|text| json::compact(text.as_str()?.as_bytes(), ValueModel::Bson).ok());
+    if let Some(report) = report {
+        // A report that BSON cannot represent is omitted.
+        out.json("errInfo", &report, ValueModel::Bson).ok();
     }
     // Applications and tools match the beginning of these messages.
     match cause {

@@ -30,6 +30,7 @@ mod request;
 mod server;
 mod sessions;
 mod stream_state;
+mod tail_state;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;

@@ -88,6 +88,7 @@ pub async fn find_collection(request: &Request<'_>, (db, name): &Namespace) -> R
         .await?
         .into_iter()
         .find(|collection| collection.name == *name);
+    request.service.cluster.state()?.check_stored(db, name)?;
     found.ok_or_else(|| Error::not_found(format!("ns does not exist: {db}.{name}")))
 }
 

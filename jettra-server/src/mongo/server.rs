@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use super::counters::Counters;
 use super::sessions::Transactions;
 use super::stream_state::ChangeStream;
+use super::tail_state::TailableCursor;
 use super::topology::ReplicaSet;
 use crate::service::Service;
 use crate::service::cursors::Registry;
@@ -30,6 +31,7 @@ pub struct Server {
     pub counters: Counters,
     pub transactions: Transactions,
     pub streams: Registry<ChangeStream>,
+    pub tails: Registry<TailableCursor>,
     pub started: Instant,
     /// Tells drivers that the node has restarted.
     pub process_id: ObjectId,
@@ -44,6 +46,7 @@ impl Server {
             service,
             transactions: Transactions::default(),
             streams: Registry::default(),
+            tails: Registry::default(),
             started: Instant::now(),
             process_id: ObjectId::from_bytes(crate::sys::random::bytes()),
             leader_seen: Mutex::default(),
@@ -86,6 +89,7 @@ impl Server {
             }
             if tick.is_multiple_of(EXPIRY_TICKS) {
                 self.streams.expire(false);
+                self.tails.expire(false);
                 self.transactions.expire();
             }
         }

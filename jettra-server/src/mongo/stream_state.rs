@@ -53,12 +53,21 @@ pub enum FullDocument {
     Required,
 }
 
+/// Whether an event includes the version before its change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum PreImage {
+    Off,
+    WhenAvailable,
+    Required,
+}
+
 /// An open change stream.
 pub struct ChangeStream {
     pub db: DatabaseName,
     pub col: Option<CollectionName>,
     pub pipeline: Pipeline,
     pub full_document: FullDocument,
+    pub pre_image: PreImage,
     /// The last event that was returned or skipped.
     pub token: Token,
     /// The time of that event, unless the stream has just been opened.

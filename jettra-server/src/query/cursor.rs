@@ -33,6 +33,8 @@ enum Values {
     Whole(Vec<u8>),
     /// Their hash, where they are too long for a header: the document has them.
     Hashed([u8; HASH]),
+    /// Its position in a capped collection, or in the result of a view.
+    Position([u8; 8]),
 }
 
 impl Cursor {
@@ -43,11 +45,21 @@ impl Cursor {
         Cursor { values, id: found.id.clone() }
     }
 
+    /// The place after a position in a capped collection, or after that many results of a view.
+    pub fn at(position: u64) -> Cursor {
+        Cursor { values: Values::Position(position.to_be_bytes()), id: String::new() }
+    }
+
+    pub(super) fn position(&self) -> Option<u64> {
+        if let Values::Position(bytes) = self.values { Some(u64::from_be_bytes(bytes)) } else { None }
+    }
+
     /// As text for `after=`.
     pub fn token(&self, filter: &Filter, sort: &Sort) -> String {
         let (kind, values) = match &self.values {
             Values::Whole(values) => (0, &values[..]),
             Values::Hashed(hash) => (1, &hash[..]),
+            Values::Position(position) => (2, &position[..]),
         };
         // An id has at most 512 bytes.
         let place = [&(self.id.len() as u16).to_be_bytes()[..], self.id.as_bytes(), &[kind], values].concat();
@@ -71,8 +83,11 @@ impl Cursor {
             && let Some((id, rest)) = rest.split_at_checked(usize::from(u16::from_be_bytes(*length)))
             && let Some((kind, values)) = rest.split_first()
         {
-            let hashed = values.try_into().ok().filter(|_| *kind == 1).map(Values::Hashed);
-            let values = hashed.unwrap_or_else(|| Values::Whole(values.to_vec()));
+            let values = match (kind, values.try_into()) {
+                (1, Ok(hash)) => Values::Hashed(hash),
+                (2, Ok(position)) => Values::Position(position),
+                _ => Values::Whole(values.to_vec()),
+            };
             return Ok(Cursor { values, id: String::from_utf8_lossy(id).into_owned() });
         }
         if sort.parts.is_empty() && !is_token {
@@ -97,6 +112,9 @@ impl Cursor {
         let known = match &self.values {
             Values::Whole(values) => return Ok(values.clone()),
             Values::Hashed(known) => known,
+            Values::Position(_) => {
+                return Err(Error::bad_request("after: the token is from a view or a capped collection"));
+            }
         };
         let values = document(&self.id)?.map(|document| sort.values(&document));
         values.filter(|values| hash(&[values]) == *known).ok_or_else(|| {

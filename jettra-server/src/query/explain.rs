@@ -132,7 +132,7 @@ fn record(
     let (plain, started) = (database.executor(budget.clone()).collections, Instant::now());
     let recorder =
         Arc::new(Recorder { database: database.clone(), plain, scans: Mutex::default(), work: Mutex::default() });
-    let returned = run(&Executor { collections: recorder.clone(), budget: budget.clone() })?;
+    let returned = run(&database.executor_on(recorder.clone(), budget.clone()))?;
     let ms = started.elapsed().as_micros() as f64 / 1_000.0;
     let ((running, ended), scans) = (&mut *recorder.work.lock(), recorder.scans.lock());
     let (keys_examined, documents_examined) = running.drain(..).fold(*ended, plus);
@@ -154,10 +154,10 @@ fn record(
         Ok(RejectedPlan { plan: plan(&path, scan)?, keys_examined, documents_examined, sort_in_memory: sorts(&path) })
     });
     let others = others.iter().map(|(scan, choice)| {
-        Ok(OtherScan { collection: scan.collection.to_string(), plan: plan(&choice.path, scan)? })
+        Ok(OtherScan { collection: scan.collection.to_string(), plan: chosen_plan(choice, scan)? })
     });
     Ok(Report {
-        plan: plan(&choice.path, scan)?,
+        plan: chosen_plan(choice, scan)?,
         candidates: candidates(&*source, scan, choice, &paths),
         keys_examined,
         documents_examined,
@@ -207,10 +207,21 @@ fn join_access(join: &Join, executor: &Executor) -> Result<Value> {
     Ok(json!({ "collection": join.collection.as_str(), "field": join.field.text(), "access": access }))
 }
 
-/// The filter stays text, so that its numbers keep their digits.
+fn chosen_plan(choice: &Choice, scan: &Scan) -> Result<Box<RawValue>> {
+    let mut input = input(&choice.path);
+    if choice.is_in_insertion_order {
+        input["index"] = "$natural".into();
+    }
+    with_filter(&input, &choice.path, scan)
+}
+
 fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
-    let (filter, mut json) =
-        (path.as_index().map_or(&*scan.filter, |access| &access.residual), input(path).to_string());
+    with_filter(&input(path), path, scan)
+}
+
+/// The filter stays text, so that its numbers keep their digits.
+fn with_filter(input: &Value, path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
+    let (filter, mut json) = (path.as_index().map_or(&*scan.filter, |access| &access.residual), input.to_string());
     if !filter.is_all() {
         json = format!(r#"{{"stage":"fetch","filter":{},"input":{json}}}"#, String::from_utf8_lossy(&filter.to_json()));
     }

@@ -8,6 +8,7 @@
 //! - `optimize`: rewrite rules, and access paths
 //! - [`advice`]: the indexes that would serve a query
 //! - [`exec`]: resumable operators
+//! - [`views`]: stored pipelines that are read like collections
 //! - `explain`: a report on the scans of a query
 //! - `view`: the replicated state as a source
 
@@ -26,6 +27,7 @@ pub mod source;
 #[allow(clippy::unwrap_used)]
 mod tests;
 mod view;
+pub mod views;
 
 pub use cursor::Cursor;
 pub use exec::scan::count;

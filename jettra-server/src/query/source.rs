@@ -10,8 +10,10 @@ use super::memory::Budget;
 use crate::document::ValueModel;
 use crate::document::index::IndexDefinition;
 use crate::document::index_contents::Contents;
+use crate::document::options::CollectionOptions;
 use crate::document::path::Path;
 use crate::error::Result;
+use crate::state::InsertionOrder;
 use crate::storage::Order;
 
 /// An index as a query finds it.
@@ -57,6 +59,21 @@ pub trait Source: Send + Sync {
 
     /// Its indexes, beside that by `_id`.
     fn indexes(&self) -> &[Index];
+
+    /// Whether the collection exists, even if it is empty.
+    fn exists(&self) -> bool {
+        true
+    }
+
+    /// The options of the collection, if it has some.
+    fn options(&self) -> Option<&Arc<CollectionOptions>> {
+        None
+    }
+
+    /// The order of a capped collection.
+    fn insertion_order(&self) -> Option<InsertionOrder> {
+        None
+    }
 
     /// How many documents there are.
     fn count(&self) -> u64;

@@ -7,13 +7,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::exec::{Executor, Sources};
+use super::cursor::Cursor;
+use super::exec::{Collections, Executor, Sources};
+use super::logical::Scan;
 use super::memory::Budget;
 use super::source::{Entry, Found, Index, Items, Source};
+use super::views::WithViews;
 use crate::document::index_contents::Contents;
+use crate::document::options::CollectionOptions;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{CollectionView, Halt, Pin, State};
+use crate::state::{CollectionView, Halt, InsertionOrder, Pin, State};
 use crate::storage::Order;
 use crate::storage::keys::CollectionId;
 
@@ -56,6 +60,18 @@ impl Source for Pinned {
 
     fn indexes(&self) -> &[Index] {
         &self.indexes
+    }
+
+    fn exists(&self) -> bool {
+        self.view.exists()
+    }
+
+    fn options(&self) -> Option<&Arc<CollectionOptions>> {
+        self.view.options()
+    }
+
+    fn insertion_order(&self) -> Option<InsertionOrder> {
+        self.view.insertion_order()
     }
 
     fn count(&self) -> u64 {
@@ -124,7 +140,34 @@ impl Database {
     /// Runs plans on these collections.
     pub fn executor(self: &Arc<Self>, budget: Budget) -> Executor {
         let database = self.clone();
-        Executor { collections: Arc::new(Sources(move |name: &str| Ok(database.source(name)))), budget }
+        self.executor_on(Arc::new(Sources(move |name: &str| Ok(database.source(name)))), budget)
+    }
+
+    /// Runs plans on the views of this database, and on `stored` for everything else.
+    pub(super) fn executor_on(self: &Arc<Self>, stored: Arc<dyn Collections>, budget: Budget) -> Executor {
+        let database = self.clone();
+        let options_of = Arc::new(move |name: &str| database.source(name).options().cloned());
+        Executor { collections: Arc::new(WithViews::new(stored, options_of)), budget }
+    }
+
+    pub fn is_view(&self, name: &str) -> bool {
+        self.source(name).options().is_some_and(|options| options.view.is_some())
+    }
+
+    /// The cursor after `last`, which ends a page of `rows` results of a scan.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub fn cursor_after(&self, scan: &Scan, rows: usize, last: &Found) -> Result<Cursor> {
+        if self.is_view(&scan.collection) {
+            let earlier = scan.after.as_ref().and_then(Cursor::position).unwrap_or(0);
+            return Ok(Cursor::at(earlier + (scan.offset + rows) as u64));
+        }
+        let order = (scan.sort.is_natural() && !scan.filter.has_search())
+            .then(|| self.source(&scan.collection).insertion_order())
+            .flatten();
+        let position = order.map(|order| order.position(&last.id)).transpose().map_err(failed)?.flatten();
+        Ok(position.map_or_else(|| Cursor::of(last, &scan.sort), Cursor::at))
     }
 }
 

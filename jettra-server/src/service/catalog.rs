@@ -166,7 +166,7 @@ fn check_owner(context: &Context, db: &DatabaseName) -> Result<()> {
     context.principal.may_use(db.as_str())
 }
 
-async fn change(service: &Service, context: &Context, op: Op) -> Result<u64> {
+pub(super) async fn change(service: &Service, context: &Context, op: Op) -> Result<u64> {
     let committed = service.propose(context, op).await?;
     committed.outcome.into_result()?;
     // Permissions follow a renamed or dropped database, and this node checks the next request against its own state.

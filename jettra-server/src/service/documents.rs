@@ -5,13 +5,17 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::activity::subject::Subject;
 use super::context::{Context, Namespace};
+use super::query::view::{self, Scope};
 use super::relay::{self, Operation, RelayedDocument};
 use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
 use super::shared::{Service, blocking, internal};
 use super::{access, rules, transactions};
-use crate::document::{DocumentId, IdentifiedDocument, ValueModel};
+use crate::document::extended::id::value_of;
+use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
+use crate::query::logical::Scan;
 use crate::state::{Action, Answer, Doc, Halt, Op, State, Version, Write, WriteResult};
 
 /// Generates a document id that sorts by time.
@@ -132,8 +136,46 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
     }
 }
 
-/// Reads a document.
-pub async fn get(service: &Service, context: &Context, (db, col): Namespace, id: DocumentId) -> Result<Lookup> {
+/// Reads a document of a collection or a view. That of a view has revision 0.
+pub async fn get(service: &Service, context: &Context, namespace: Namespace, id: DocumentId) -> Result<Lookup> {
+    let found = get_stored(service, context, namespace.clone(), id.clone()).await?;
+    if found.document.is_some() || relay::owner(service, context).is_some() {
+        return Ok(found);
+    }
+    match service.cluster.state()?.collection_options(&namespace.0, namespace.1.as_str()) {
+        Some(options) if options.view.is_some() => {
+            Box::pin(get_from_view(service, context, namespace, &id, options.model)).await
+        }
+        _ => Ok(found),
+    }
+}
+
+async fn get_from_view(
+    service: &Service,
+    context: &Context,
+    namespace: Namespace,
+    id: &DocumentId,
+    model: ValueModel,
+) -> Result<Lookup> {
+    let value = if model.is_json() { serde_json::to_vec(id.as_str()).ok() } else { value_of(id.as_str()) };
+    let value = value.ok_or_else(|| Error::bad_request("find an id of this type in a view with a filter"))?;
+    let filter = Filter::parse(&[br#"{"_id":"#, &value[..], b"}"].concat(), model)?;
+    let scan = Scan { limit: Some(1), ..Scan::new(namespace.1.as_str(), filter) };
+    let (scope, subject) = (Scope::parsed_in(model, namespace), Subject::Scan("find", scan.clone()));
+    let found =
+        view::compute(service, context, scope, subject, move |_, executor| executor.scan(&scan)?.next().transpose())
+            .await?;
+    let document = found.value.map(|found| StoredDocument { rev: 0, body: found.body, permit: None });
+    Ok(Lookup { index: found.position.map_or(0, |position| position.index), document })
+}
+
+/// Reads a stored document.
+pub(super) async fn get_stored(
+    service: &Service,
+    context: &Context,
+    (db, col): Namespace,
+    id: DocumentId,
+) -> Result<Lookup> {
     access::check_read(&context.principal, &db)?;
     service.check_name(context, &db, &col).await?;
     if let Some(owner) = relay::owner(service, context) {

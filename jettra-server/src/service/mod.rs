@@ -7,6 +7,7 @@
 //! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
+//! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`health`]: administration
@@ -35,6 +36,8 @@ pub mod indexes;
 pub mod limit_table;
 pub mod metric_table;
 mod models;
+pub mod options;
+mod output;
 pub mod parsing;
 pub mod queries;
 pub mod query;
@@ -48,6 +51,7 @@ mod shared;
 mod snapshots;
 pub mod statements;
 pub mod stream;
+pub mod tail;
 pub mod transactions;
 mod ttl_report;
 pub mod update_many;

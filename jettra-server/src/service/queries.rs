@@ -54,7 +54,9 @@ pub async fn count(
         access::check_read(&context.principal, &db)?;
         service.check_name(context, &db, &col).await?;
         let position = Some(ReadPosition { index: service.wait_until_readable(context).await?, rev: None });
-        return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
+        if service.cluster.state()?.check_stored(&db, &col).is_ok() {
+            return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
+        }
     }
     execute_count(service, context, (db, col), spec, false).await?.into_count()
 }

@@ -158,6 +158,10 @@ impl Snapshots {
 
 /// Whether nothing of a collection was written behind one revision and up to another one.
 fn is_unchanged(state: &State, db: &DatabaseName, col: &CollectionName, (rev, end): (u64, u64)) -> Result<bool> {
+    // A view depends on other collections, and a change of its definition leaves no record.
+    if state.check_stored(db, col).is_err() {
+        return Ok(rev == end);
+    }
     let wanted = |changed_db: &str, changed_col: &str| changed_db == db.as_str() && changed_col == col.as_str();
     let mut after = Position::after(rev);
     for _ in 0..MAX_SCANNED_CHANGES / STEP.records {

@@ -78,8 +78,9 @@ pub(super) async fn enter(service: &Service, context: &Context) -> Result<Option
             "transaction is too old: the changes since it began have been compacted; retry in a new transaction",
         ));
     }
-    let entered = tokio::time::timeout(context.call.left(), transaction.enter()).await.map_err(|_| in_use())?;
+    let mut entered = tokio::time::timeout(context.call.left(), transaction.enter()).await.map_err(|_| in_use())?;
     service.cluster.state()?.check_models(&context.call.models.get(), Some(&entered.pin))?;
+    entered.bypasses_validation = context.call.bypasses_validation;
     Ok(Some(entered))
 }
 
@@ -177,8 +178,11 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
         }
     };
     let of = tokio::time::timeout(context.call.left(), transaction.written_models()).await.map_err(|_| in_use())?;
-    let call =
-        Call { models: Models { default: context.call.models.default_model(), of }.into(), ..context.call.clone() };
+    let call = Call {
+        models: Models { default: context.call.models.default_model(), of }.into(),
+        bypasses_validation: transaction.has_bypassed_validation(),
+        ..context.call.clone()
+    };
     // If the outcome is unknown, the transaction stays open so that the commit can be retried.
     let committed = service.cluster.write(&call, &command).await?;
     if is_fenced(&committed.outcome.result) {

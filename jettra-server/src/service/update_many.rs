@@ -338,6 +338,7 @@ impl UpdateSpec {
         let source = database.source(col.as_str());
         let is_densely_indexed = source.indexes().iter().any(|index| index.definition.keys.is_empty());
         let part_bytes = (max_bytes / 2).min(if is_densely_indexed { DENSELY_INDEXED_BYTES } else { usize::MAX });
+        source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         let editor = self.editor()?;

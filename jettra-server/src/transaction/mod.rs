@@ -317,11 +317,17 @@ impl Transaction {
     /// Waits until no other request is within it.
     pub async fn enter(self: &Arc<Self>) -> Entered {
         Entered {
+            bypasses_validation: false,
             turn: self.turn.clone().lock_owned().await,
             work: self.work.clone(),
             state: self.state.clone(),
             pin: self.pin.clone(),
         }
+    }
+
+    /// Whether a write has bypassed a validator. The commit must then do so too; the other writes were already validated.
+    pub fn has_bypassed_validation(&self) -> bool {
+        self.work.lock().has_bypassed_validation
     }
 
     /// Lets go of what was written in it; `false` where somebody has asked to commit it: then it may be carried out.
@@ -350,6 +356,8 @@ impl Transaction {
 
 /// A request that has a transaction for itself.
 pub struct Entered {
+    /// Whether validators do not apply to the writes of this request.
+    pub bypasses_validation: bool,
     turn: OwnedMutexGuard<()>,
     work: Arc<Mutex<Work>>,
     state: State,

@@ -11,15 +11,17 @@ use super::work::{Read, Work};
 use super::writes::{Place, WriteKind};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
+use crate::document::steps::StepBudget;
 use crate::document::update::UpdateTime;
 use crate::document::{DatabaseName, ValueModel};
-use crate::error::{Error, Result};
+use crate::error::{CollectionFault, Error, Result};
 use crate::state::{Action, Halt, KeyRejection, Pin, RequestKey, State, Write, WriteResult};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
     pub(super) state: State,
     pub pin: Pin,
+    bypasses_validation: bool,
     pub(super) work: Arc<Mutex<Work>>,
     _turn: OwnedMutexGuard<()>,
 }
@@ -30,7 +32,13 @@ pub type Seen = Option<(u64, Bytes)>;
 impl Entered {
     /// Begins to read and write, on this thread.
     pub fn session(self) -> Session {
-        Session { state: self.state, pin: self.pin, work: self.work, _turn: self.turn }
+        Session {
+            state: self.state,
+            pin: self.pin,
+            bypasses_validation: self.bypasses_validation,
+            work: self.work,
+            _turn: self.turn,
+        }
     }
 }
 
@@ -116,6 +124,27 @@ impl Session {
         self.state.value_model_at(db, &self.pin).or_else(|| self.state.value_model(db)).unwrap_or_default()
     }
 
+    /// Rejects a write that the options of its collection do not allow. `new` is `None` for a delete.
+    fn check_options(&self, place: &Place, id: &str, new: Option<&[u8]>) -> Result<()> {
+        let (db, col) = place;
+        let Some(options) = self.state.collection_options(db, col.as_str()) else { return Ok(()) };
+        options.check_stored(col.as_str())?;
+        if options.cap.is_some() {
+            return Err(CollectionFault::NotInTransaction
+                .error(format!("a transaction cannot write to the capped collection {col}")));
+        }
+        let Some(new) = new.filter(|_| options.validator.is_some()) else { return Ok(()) };
+        if self.bypasses_validation {
+            self.work.lock().has_bypassed_validation = true;
+            return Ok(());
+        }
+        let validate = |old: Option<&[u8]>| {
+            options.validate(old, new, &StepBudget::at_level(self.state.feature_level())).map(drop)
+        };
+        // The previous version joins the read set only if it can excuse the new one.
+        validate(None).or_else(|_| validate(self.document(place, id)?.as_ref().map(|(_, old)| &old[..])))
+    }
+
     fn write_one(&self, write: &Write) -> Result<WriteResult> {
         let (place, id) = ((write.db.clone(), write.col.clone()), write.action.id());
         let model = self.model(&write.db);
@@ -142,6 +171,7 @@ impl Session {
                 return Err(Error::bad_request("a version cannot be restored in a transaction: save it as a document"));
             }
         };
+        self.check_options(&place, id.as_str(), body.as_deref())?;
         let is_update = !model.is_json() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
         self.work.lock().write(
             &place,

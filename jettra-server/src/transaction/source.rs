@@ -13,11 +13,13 @@ use super::session::{Session, failed};
 use super::work::{Read, RecordRange, Work};
 use super::writes::{Documents, Entries, Place, keys};
 use crate::document::index_contents::Contents;
+use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::feature;
 use crate::query::source::{Entry, Found, Index, Items, Source};
 use crate::query::{Database, Held, Pinned};
+use crate::state::InsertionOrder;
 use crate::storage::Order;
 use crate::sys::random::to_hex;
 
@@ -106,6 +108,18 @@ impl Source for Within {
 
     fn indexes(&self) -> &[Index] {
         &self.indexes
+    }
+
+    fn options(&self) -> Option<&Arc<CollectionOptions>> {
+        self.stored.options()
+    }
+
+    /// A transaction does not write to a capped collection, and any write of others may change its order.
+    fn insertion_order(&self) -> Option<InsertionOrder> {
+        // If the read set has no room for the range, the commit fails.
+        self.stored
+            .insertion_order()
+            .inspect(|_| self.noting.note(Read::Ids((String::new(), None))).unwrap_or_default())
     }
 
     fn unrecorded(&self) -> Option<Arc<dyn Source>> {

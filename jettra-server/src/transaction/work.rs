@@ -44,6 +44,7 @@ pub struct Options {
 pub(super) struct Work {
     pub options: Options,
     pub writes: Writes,
+    pub has_bypassed_validation: bool,
     /// The value model of the first write to each database.
     pub models: BTreeMap<String, ValueModel>,
     read: BTreeMap<Place, Known>,

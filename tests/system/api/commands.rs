@@ -201,7 +201,7 @@ async fn errors_name_what_is_wrong_with_its_line_and_column() {
         ("db.users.updateMany({}, {a: 1})", 1, 0, "operators"),
         ("db.users.updateMany({}, {$bump: {a: 1}})", 1, 0, "$bump"),
         ("db.users.deleteMany()", 1, 10, "takes a filter"),
-        ("AGGREGATE IN users PIPELINE [{$out: 'x'}]", 0, 0, "not supported"),
+        ("AGGREGATE IN users PIPELINE [{$out: 1}]", 0, 0, "a collection name"),
         ("SELECT * FROM users; DROP INDEX x ON users", 1, 0, "one statement"),
         ("HELLO", 1, 1, "a command begins with"),
         ("", 1, 1, "a command begins with"),

@@ -53,8 +53,11 @@ impl Call {
                 "insert" | "insertOne" | "insertMany" => Dollars::Plain,
                 "findOneAndReplace" if position == Position::Document => Dollars::Plain,
                 "aggregate" => Dollars::Paths,
+                "createView" | "createCollection" | "runCommand" => Dollars::Paths,
                 _ => Dollars::Operators,
             };
+            // A definition that is stored must not contain the present time in place of `$$NOW`.
+            reader.binds_now = !matches!(method, "createView" | "createCollection" | "runCommand");
             arguments.push_back((place, relaxed::value(reader, Dates { position, now_ms })?));
             if !reader.take(',') && reader.peek() != Some(')') {
                 return Err(reader.unexpected("',' or ')'"));

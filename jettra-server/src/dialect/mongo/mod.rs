@@ -1,9 +1,11 @@
 //! mongosh text: `db.<collection>.<method>(…)`, followed by cursor methods.
 
 mod call;
+mod collections;
 mod writes;
 
 use call::Call;
+use collections::DATABASE_METHODS;
 
 use super::operation::{Find, Statement};
 use super::text::Reader;
@@ -78,6 +80,13 @@ static METHODS: &[Entry<Method>] = &[
     entry("dropIndex", "`(name or keys)`", |call, collection| {
         Ok(Statement::DropIndex { collection, index: call.index_choice()? })
     }),
+    entry(
+        "hideIndex",
+        "`(name or keys)`: queries stop using the index, and writes keep it up to date",
+        collections::hide_index,
+    ),
+    entry("unhideIndex", "`(name or keys)`", collections::hide_index),
+    entry("renameCollection", "`(name, dropTarget?)`", collections::rename),
     entry("drop", "`()`: drops the collection", |_, collection| Ok(Statement::DropCollection { collection })),
 ];
 
@@ -108,7 +117,10 @@ static CURSOR_METHODS: &[Entry<CursorMethod>] = &[
 /// The rows of the reference page, for collection methods and for cursor methods.
 #[cfg(test)]
 pub(super) fn reference() -> [Vec<[String; 2]>; 2] {
-    [METHODS.iter().map(Entry::row).collect(), CURSOR_METHODS.iter().map(Entry::row).collect()]
+    [
+        METHODS.iter().map(Entry::row).chain(DATABASE_METHODS.iter().map(Entry::row)).collect(),
+        CURSOR_METHODS.iter().map(Entry::row).collect(),
+    ]
 }
 
 /// Parses one command.
@@ -119,6 +131,7 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: Valu
     let mut reader = Reader::new(text, parameters, model);
     reader.keyword("db")?;
     let (collection, mut call) = target(&mut reader, now_ms)?;
+    let Some(collection) = collection else { return database_method(call, &mut reader) };
     let mut seen = Vec::new();
     if call.method == "explain" {
         verbosity(&mut call)?;
@@ -159,6 +172,14 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: Valu
     Ok(if seen.iter().any(|name| name == "explain") { Statement::Explain(Box::new(statement)) } else { statement })
 }
 
+fn database_method(mut call: Call, reader: &mut Reader<'_>) -> Result<Statement> {
+    let unknown = || call.place.error(format!("db.{}() is not supported; use db.<collection>.<method>()", call.method));
+    let method = table::find(DATABASE_METHODS, &call.method).ok_or_else(unknown)?;
+    let statement = (method.value)(&mut call)?;
+    call.end()?;
+    reader.end().map(|()| statement)
+}
+
 /// The call after a dot.
 fn next_call(reader: &mut Reader<'_>, now_ms: u64) -> Result<Call> {
     reader.skip_blank();
@@ -182,8 +203,8 @@ fn verbosity(call: &mut Call) -> Result<()> {
     Ok(())
 }
 
-/// `.users.find(…)`, `["users"].find(…)` or `.getCollection("users").find(…)`: the collection and the call.
-fn target(reader: &mut Reader<'_>, now_ms: u64) -> Result<(CollectionName, Call)> {
+/// `.users.find(…)`, `["users"].find(…)` or `.getCollection("users").find(…)`: the collection, if any, and the call.
+fn target(reader: &mut Reader<'_>, now_ms: u64) -> Result<(Option<CollectionName>, Call)> {
     let mut names: Vec<String> = Vec::new();
     let start = reader.place();
     loop {
@@ -213,10 +234,10 @@ fn target(reader: &mut Reader<'_>, now_ms: u64) -> Result<(CollectionName, Call)
             continue;
         }
         if names.is_empty() {
-            return Err(place.error(format!("db.{name}() is not supported; use db.<collection>.<method>()")));
+            return Ok((None, call));
         }
         let collection = CollectionName::parse(&names.join(".")).map_err(|error| start.named_in(error))?;
-        return Ok((collection, call));
+        return Ok((Some(collection), call));
     }
 }
 
@@ -249,7 +270,7 @@ fn delete(call: &mut Call, collection: CollectionName) -> Result<Statement> {
 }
 
 fn sort(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {
-    let sort = call.parsed(Sort::of_json)?;
+    let sort = call.parsed(Sort::of_query)?;
     find.scan.sort = sort.ok_or_else(|| call.place.error("sort takes an object such as {age: -1}"))?;
     Ok(None)
 }

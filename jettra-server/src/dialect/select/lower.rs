@@ -36,6 +36,10 @@ impl Select {
         if !is_ordered {
             scan.sort = Sort::by_id(self.model);
         }
+        if !select.order.is_empty() {
+            // Ties have the same order with and without an index.
+            scan.sort = scan.sort.ignoring_insertion();
+        }
         let is_scalar = |path: &Path| executor.collections.is_scalar(&scan.collection, path);
         let is_filtered = select.sources.len() == 1
             && select.condition.as_ref().is_some_and(|condition| condition.is_filter(&is_scalar, self.model));

@@ -127,6 +127,9 @@ fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             };
             (json!({ "message": message }), index)
         }
+        WriteSummary::CollectionChanged { collection, action, index } => {
+            (json!({ "message": format!("Collection {collection} {action}") }), Some(index))
+        }
         WriteSummary::CollectionDropped { collection, index } => {
             (json!({ "message": format!("Collection {collection} dropped") }), Some(index))
         }

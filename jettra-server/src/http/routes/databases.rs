@@ -15,7 +15,7 @@ use crate::http::request::required;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, READ};
-use crate::service::catalog;
+use crate::service::{catalog, options};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/dbs", Access::Role(READ), Read, [], list),
@@ -25,7 +25,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], collections),
     route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection, BodyKind::lenient::<NewCollection>()),
     route!(DELETE "/api/cols", Access::Role(CHANGE_SCHEMA), Write, ["database", "collection"], delete_collection),
-    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection, BodyKind::lenient::<Rename>()),
+    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection, BodyKind::lenient::<CollectionRename>()),
 ];
 
 #[derive(Serialize)]
@@ -75,6 +75,7 @@ async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Rename {
+    #[expect(dead_code, reason = "accepted and ignored since the first release")]
     database: Option<String>,
     old_name: Option<String>,
     new_name: Option<String>,
@@ -109,11 +110,20 @@ async fn delete_collection(app: &Arc<App>, request: Request) -> Result<Response>
     Ok(Response::status_only("deleted")?.index(index))
 }
 
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct CollectionRename {
+    database: Option<String>,
+    old_name: Option<String>,
+    new_name: Option<String>,
+    drop_target: Option<bool>,
+}
+
 async fn rename_collection(app: &Arc<App>, request: Request) -> Result<Response> {
-    let body: Rename = request.json()?;
+    let body: CollectionRename = request.json()?;
     let db = DatabaseName::parse(&required(body.database, "database")?)?;
     let from = CollectionName::parse(&required(body.old_name, "oldName")?)?;
     let to = CollectionName::parse(&required(body.new_name, "newName")?)?;
-    let index = catalog::rename_collection(&app.service, &request.context, db, (from, to)).await?;
+    let index = options::rename(&app.service, &request.context, db, (from, to), body.drop_target == Some(true)).await?;
     Ok(Response::status_only("renamed")?.index(index))
 }

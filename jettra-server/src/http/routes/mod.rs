@@ -5,6 +5,7 @@ mod backups;
 mod batch;
 mod cluster;
 mod cluster_stream;
+mod collections;
 mod commands;
 mod databases;
 mod documents;
@@ -36,6 +37,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         federated::ROUTES,
         health::ROUTES,
         databases::ROUTES,
+        collections::ROUTES,
         documents::ROUTES,
         queries::ROUTES,
         indexes::ROUTES,

@@ -30,23 +30,20 @@ impl Parser {
         Filter::parse(&self.variables.bind_filter(fields.object(name, Target::query(self.model))?)?, self.model)
     }
 
-    /// The field `sort` as JSON. The natural order is that of `_id`.
+    /// The field `sort` as JSON. A `$natural` hint stands for that sort.
     pub fn sort_json(&self, fields: &Fields<'_>) -> Result<Vec<u8>> {
         let hint = fields
             .get("hint")
             .and_then(RawBsonRef::as_document)
             .filter(|hint| hint.get("$natural").is_ok_and(|natural| natural.is_some()));
         let sort = fields.object("sort", Target::Bson)?;
-        let json = if hint.is_some() && sort == b"{}" { fields.object("hint", Target::Bson)? } else { sort };
-        let keys = ValueModel::Bson.value(&json);
-        let natural = keys.member("$natural").filter(|_| keys.members().count() == 1);
-        Ok(natural.map(|direction| [br#"{"_id":"#, direction.bytes(), b"}"].concat()).unwrap_or(json))
+        Ok(if hint.is_some() && sort == b"{}" { fields.object("hint", Target::Bson)? } else { sort })
     }
 
     pub fn sort(&self, fields: &Fields<'_>) -> Result<Sort> {
         let json = self.sort_json(fields)?;
         // The directions are BSON numbers in either model.
-        Ok(Sort::new(Sort::of_json(ValueModel::Bson.value(&json))?.parts, self.model))
+        Ok(Sort::of_query(ValueModel::Bson.value(&json))?.in_model(self.model))
     }
 }
 

@@ -1,16 +1,21 @@
 //! Databases and collections.
 
 use jettra_client::wire::ErrorCode;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::arguments::Parser;
+use crate::document::compose::ObjectWriter;
+use crate::document::extended::Typed;
+use crate::document::json::compact;
+use crate::document::options::{CHANGES, NAMES};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
+use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request};
-use crate::service::{Namespace, access, catalog};
+use crate::service::{Namespace, access, catalog, options};
 
 fn done(index: u64) -> Reply {
     Reply { index, ..Reply::empty() }
@@ -25,8 +30,43 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     if request.fields.flag("autoIndexId")? == Some(false) {
         return Err(unsupported("a collection without an _id index"));
     }
-    request.ensure_database(&db).await?;
-    catalog::create_collection(request.service, &request.context, db, name).await.map(done)
+    let json = selected(request, NAMES, request.ensure_database(&db).await?)?;
+    options::create(request.service, &request.context, (db, name), &json).await.map(done)
+}
+
+/// Some fields of the command as a JSON object.
+fn selected(
+    request: &Request<'_>,
+    names: impl IntoIterator<Item = &'static str>,
+    model: ValueModel,
+) -> Result<Vec<u8>> {
+    let mut json = Vec::new();
+    let mut object = ObjectWriter::new(&mut json);
+    for name in names {
+        request.fields.json(name, Target::query(model))?.into_iter().for_each(|value| object.key(name).extend(value));
+    }
+    object.end();
+    Ok(json)
+}
+
+/// `collMod`.
+pub async fn alter(request: &Request<'_>) -> Result<Reply> {
+    let namespace = request.namespace()?;
+    let json = selected(request, CHANGES.into_iter().chain(["index"]), request.model(&namespace.0).await)?;
+    let altered = options::alter(request.service, &request.context, namespace, &json).await?;
+    let mut reply = done(altered.index);
+    let Some((old, change)) = altered.index_change else { return Ok(reply) };
+    for (name, seconds) in [
+        ("expireAfterSeconds_old", change.expire_after.and(old.expire_after)),
+        ("expireAfterSeconds_new", change.expire_after),
+    ] {
+        seconds.into_iter().for_each(|seconds| reply.body.scalar(name, Typed::Long(seconds as i64)));
+    }
+    if change.hidden == Some(!old.hidden) {
+        reply.body.json("hidden_old", old.hidden.to_string().as_bytes(), ValueModel::Bson)?;
+        reply.body.json("hidden_new", (!old.hidden).to_string().as_bytes(), ValueModel::Bson)?;
+    }
+    Ok(reply)
 }
 
 pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
@@ -53,17 +93,15 @@ pub async fn rename(request: &Request<'_>) -> Result<Reply> {
     if to_db != db {
         return Err(unsupported("renaming a collection into another database"));
     }
-    match catalog::rename_collection(request.service, &request.context, db, (from, to)).await {
-        Err(error) if error.code() == ErrorCode::Conflict && request.fields.is_set("dropTarget")? => {
-            Err(unsupported("replacing a collection with dropTarget"))
-        }
+    match options::rename(request.service, &request.context, db, (from, to), request.fields.is_set("dropTarget")?).await
+    {
         Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::NAMESPACE_EXISTS)),
         renamed => renamed.map(done),
     }
 }
 
 /// The entries that pass the command's filter, as JSON.
-fn filtered(request: &Request<'_>, entries: impl Iterator<Item = Value>) -> Result<Vec<String>> {
+fn filtered(request: &Request<'_>, entries: impl Iterator<Item = impl ToString>) -> Result<Vec<String>> {
     let filter = Parser::new(ValueModel::Bson, request.fields)?.filter(request.fields, "filter")?;
     let passing = |entry: String| filter.matches(entry.as_bytes()).map(|passes| passes.then_some(entry)).transpose();
     entries.map(|entry| entry.to_string()).filter_map(passing).collect()
@@ -71,14 +109,25 @@ fn filtered(request: &Request<'_>, entries: impl Iterator<Item = Value>) -> Resu
 
 pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
     let (db, is_name_only) = (request.database()?, request.fields.is_set("nameOnly")?);
-    let entry = |name: &str| match is_name_only {
-        true => json!({ "name": name, "type": "collection" }),
-        false => {
-            json!({ "name": name, "type": "collection", "options": {}, "info": { "readOnly": false }, "idIndex": super::indexes::primary() })
+    let entry = |collection: &options::Described| {
+        let rest = match collection.is_view() {
+            true => json!({ "info": { "readOnly": true } }),
+            false => json!({ "info": { "readOnly": false }, "idIndex": super::indexes::primary() }),
         }
+        .to_string();
+        let (described, mut json) = (collection.to_json(), Vec::new());
+        let mut object = ObjectWriter::new(&mut json);
+        let members =
+            [&described[..], rest.as_bytes()].into_iter().flat_map(|part| ValueModel::Json.value(part).members());
+        for (name, value) in members.filter(|(name, _)| !is_name_only || name == "name" || name == "type") {
+            object.key(&name).extend_from_slice(&value);
+        }
+        object.end();
+        // The options of a `json` database are not in normal form yet.
+        String::from_utf8_lossy(compact(&json, ValueModel::Bson).as_deref().unwrap_or(&json)).into_owned()
     };
-    let collections = catalog::sizes(request.service, &request.context, &db).await?;
-    let rows = filtered(request, collections.iter().map(|collection| entry(collection.name.as_str())))?;
+    let (collections, _) = options::list(request.service, &request.context, &db).await?;
+    let rows = filtered(request, collections.iter().map(entry))?;
     Batch::whole(request.server, &format!("{db}.$cmd.listCollections"), &rows, ValueModel::Bson)
 }
 

@@ -21,7 +21,7 @@ use crate::mongo::cluster_time::ClusterTime;
 use crate::mongo::failure::{Cause, fail, recast, unsupported};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
-use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, Token};
+use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, PreImage, Token};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
@@ -43,9 +43,12 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
     if request.context.transaction.is_some() {
         return Err(fail(Cause::NOT_IN_TRANSACTION, "a change stream cannot be opened in a transaction"));
     }
-    if options.text("fullDocumentBeforeChange")?.is_some_and(|mode| mode != "off") {
-        return Err(unsupported("fullDocumentBeforeChange"));
-    }
+    let pre_image = match options.text("fullDocumentBeforeChange")?.unwrap_or("off") {
+        "off" => PreImage::Off,
+        "whenAvailable" => PreImage::WhenAvailable,
+        "required" => PreImage::Required,
+        _ => return Err(Error::bad_request("fullDocumentBeforeChange must be off, whenAvailable or required")),
+    };
     if let Some((name, _)) = ValueModel::Bson
         .value(stages)
         .elements()
@@ -76,10 +79,12 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
                 ));
             }
         },
+        pre_image,
         token: start(request, options, now).await?,
         time: None,
         start_second: start_time.map_or(0, |time| time.seconds.into()),
     };
+    stream.col.iter().try_for_each(|col| request.service.cluster.state()?.check_stored(&stream.db, col))?;
     let batch = stream.next_events(request, Batch::first(request.server), size, Instant::now()).await?;
     let (token, name) = (stream.token, stream.name());
     let id = (token.phase != Phase::Invalidated)
@@ -275,11 +280,23 @@ impl ChangeStream {
                         .await?
                         .map(|document| ("fullDocument", document.to_vec())),
                 );
+                fields.extend(self.before(changed, &operation)?.map(|json| ("fullDocumentBeforeChange", json)));
                 (fields, false)
             }
         };
         self.token.phase = if ends_stream { Phase::Ending } else { Phase::Open };
         Ok(fields)
+    }
+
+    fn before(&self, changed: &Changed, operation: &str) -> Result<Option<Vec<u8>>> {
+        match (self.pre_image, &changed.before) {
+            (mode, _) if mode == PreImage::Off || operation == "insert" => Ok(None),
+            (PreImage::Required, None) => Err(fail(
+                Cause::NO_PRE_IMAGE,
+                "the event has no pre-image: enable changeStreamPreAndPostImages, or retain more versions",
+            )),
+            (_, before) => Ok(Some(before.as_deref().unwrap_or(b"null").to_vec())),
+        }
     }
 
     async fn document(

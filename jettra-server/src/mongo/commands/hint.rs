@@ -17,6 +17,8 @@ pub struct Hint {
     name: Option<String>,
     /// The order of its keys, unless the command has a sort.
     order: Option<Sort>,
+    /// Whether it names the `_id` index, whose order also applies to a capped collection.
+    is_by_id: bool,
 }
 
 /// Finds the index in the field `hint`. One that would omit documents is rejected.
@@ -30,7 +32,7 @@ pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: 
         || hint.member("$natural").is_some()
         || Sort::of_json(hint).is_ok_and(|sort| sort.is_by_id())
     {
-        return Ok(Hint { name: Some("_id".to_owned()), order: None });
+        return Ok(Hint { name: Some("_id".to_owned()), order: None, is_by_id: hint.member("$natural").is_none() });
     }
     let is_unsorted = fields.document("sort")?.is_none_or(|sort| sort.is_empty());
     let list = indexes::list(request.service, &request.context, namespace).await?;
@@ -43,7 +45,7 @@ pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: 
         }
         Some(index) => {
             let order = (is_unsorted && index.special.is_none()).then(|| Sort::new(index.keys.clone(), index.model));
-            Ok(Hint { name: Some(index.name.clone()), order })
+            Ok(Hint { name: Some(index.name.clone()), order, is_by_id: false })
         }
         None if list.documents > 0 => Err(Error::bad_request("hint provided does not correspond to an existing index")),
         None => Ok(Hint::default()),
@@ -58,7 +60,7 @@ pub fn hinted_scan(collection: &CollectionName, filter: Filter, hint: Hint) -> S
 impl Hint {
     /// The order of the results, given the command's own sort.
     pub fn order_or(&self, sort: Sort) -> Sort {
-        self.order.clone().unwrap_or(sort)
+        self.order.clone().unwrap_or(if self.is_by_id { sort.ignoring_insertion() } else { sort })
     }
 
     /// Makes an update or a delete use the index, and choose a single document in its order.

@@ -15,6 +15,7 @@ mod read;
 mod replica_set;
 mod roles;
 mod statistics;
+mod tailable;
 mod timestamps;
 mod transactions;
 mod users;
@@ -64,7 +65,7 @@ macro_rules! commands {
 commands! {
     "find", Read, read::find,
         ["filter", "sort", "projection", "skip", "limit", "batchSize", "singleBatch", "hint", "let", "allowDiskUse",
-         "allowPartialResults", "noCursorTimeout", "oplogReplay"],
+         "allowPartialResults", "noCursorTimeout", "oplogReplay", "tailable", "awaitData"],
         "A cursor reads one snapshot. It closes after 10 idle minutes, even with `noCursorTimeout`";
     "insert", Write, write::insert, ["documents", "ordered", "bypassDocumentValidation"], "";
     "update", Write, write::update, ["updates", "ordered", "let", "bypassDocumentValidation"],
@@ -87,9 +88,14 @@ commands! {
     "startSession", Other, transactions::start_session, [], "";
     "refreshSessions", Other, handshake::ping, [], "Does not extend the life of a cursor or a transaction";
     "endSessions", Public, transactions::end_sessions, [], "Aborts the open transactions of the sessions";
-    "create", Other, catalog::create, ["idIndex", "autoIndexId"], "";
+    "create", Other, catalog::create,
+        ["capped", "size", "max", "validator", "validationLevel", "validationAction", "viewOn", "pipeline", "collation",
+         "changeStreamPreAndPostImages", "idIndex", "autoIndexId"], "";
+    "collMod", Other, catalog::alter,
+        ["cappedSize", "cappedMax", "validator", "validationLevel", "validationAction", "viewOn", "pipeline",
+         "changeStreamPreAndPostImages", "index"], "`index` changes `expireAfterSeconds` or `hidden`";
     "drop", Other, catalog::drop_collection, [], "";
-    "renameCollection", Other, catalog::rename, ["to", "dropTarget"], "Within one database, to a name that is free";
+    "renameCollection", Other, catalog::rename, ["to", "dropTarget"], "Within one database";
     "dropDatabase", Other, catalog::drop_database, [], "";
     "listCollections", Other, catalog::list_collections, ["filter", "nameOnly", "authorizedCollections", "cursor"], "";
     "listDatabases", Other, catalog::list_databases, ["filter", "nameOnly", "authorizedDatabases"], "";

@@ -5,7 +5,7 @@ use futures_util::StreamExt;
 
 use super::arguments::{Parser, admit};
 use super::hint::{Hint, hinted_index, hinted_scan};
-use super::{activity, change_stream, statistics};
+use super::{activity, change_stream, statistics, tailable};
 use crate::dialect::{Find, Operation, Statement};
 use crate::document::extended::Typed;
 use crate::document::field_set::FieldSet;
@@ -38,7 +38,12 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let operation = cost.run(|| parse_find(&parser, &namespace.1, fields, hint))?;
     let (is_single_batch, limit) = (fields.is_set("singleBatch")?, fields.count("limit")?.filter(|limit| *limit > 0));
     let size = fields.count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
-    open(request, namespace, parser.model, operation, size, is_single_batch).await
+    match operation {
+        Operation::Find(find) if tailable::is_requested(fields)? => {
+            Box::pin(tailable::open(request, namespace, *find, size)).await
+        }
+        operation => open(request, namespace, parser.model, operation, size, is_single_batch).await,
+    }
 }
 
 pub fn parse_find(parser: &Parser, collection: &CollectionName, fields: &Fields<'_>, hint: Hint) -> Result<Statement> {
@@ -153,6 +158,9 @@ pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
     if let Some(stream) = request.server.streams.get(&request.context.principal, id) {
         return change_stream::more(request, (id, &stream), size).await;
     }
+    if let Some(cursor) = request.server.tails.get(&request.context.principal, id) {
+        return Box::pin(tailable::more(request, (id, &cursor), size)).await;
+    }
     let name =
         format!("{}.{}", request.database()?, request.fields.text("collection")?.ok_or_else(|| missing("collection"))?);
     let mut batch = Batch::next(request.server);
@@ -171,6 +179,7 @@ pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
     let close = |id: &i64| {
         cursors::close(request.service, &request.context, *id)
             || request.server.streams.remove(&request.context.principal, *id)
+            || request.server.tails.remove(&request.context.principal, *id)
     };
     let (killed, unknown): (Vec<_>, Vec<_>) = ids.into_iter().partition(close);
     let mut reply = Reply::empty();

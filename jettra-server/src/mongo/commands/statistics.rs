@@ -26,14 +26,17 @@ fn index_bytes(collection: &CollectionSize) -> u64 {
 
 pub async fn database(request: &Request<'_>) -> Result<Reply> {
     let (db, scale) = (request.database()?, scale(request.fields)?);
-    let collections = catalog::sizes(request.service, &request.context, &db).await?;
+    let (sizes, state) =
+        (catalog::sizes(request.service, &request.context, &db).await?, request.service.cluster.state()?);
+    let (collections, views): (Vec<_>, Vec<_>) =
+        sizes.into_iter().partition(|one| state.check_stored(&db, &one.name).is_ok());
     let sum = |of: fn(&CollectionSize) -> u64| collections.iter().map(of).sum::<u64>();
     let (documents, bytes, index_bytes) = (sum(|one| one.documents), sum(|one| one.bytes), sum(index_bytes));
     let history_bytes = sum(|one| one.history_bytes);
     Reply::of(&json!({
         "db": db.as_str(),
         "collections": collections.len(),
-        "views": 0,
+        "views": views.len(),
         "objects": documents,
         "avgObjSize": bytes / documents.max(1),
         "dataSize": bytes / scale,
@@ -51,20 +54,27 @@ async fn describe(request: &Request<'_>, options: &Fields<'_>) -> Result<Value> 
     let (namespace, scale) = (request.namespace()?, scale(options)?);
     let collection = find_collection(request, &namespace).await?;
     let indexes = collection.indexes.iter().map(|(name, bytes)| (name.clone(), json!(bytes / scale)));
-    Ok(json!({
+    let options = request.service.cluster.state()?.collection_options(&namespace.0, namespace.1.as_str());
+    let cap = options.and_then(|options| options.cap);
+    let mut stats = json!({
         "ns": format!("{}.{}", namespace.0, namespace.1),
         "count": collection.documents,
         "size": collection.bytes / scale,
         "avgObjSize": collection.bytes / collection.documents.max(1),
         "storageSize": (collection.bytes + collection.history_bytes) / scale,
         "historySize": collection.history_bytes / scale,
-        "capped": false,
+        "capped": cap.is_some(),
         "nindexes": collection.indexes.len() + 1,
         "indexSizes": std::iter::once(("_id_".to_owned(), json!(0))).chain(indexes).collect::<Map<_, _>>(),
         "totalIndexSize": index_bytes(&collection) / scale,
         "totalSize": (collection.bytes + collection.history_bytes + index_bytes(&collection)) / scale,
         "scaleFactor": scale,
-    }))
+    });
+    if let Some(cap) = cap {
+        stats["max"] = cap.documents.unwrap_or(0).into();
+        stats["maxSize"] = (cap.bytes / scale).into();
+    }
+    Ok(stats)
 }
 
 pub async fn collection(request: &Request<'_>) -> Result<Reply> {

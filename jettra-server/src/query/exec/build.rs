@@ -132,7 +132,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
     })
 }
 
-fn with_stack<T>(work: impl FnOnce() -> T) -> T {
+pub(in crate::query) fn with_stack<T>(work: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(1 << 20, 4 << 20, work)
 }
 

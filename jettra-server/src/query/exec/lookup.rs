@@ -120,7 +120,8 @@ impl Foreign {
         }
         let documents = self.executor.scan(&Scan::new(&operands.from, Filter::all(model)))?;
         JoinTable::build(documents, model, self.cache_memory.sibling(), true, |document, add| {
-            let Some(id) = document.member("_id") else { return Ok(()) };
+            // A view may have no ids, and a filter finds a missing one as null.
+            let id = document.member("_id").unwrap_or(model.value(b"null"));
             let Some(on) = &operands.on else {
                 return operands
                     .equality

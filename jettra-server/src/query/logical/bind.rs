@@ -64,6 +64,7 @@ fn stages(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Res
     for stage in json.elements() {
         members(stage, array.element(), |name, operand, out| match name {
             "$match" => filter(operand, variables, out),
+            "$merge" => merge(operand, variables, out),
             "$facet" => members(operand, out, |_, inner, out| stages(inner, variables, out)),
             "$lookup" | "$unionWith" => lookup(operand, variables, out),
             _ => expression(operand, variables, out),
@@ -118,6 +119,17 @@ fn lookup(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Res
     members(json, out, |name, operand, out| match name {
         "let" => expression(operand, variables, out),
         "pipeline" => stages(operand, &seen, out),
+        _ => append(out, &operand),
+    })
+}
+
+/// The variables of `$merge` hide those of the command.
+fn merge(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+    let seen =
+        without(variables, |name| name == "new" || json.member("let").is_some_and(|own| own.member(name).is_some()));
+    members(json, out, |name, operand, out| match name {
+        "let" => expression(operand, variables, out),
+        "whenMatched" => stages(operand, &seen, out),
         _ => append(out, &operand),
     })
 }

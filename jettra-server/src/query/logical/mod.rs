@@ -6,6 +6,7 @@
 //! - `shape`, `projection`, `columns`: the fields of a result
 //! - `group`, `accumulator`, `ranking`: groups and their values
 //! - `order`, `join`, `lookup`, `unwind`, `geo_near`: the operands of those stages
+//! - `target`: the operands of `$out` and `$merge`
 //! - `redact`: a plan without its values
 
 pub(super) mod accumulator;
@@ -23,6 +24,7 @@ mod projection;
 mod ranking;
 mod redact;
 mod shape;
+mod target;
 mod unwind;
 
 pub use accumulator::{Accumulator, Summary};
@@ -37,6 +39,7 @@ pub(super) use plan::{Facets, Lookup};
 pub use plan::{IndexChoice, Input, Operator, Pipeline, Plan, Scan, Stage};
 pub use projection::FindProjection;
 pub(super) use shape::placed;
+pub use target::{Merge, Target, WhenMatched, WhenNotMatched};
 pub(super) use unwind::Unwind;
 #[cfg(test)]
 pub(crate) use {accumulator::reference as accumulators, parse::reference as stages};

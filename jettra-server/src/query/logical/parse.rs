@@ -13,6 +13,7 @@ use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
 use super::plan::{Input, Lookup, Operator, Pipeline, Plan, Stage};
 use super::shape::Shape;
+use super::target::Target;
 use super::unwind::Unwind;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
@@ -24,7 +25,7 @@ use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
-use crate::error::{Error, Result};
+use crate::error::{CollectionFault, Error, Result};
 use crate::limits::PARSED_BYTES_PER_BYTE;
 use crate::query::memory::Consumer;
 
@@ -87,10 +88,29 @@ static STAGES: &[Entry<Definition>] = &[
     entry("$bucket", "`{groupBy, boundaries, default?, output?}`: groups by ranges", (bucket, never)),
 ];
 
+type ParseTarget = fn(Value<'_>, &Place) -> Result<Target>;
+
+/// The stages that end a pipeline by writing its result.
+static TARGETS: &[Entry<ParseTarget>] = &[
+    entry(
+        "$out",
+        "A collection, or `{db, coll}`: [replaces it](../guide/collections.md#storing-results) with the result",
+        Target::parse_out,
+    ),
+    entry(
+        "$merge",
+        "A collection, or `{into, on?, whenMatched?, whenNotMatched?, let?}`: writes each result to it",
+        Target::parse_merge,
+    ),
+];
+
+/// Gives the results of a view in a `json` database the ids that they would be stored under, which filters assume.
+const TEXT_IDS: &[u8] = br#"[{"$set":{"_id":{"$cond":[{"$isNumber":"$_id"},{"$toString":"$_id"},"$_id"]}}}]"#;
+
 /// The rows of the reference page.
 #[cfg(test)]
 pub(crate) fn reference() -> Vec<[String; 2]> {
-    STAGES.iter().map(Entry::row).collect()
+    STAGES.iter().map(Entry::row).chain(TARGETS.iter().map(Entry::row)).collect()
 }
 
 impl Pipeline {
@@ -115,6 +135,21 @@ impl Pipeline {
         stages_from(model.value(&json), first, &Place::query(model))
     }
 
+    /// Parses the checked, compact stages of a view.
+    ///
+    /// # Errors
+    /// As [`Pipeline::parse`].
+    pub fn parse_view(json: &[u8], model: ValueModel) -> Result<Pipeline> {
+        let mut pipeline = Pipeline::parse(json, model)?;
+        if pipeline.target.is_some() {
+            return Err(CollectionFault::ViewStage.error("a view cannot contain $out or $merge"));
+        }
+        if model.is_json() && !keeps_ids(model.value(json)) {
+            pipeline.stages.extend(Pipeline::parse(TEXT_IDS, model)?.stages);
+        }
+        Ok(pipeline)
+    }
+
     /// Parses the pipeline of an update, whose stages turn one document into another.
     ///
     /// # Errors
@@ -126,6 +161,9 @@ impl Pipeline {
             Some(stage) => Err(Place::of(stage.label.name(), model).error(
                 "an update pipeline supports only $set, $addFields, $unset, $project, $replaceWith and $replaceRoot",
             )),
+            None if pipeline.target.is_some() => {
+                Err(Error::bad_request("an update pipeline cannot contain $out or $merge"))
+            }
             None => Ok(pipeline),
         }
     }
@@ -147,6 +185,7 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
     }
     let mut stages: Vec<Stage> = Vec::new();
     let mut has_text_ids = at.has_text_ids;
+    let (mut target, all) = (None, json);
     for (n, json) in json.elements().skip(first).enumerate() {
         if n == MAX_STAGES {
             return Err(at.error(format!("the pipeline has more than {MAX_STAGES} stages")));
@@ -161,6 +200,14 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
             )));
         };
         let here = Place { has_text_ids, ..here.below(&name) };
+        if let Some(parse) = table::find(TARGETS, &name) {
+            if at.depth > 0 || first > 0 || n + 1 < all.elements().count() {
+                let message = format!("{name} must be the last stage of the outermost pipeline on a collection");
+                return Err(CollectionFault::OutputNotLast.error(message).with_location(here.text));
+            }
+            target = Some(Arc::new((parse.value)(operand, &here)?));
+            break;
+        }
         let (parse, keeps_id) = table::find(STAGES, &name).ok_or_else(|| unknown(&name, &here))?.value;
         if name == "$documents" && first + n > 0 {
             return Err(here.error("$documents must be the first stage"));
@@ -172,7 +219,7 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
         stages.extend(operators.into_iter().map(|operator| Stage { label: label.clone(), operator }));
     }
     let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.regexes.load(Ordering::Relaxed);
-    Ok(Pipeline { stages, model: at.model, memory })
+    Ok(Pipeline { stages, target, model: at.model, memory })
 }
 
 /// A search needs an index, so it must be the first stage.
@@ -217,7 +264,11 @@ fn joins_beside_id(operand: Value<'_>) -> bool {
 }
 
 fn appends_stored(operand: Value<'_>) -> bool {
-    let mut stages = operand.member("pipeline").into_iter().flat_map(Value::elements).flat_map(Value::members);
+    operand.member("pipeline").is_none_or(keeps_ids)
+}
+
+fn keeps_ids(pipeline: Value<'_>) -> bool {
+    let mut stages = pipeline.elements().flat_map(Value::members);
     stages.all(|(name, operand)| table::find(STAGES, &name).is_some_and(|stage| (stage.value.1)(operand)))
 }
 
@@ -349,11 +400,8 @@ fn count(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 }
 
 fn unknown(name: &str, at: &Place) -> Error {
-    at.error(match (name, nearest(name, table::names(STAGES).into_iter())) {
-        ("$out" | "$merge", _) => {
-            format!("{name} is not supported: pipelines are read-only; to store the result, send it to /api/import")
-        }
-        (_, Some(near)) => format!("unknown stage {}; did you mean {near}?", shown(name)),
+    at.error(match nearest(name, table::names(STAGES).into_iter().chain(table::names(TARGETS))) {
+        Some(near) => format!("unknown stage {}; did you mean {near}?", shown(name)),
         _ => format!("unknown stage {}; expected one of {}", shown(name), table::names(STAGES).join(" ")),
     })
     .with_fault_id(crate::error::ValueFault::UnknownStage.id())

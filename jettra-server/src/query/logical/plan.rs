@@ -12,6 +12,7 @@ use super::lookup::LookupOperands;
 use super::order::{OrderKey, SortKey};
 use super::projection::FindProjection;
 use super::shape::Shape;
+use super::target::Target;
 use super::unwind::Unwind;
 use crate::document::expression::Expression;
 use crate::document::filter::quoted;
@@ -72,6 +73,8 @@ pub enum IndexChoice {
 #[derive(Debug, Clone)]
 pub struct Pipeline {
     pub stages: Vec<Stage>,
+    /// Where the service writes the result, if the last stage is `$out` or `$merge`.
+    pub target: Option<Arc<Target>>,
     pub model: ValueModel,
     /// An estimate of the memory of the operands, including compiled patterns.
     pub(super) memory: usize,
@@ -224,7 +227,7 @@ impl Plan {
 
 impl Pipeline {
     pub fn empty(model: ValueModel) -> Pipeline {
-        Pipeline { stages: Vec::new(), model, memory: 0 }
+        Pipeline { stages: Vec::new(), target: None, model, memory: 0 }
     }
 
     /// Whether it begins with `$documents`, and therefore does not read its input.

@@ -119,7 +119,8 @@ impl Budget {
         if add(&self.0.steps, 1).is_multiple_of(CHECK_INTERVAL) { self.check() } else { Ok(()) }
     }
 
-    fn check(&self) -> Result<()> {
+    /// Fails if the query was canceled.
+    pub fn check(&self) -> Result<()> {
         (self.0.check.lock())()
     }
 

@@ -43,6 +43,10 @@ impl<'a> Search<'a> {
 
     /// Where `apply` finds the document. `None` if the best path needs a scan of the collection, a merge or a sort.
     pub fn access(&self) -> Option<state::Access> {
+        // `apply` does not search in insertion order.
+        if self.scan.sort.is_natural() && self.source.insertion_order().is_some() {
+            return self.by_id();
+        }
         let mut paths = self.contenders();
         paths.sort_by_cached_key(|path| self.command(path).is_none());
         let small = (paths.len() > 1).then(|| find_small(self.source, &paths)).flatten();

@@ -18,6 +18,7 @@ pub(super) use self::reservation::Reservation;
 use crate::cluster::{Call, Consistency};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
+use crate::document::steps::StepBudget;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
@@ -251,6 +252,7 @@ impl Loader {
         let Some(trial) = &mut self.trial else { return Ok(Some(document)) };
         let ((db, col), state) = (&self.place, self.service.cluster.state()?);
         let known = state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?;
+        let old = known.as_ref().map(|known| known.body.clone());
         let (exists, id_hash) = (known.is_some(), xxh3_64(document.id.as_str().as_bytes()));
         let is_repeated = trial.id_hashes.contains(&id_hash);
         if is_repeated && self.mode == Mode::Insert {
@@ -266,6 +268,10 @@ impl Loader {
             None => merged(document.json, b"{}", self.model)?,
         };
         state.check_rules(db, col, &json)?;
+        if let Some(options) = state.collection_options(db, col.as_str()) {
+            options.check_stored(col.as_str())?;
+            options.validate(old.as_deref(), &json, &StepBudget::at_level(state.feature_level()))?;
+        }
         if trial.sample.len() < SAMPLED && json.len() <= SAMPLED_BYTES {
             trial.sample.extend(serde_json::from_slice::<Box<RawValue>>(&json));
         }

@@ -78,10 +78,13 @@ pub(super) async fn open(
             .all(|stage| matches!(&stage.operator, Operator::Project(fields, _) if !fields.is_computed()))
         && let Some(id) = scan.filter.only_id()
     {
-        if let Some(found) = documents::get(service, context, namespace, id).await?.document {
+        if let Some(found) = documents::get_stored(service, context, namespace.clone(), id).await?.document {
             sink(&plan.pipeline.transform(found.body)?, model)?;
+            return Ok(None);
         }
-        return Ok(None);
+        if service.cluster.state()?.check_stored(&namespace.0, &namespace.1).is_ok() {
+            return Ok(None);
+        }
     }
     // The only batch may fill a whole reply.
     let bytes = if is_single_batch { 2 * service.config.max_body_bytes } else { BATCH_BYTES };

@@ -8,6 +8,7 @@ mod write;
 pub use self::outcome::{Outcome, WriteSummary};
 pub use self::read::Delivery;
 use super::context::Context;
+use super::output;
 use super::shared::Service;
 use crate::dialect::Operation;
 use crate::document::{DatabaseName, ValueModel};
@@ -24,6 +25,16 @@ pub async fn execute(
     operation: Operation<'_>,
     delivery: Delivery<'_>,
 ) -> Result<Outcome> {
+    if let Operation::Aggregate { scan, pipeline } = &operation
+        && let Some(target) = pipeline.target.clone()
+    {
+        let index = Box::pin(output::run(service, context, database, (scan.clone(), pipeline.clone()), target)).await?;
+        return Ok(if matches!(delivery, Delivery::Cursor(_)) {
+            Outcome::Cursor(None)
+        } else {
+            Outcome::no_rows(index)
+        });
+    }
     if operation.writes() {
         Box::pin(write::execute(service, context, database, operation)).await
     } else {

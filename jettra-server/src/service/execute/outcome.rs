@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result};
 use crate::service::bulk_write::{BulkResult, BulkSummary};
 use crate::service::indexes::IndexCreation;
-use crate::service::query::rows::QueryResult;
+use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::stream::Output;
 use crate::service::update_spec::UpdateResult;
 
@@ -28,6 +28,12 @@ impl Outcome {
     /// The error for an outcome that the caller's operation cannot have.
     pub fn unexpected() -> Error {
         Error::internal("an operation returned a result of the wrong kind")
+    }
+
+    /// An empty result that reflects the log up to `index`.
+    pub(super) fn no_rows(index: u64) -> Outcome {
+        let position = Some(ReadPosition { index, rev: None });
+        Outcome::Rows(QueryResult { value: Output::Complete("[]".into()), position, next: None })
     }
 
     /// The JSON of a read.
@@ -67,6 +73,12 @@ pub enum WriteSummary {
         /// The name of the index, if it did not exist.
         missing: Option<String>,
         index: Option<u64>,
+    },
+    CollectionChanged {
+        collection: String,
+        /// A participle, such as `created`.
+        action: String,
+        index: u64,
     },
     CollectionDropped {
         collection: String,

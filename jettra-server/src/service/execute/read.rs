@@ -9,12 +9,13 @@ use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
-use crate::query::logical::{FindProjection, Input, Pipeline, Plan, Scan};
+use crate::query::exec;
+use crate::query::logical::{FindProjection, Input, Operator, Pipeline, Plan, Scan};
 use crate::query::source::Index;
-use crate::query::{Cursor, exec};
 use crate::service::activity::subject::Subject;
 use crate::service::context::Context;
 use crate::service::cursors::{self, FirstBatch};
+use crate::service::options;
 use crate::service::query::rows::QueryResult;
 use crate::service::query::view::{self, BUFFERED_BYTES, Head, QueryError, Scope, View};
 use crate::service::shared::Service;
@@ -64,6 +65,13 @@ pub(super) async fn execute(
                 view.count(&scan).inspect(|count| view.operation.add_returned(*count))
             });
             return count.await.map(Outcome::Count);
+        }
+        (Operation::ListCollections(filter), _) => {
+            let (collections, _) = options::list(service, context, &scope.namespace.0).await?;
+            let input = Input::Documents(collections.iter().map(|collection| collection.to_json().into()).collect());
+            let mut plan = Plan { input, pipeline: Pipeline::empty(model) };
+            plan.push("the filter", Operator::Match(filter.into()));
+            rows(|_| Ok(plan))
         }
         (operation, Delivery::Cursor(batch)) => {
             return cursors::open(service, context, scope.namespace, operation.into_plan()?, subject, batch)
@@ -123,8 +131,8 @@ fn write_page(sink: &mut Sink<Head>, view: &View, scan: Scan, fields: FindProjec
             buffered.push(found.body.clone());
         }
     }
-    let next =
-        results.next().transpose()?.and(last).map(|last| Cursor::of(&last, &scan.sort).token(&scan.filter, &scan.sort));
+    let next = results.next().transpose()?.and(last).map(|last| view.database.cursor_after(&scan, limit, &last));
+    let next = next.transpose()?.map(|cursor| cursor.token(&scan.filter, &scan.sort));
     drop(results);
     // A page that did not fit into the buffer is read again.
     let mut plan = Plan::find(scan, fields);

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 
 use super::outcome::{Outcome, WriteSummary};
-use crate::dialect::{Index, IndexChoice, Operation, Returning};
+use crate::dialect::{CollectionChange, Index, IndexChoice, Operation, Returning};
 use crate::document::ValueModel;
 use crate::document::compose::ArrayWriter;
 use crate::document::extended::id::for_client;
@@ -19,7 +19,7 @@ use crate::service::shared::Service;
 use crate::service::stream::Output;
 use crate::service::update_many;
 use crate::service::update_spec::UpdateSpec;
-use crate::service::{access, documents, indexes};
+use crate::service::{access, documents, indexes, options};
 use crate::state::{Action, Condition, IndexBy, Op, Write};
 
 pub(super) async fn execute(
@@ -112,6 +112,21 @@ async fn change_schema(
             create_indexes(service, &context, ((db, collection), model), &indexes).await
         }
         Operation::DropIndex { collection, index } => drop_index(service, context, (db, collection), index).await,
+        Operation::ChangeCollection { collection, change } => {
+            let name = collection.to_string();
+            let (action, index) = match change {
+                CollectionChange::Create(json) => {
+                    ("created", options::create(service, context, (db, collection), &json).await?)
+                }
+                CollectionChange::Alter(json) => {
+                    ("altered", options::alter(service, context, (db, collection), &json).await?.index)
+                }
+                CollectionChange::Rename { to, drops_target } => {
+                    ("renamed", options::rename(service, context, db, (collection, to), drops_target).await?)
+                }
+            };
+            Ok(WriteSummary::CollectionChanged { collection: name, action: action.to_owned(), index })
+        }
         Operation::DropCollection { collection } => {
             access::check_schema_change(&context.principal, &db, &collection)?;
             let name = collection.to_string();

@@ -76,6 +76,9 @@ impl View {
 
     /// Counts the documents of a scan.
     pub fn count(&self, scan: &Scan) -> Result<u64> {
+        if self.database.is_view(&scan.collection) {
+            return self.executor.scan(scan)?.try_fold(0, |count, found| found.map(|_| count + 1));
+        }
         query::count(&self.database.source(&scan.collection), scan, &self.executor.budget)
     }
 

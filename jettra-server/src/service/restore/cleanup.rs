@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A fresh staging name for a restore run by this process.
-pub(super) fn new_staging_name(raft_id: u64) -> String {
+pub(in crate::service) fn new_staging_name(raft_id: u64) -> String {
     format!("{RESTORING}{raft_id}.{}{}", *PROCESS, crate::sys::random::hex::<4>())
 }
 

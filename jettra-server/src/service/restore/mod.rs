@@ -21,6 +21,7 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 
 pub use self::cleanup::clean_up_periodically;
+pub(super) use self::cleanup::new_staging_name;
 pub use self::options::{RestoreOptions, Restored, parse_point_in_time};
 use self::target::Target;
 use crate::backup::file::Backup;

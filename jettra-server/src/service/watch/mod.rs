@@ -80,6 +80,7 @@ impl Watches {
         })?;
         let quota = service.quotas.watchers.try_acquire(&context.principal, 1)?;
         let index = service.wait_until_readable(context).await?;
+        spec.col.iter().try_for_each(|col| service.cluster.state()?.check_stored(&spec.db, col))?;
         let position = start_position(&service.cluster.state()?, context, spec.resume_after)?;
         let outbox = Arc::new(Outbox::default());
         let watcher = Watcher {

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use super::namespaces::next_id;
 use super::{indexes, rules};
-use crate::document::compose::MergedObject;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition};
-use crate::error::{CollectionFault, Error};
+use crate::error::CollectionFault;
 use crate::state::command::IndexChange;
 use crate::state::model::{AnswerOrHalt, Index, Note, Stats};
 use crate::state::stage::Stage;
@@ -24,8 +23,10 @@ pub(super) fn alter(
     let old = all.iter().find(|index| index.is_ready() && index.definition.name == change.name).ok_or_else(|| {
         CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {} that is ready", shown(&change.name)))
     })?;
-    let definition =
-        changed(&old.definition, change).map_err(|error| CollectionFault::InvalidOptions.error(error.message()))?;
+    let mut definition = IndexDefinition::clone(&old.definition);
+    definition.expire_after = change.expire_after.or(definition.expire_after);
+    definition.hidden = change.hidden.unwrap_or(definition.hidden);
+    let definition = definition.settled().map_err(|error| CollectionFault::InvalidOptions.error(error.message()))?;
     if definition == *old.definition {
         return Ok(false);
     }
@@ -44,13 +45,4 @@ pub(super) fn alter(
     Arc::make_mut(&mut stage.core.catalog).remove_index(collection, index.id);
     indexes::set(stage, index)?;
     Ok(true)
-}
-
-/// The parser decides which settings an index may have.
-fn changed(old: &IndexDefinition, change: &IndexChange) -> Result<IndexDefinition, Error> {
-    let mut members = MergedObject::default();
-    let json = IndexDefinition { expire_after: change.expire_after.or(old.expire_after), ..old.clone() }.to_json();
-    old.model.value(&json).members().try_for_each(|(name, value)| members.set(&name, value))?;
-    change.hidden.map_or(Ok(()), |hidden| members.set("hidden", old.model.value(hidden.to_string().as_bytes())))?;
-    IndexDefinition::parse(&members.to_json())
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::{catalog, index_changes, rules, size_limits};
-use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, json};
 use crate::error::{CollectionFault, Error};
@@ -19,7 +18,7 @@ type Names<'a> = (&'a DatabaseName, &'a CollectionName);
 pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAction) -> Result<Answer> {
     let (db, name) = names;
     db.check_creatable()?;
-    if STANDARD_COLLECTIONS.contains(&name.as_str()) {
+    if name.is_reserved() {
         return Err(Error::invalid_name(format!("{name} is reserved: it has no options and cannot be replaced")).into());
     }
     let changed = match action {

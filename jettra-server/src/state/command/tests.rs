@@ -297,6 +297,35 @@ fn every_command_is_read_back_and_each_line_is_json() {
 }
 
 #[test]
+fn collection_commands_keep_their_encoding() {
+    use super::{CollectionAction, IndexChange};
+    let index = Some(IndexChange { name: "t".into(), expire_after: Some(5), hidden: None });
+    for (action, json) in [
+        (CollectionAction::Create { options: "{}".into() }, r#"{"create":{"options":"{}"}}"#),
+        (
+            CollectionAction::Alter { changes: "{}".into(), index },
+            r#"{"alter":{"changes":"{}","index":{"name":"t","expire_after":5,"hidden":null}}}"#,
+        ),
+        (
+            CollectionAction::Replace { from: "d".into(), created_at: Some(7) },
+            r#"{"replace":{"from":"d","created_at":7}}"#,
+        ),
+    ] {
+        let command = Command::new(Op::Collection { db: "shop".parse().unwrap(), name: "c".parse().unwrap(), action });
+        assert_eq!(command.op.feature_level(), crate::feature::COLLECTION_OPTIONS);
+        let written = command.encode_with_models(None, &super::Models::default(), true);
+        assert_eq!(
+            written,
+            format!(r#"{{"v":1,"op":"collection","bypass_validation":true,"db":"shop","name":"c","action":{json}}}"#)
+        );
+        assert_eq!(
+            Command::decode(&written).unwrap(),
+            (command, Head { bypasses_validation: true, ..Head::default() })
+        );
+    }
+}
+
+#[test]
 fn models_and_the_step_of_a_session_keep_their_encoding() {
     let request =
         RequestKey::Step { principal: "ann".into(), session: "s".into(), sequence: 2, acked: 1, key: "k".into() };

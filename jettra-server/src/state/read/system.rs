@@ -54,16 +54,12 @@ impl State {
         now.len() == then.len() && now.iter().zip(then.iter()).all(|(now, then)| Arc::ptr_eq(now, then))
     }
 
-    /// Checks a new document against the validator of its collection, and the rules that are about it alone.
+    /// Holds a document to those rules of its collection that are about it alone.
     ///
     /// # Errors
     /// `validation_failed`.
     pub fn check_rules(&self, db: &DatabaseName, col: &CollectionName, document: &[u8]) -> Result<(), Error> {
         let view = self.view();
-        if let Some(options) = view.core.catalog.options_of(db.as_str(), col.as_str()) {
-            options.check_stored(col.as_str())?;
-            options.validate(None, document, &Work::bounded().steps)?;
-        }
         let rules = view.core.catalog.collection(db.as_str(), RULES).and_then(|rules| view.core.rules.get(&rules));
         let mut rules = rules.into_iter().flat_map(|own| own.values()).flat_map(|rules| rules.of(col.as_str()));
         rules.try_for_each(|rule| {

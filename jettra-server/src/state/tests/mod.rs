@@ -9,6 +9,7 @@ mod indexes;
 mod journal;
 mod model;
 mod modify;
+mod options;
 mod positions;
 mod properties;
 mod redo;

@@ -12,5 +12,6 @@ pub mod insert;
 pub mod patch;
 pub mod revert;
 pub mod show_version;
+pub mod tail;
 pub mod update;
 pub mod watch;

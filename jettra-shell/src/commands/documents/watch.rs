@@ -59,10 +59,12 @@ fn line(change: &Change, format: Format) -> String {
                 line["to"] = json!(to);
             }
             let mut line = text::compact(&line.to_string());
-            if let Some(document) = document {
+            let before = change.before().map(|document| text::compact(document.as_str()));
+            for (name, document) in [("doc", document), ("before", before)] {
+                let Some(document) = document else { continue };
                 // Not through a value: its numbers stay as they are.
                 line.truncate(line.len() - 1);
-                line = format!("{line},\"doc\":{document}}}");
+                line = format!("{line},\"{name}\":{document}}}");
             }
             line
         }

@@ -1,6 +1,7 @@
-//! `create col <name>`
+//! `create col <name> [options]`
 
-use crate::commands::command::{Argument, Command, exactly};
+use crate::commands::command::{Argument, Command};
+use crate::commands::relaxed;
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
@@ -9,15 +10,22 @@ use crate::shell::Shell;
 pub const COMMAND: Command = Command {
     name: "create col",
     aliases: &["create collection"],
-    usage: "create col <name>",
-    help: "create a collection in the current database if it does not exist",
+    usage: "create col <name> [options]",
+    help: "create a collection in the current database if it does not exist; options such as {capped: true, size: 4096} or {viewOn: 'users'} are MongoDB's",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let [name] = exactly(arguments, &COMMAND)?;
+    let (name, options) = match arguments {
+        [name] => (*name, None),
+        [name, options] if options.starts_with('{') => (*name, Some(relaxed::checked("the options", options)?)),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
     let database = shell.database()?;
-    shell.client.create_collection(database, name).await?;
+    match options {
+        Some(options) => shell.client.create_collection_with(database, name, options).await?,
+        None => shell.client.create_collection(database, name).await?,
+    }
     Ok(Report::status(format!("Created collection {database}.{name}"), "created"))
 }

@@ -1,5 +1,6 @@
 //! Databases, collections, indexes and validation rules.
 
+pub mod alter_col;
 pub mod check_rules;
 pub mod create_col;
 pub mod create_db;
@@ -12,3 +13,4 @@ pub mod rename_db;
 pub mod show_collections;
 pub mod show_dbs;
 pub mod show_indexes;
+pub mod show_options;

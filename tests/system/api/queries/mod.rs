@@ -480,8 +480,8 @@ async fn pipelines_answer_as_written_here() {
     assert_eq!(node.post("/api/aggregate?db=t&col=nothing", "[]").await.body, "[]");
 
     for (pipeline, at, told) in [
-        (r#"[{"$out":"x"}]"#, "0.$out", "not supported"),
-        (r#"[{"$match":{}},{"$merge":{}}]"#, "1.$merge", "not supported"),
+        (r#"[{"$out":"x"},{"$limit":1}]"#, "0.$out", "must be the last stage"),
+        (r#"[{"$match":{}},{"$merge":{}}]"#, "1.$merge.into", "a collection name"),
         (r#"[{"$geoNear":{}}]"#, "0.$geoNear", "requires the option near"),
         (r#"[{"$match":{"a":{"$where":1}}}]"#, "0.$match.a.$where", "unknown operator $where"),
         (r#"[{"$group":{"_id":1,"n":{"$median":1}}}]"#, "0.$group.n.$median", "unknown operator"),

@@ -140,6 +140,8 @@ pub struct RenameCollectionRequest {
     old_name: String,
     /// The new name.
     new_name: String,
+    /// Whether a collection that has the new name is dropped in the same step.
+    drop_target: Option<bool>,
 }
 
 /// A new index. Give either `keys` or `field`.

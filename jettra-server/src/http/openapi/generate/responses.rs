@@ -197,3 +197,12 @@ pub struct NodeConfig {
     #[serde(flatten)]
     keys: Map<String, Value>,
 }
+
+/// The next documents of a capped collection.
+#[derive(JsonSchema)]
+pub struct TailResponse {
+    /// The documents, in insertion order.
+    documents: Vec<Document>,
+    /// The value of `after` for the next request, on any node.
+    position: String,
+}

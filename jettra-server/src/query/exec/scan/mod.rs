@@ -2,12 +2,14 @@
 //!
 //! - `reader`: documents, and the count of the work; `entries`: a cursor over an index
 //! - `ordered`, `unordered`: paths that give the order, and paths that need a sort
+//! - `natural`: the order of a capped collection
 //! - `race`: the choice between paths
 //! - `covered`: scans that read no documents
 //! - `search`: scans with `$text` or `$near`
 
 mod covered;
 mod entries;
+mod natural;
 mod ordered;
 mod race;
 mod reader;
@@ -39,6 +41,8 @@ const MAX_SAMPLE: u64 = 10_000;
 /// How a scan runs.
 pub struct Choice {
     pub path: Access,
+    /// Whether a capped collection is read in insertion order instead of by `_id`.
+    pub is_in_insertion_order: bool,
     /// The work so far.
     pub work: Arc<Work>,
     /// The paths that lost a race, each with the keys and documents that its trials examined.
@@ -73,9 +77,29 @@ pub(in crate::query) fn start(
     budget: &Budget,
 ) -> Result<(Items<Found>, Choice)> {
     search::check_sort(scan)?;
-    let Some(condition) = scan.filter.test.search() else { return start_planned(source, scan, budget) };
+    let Some(condition) = scan.filter.test.search() else { return start_in_order(source, scan, budget) };
     let (reader, hits, path) = search::start(source, scan, condition, budget)?;
     Ok(page(reader, hits, path, Vec::new()))
+}
+
+/// Starts a scan in insertion order if its collection is capped and it has no other sort.
+fn start_in_order(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<(Items<Found>, Choice)> {
+    let needs_order = scan.sort.is_natural() && scan.demand != Demand::Count;
+    let Some(order) = needs_order.then(|| source.insertion_order()).flatten() else {
+        return start_planned(source, scan, budget);
+    };
+    let whole = Scan { after: None, demand: Demand::Documents, ..scan.clone() };
+    let reader = Reader::new(source, &whole, budget)?;
+    let is_indexed = Planner::new(&**source, &whole).contenders()?.iter().any(Access::is_narrowed);
+    // Sorting the matches of an index again for each page, or for each batch of a tail, would take quadratic time.
+    if !is_indexed || scan.after.is_some() {
+        let hits = natural::hits(reader.clone(), &order, scan.after.as_ref())?;
+        let (found, choice) = page(reader, hits, Access::all(&scan.sort), Vec::new());
+        return Ok((found, Choice { is_in_insertion_order: true, ..choice }));
+    }
+    let (found, choice) = start_planned(source, &Scan { offset: 0, limit: None, goal: None, ..whole }, budget)?;
+    let hits = natural::sorted(&reader, &order, found)?;
+    Ok((page(reader, hits, Access::all(&scan.sort), Vec::new()).0, choice))
 }
 
 /// Starts a scan on the cheapest of its access paths.
@@ -166,7 +190,7 @@ fn page(
     losers: Vec<(Access, (u64, u64))>,
 ) -> (Items<Found>, Choice) {
     path.branches().iter().filter_map(Access::as_index).for_each(|access| reader.budget.used_index(access.index.id));
-    let choice = Choice { path: path.clone(), work: reader.work.clone(), losers };
+    let choice = Choice { path: path.clone(), is_in_insertion_order: false, work: reader.work.clone(), losers };
     let mut positions = 0..reader.scan.end().unwrap_or(usize::MAX);
     let found = items(move || {
         for position in &mut positions {

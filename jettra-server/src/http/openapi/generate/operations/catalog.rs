@@ -1,13 +1,14 @@
 //! Databases, collections, indexes and rules.
 
-use jettra_client::wire::{DatabaseDetails, IndexDetails, IndexReport, RulesChecked, StatusAnswer};
+use jettra_client::wire::{CollectionInfo, DatabaseDetails, IndexDetails, IndexReport, RulesChecked, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
-use crate::http::openapi::generate::parameters::{name, text};
+use crate::http::openapi::generate::parameters::{integer, name, text};
 use crate::http::openapi::generate::requests::{
     CreateCollectionRequest, CreateDatabaseRequest, CreateIndexRequest, RenameCollectionRequest, RenameDatabaseRequest,
 };
+use crate::http::openapi::generate::responses::TailResponse;
 use crate::http::openapi::generate::schemas::Document;
 
 pub fn operations() -> Vec<Operation> {
@@ -40,6 +41,27 @@ pub fn operations() -> Vec<Operation> {
             .body::<RenameCollectionRequest>(json!({"database": "shop", "oldName": "carts", "newName": "baskets"}))
             .returns::<StatusAnswer>(json!({"status": "renamed"}))
             .statuses(&[404, 422]),
+        operation("GET /api/cols/options", "listCollectionOptions", "List collections and views with their options")
+            .returns::<Vec<CollectionInfo>>(json!([{"name": "log", "type": "collection", "options": {"capped": true, "size": 4096}}])),
+        operation("POST /api/cols/options", "createCollectionWithOptions", "Create a view, or a collection with options")
+            .describe("The body has the options of MongoDB's `create`. Fails with `conflict` if the name exists with others.")
+            .parameter(name("col", "log", "The collection."))
+            .body::<Document>(json!({"capped": true, "size": 4096}))
+            .returns::<StatusAnswer>(json!({"status": "created"}))
+            .statuses(&[404]),
+        operation("PATCH /api/cols/options", "alterCollection", "Change the options of a collection, a view or an index")
+            .describe("The body has the options of MongoDB's `collMod`.")
+            .parameter(name("col", "log", "The collection."))
+            .body::<Document>(json!({"cappedMax": 100}))
+            .returns::<StatusAnswer>(json!({"status": "altered"}))
+            .statuses(&[404]),
+        operation("GET /api/tail", "tailCollection", "Read the next inserts of a capped collection")
+            .describe("Fails with `compacted` if documents after the position were evicted.")
+            .parameter(name("col", "log", "The collection."))
+            .parameter(text("after", "53215233.7", "The `position` of the previous response. By default the start."))
+            .parameter(integer("wait_ms", 0, "How long to wait for the first document, up to 30,000."))
+            .returns::<TailResponse>(json!({"documents": [{"_id": "a", "text": "started"}], "position": "53215233.7"}))
+            .statuses(&[404, 410]),
         operation("GET /api/index", "listIndexes", "List the indexes of a collection")
             .describe("The built-in index on `_id` is not listed.")
             .returns::<Vec<IndexDetails>>(json!([{

@@ -1,0 +1,66 @@
+//! The options of collections, and the tail of a capped collection.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use super::queries::find_spec;
+use crate::error::{Error, Result};
+use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
+use crate::http::request::Request;
+use crate::http::response::Response;
+use crate::http::route::{Access, Route, route};
+use crate::service::access::{CHANGE_SCHEMA, READ};
+use crate::service::options;
+use crate::service::tail::{self, TailPosition};
+
+pub(super) const ROUTES: &[Route] = &[
+    route!(GET "/api/cols/options", Access::Role(READ), Read, ["db"], list),
+    route!(POST "/api/cols/options", Access::Role(CHANGE_SCHEMA), Write, ["db", "col"], create, BodyKind::Data),
+    route!(PATCH "/api/cols/options", Access::Role(CHANGE_SCHEMA), Write, ["db", "col"], alter, BodyKind::Data),
+    route!(GET "/api/tail", Access::Role(READ), Read, ["db", "col", "filter?", "limit?", "after?", "wait_ms?"], tail),
+];
+
+fn raw(json: &[u8]) -> Result<Box<RawValue>> {
+    serde_json::from_slice(json).map_err(|error| Error::internal(error.to_string()))
+}
+
+async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (collections, index) = options::list(&app.service, &request.context, &request.query.database()?).await?;
+    let rows = collections.iter().map(|collection| raw(&collection.to_json())).collect::<Result<Vec<_>>>()?;
+    Ok(Response::json(&rows)?.index(index))
+}
+
+async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+    let index = options::create(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
+    Ok(Response::status_only("created")?.index(index))
+}
+
+async fn alter(app: &Arc<App>, request: Request) -> Result<Response> {
+    let altered = options::alter(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
+    Ok(Response::status_only("altered")?.index(altered.index))
+}
+
+#[derive(Serialize)]
+struct TailResponse {
+    documents: Vec<Box<RawValue>>,
+    position: String,
+}
+
+async fn tail(app: &Arc<App>, request: Request) -> Result<Response> {
+    let (service, context) = (&app.service, &request.context);
+    let (namespace, mut spec) = (request.query.namespace()?, find_spec(&request.query)?);
+    let after = spec.after.take().map(|text| TailPosition::parse(&text)).transpose()?;
+    let wait = Duration::from_millis(request.query.parsed("wait_ms", "a number of milliseconds")?.unwrap_or(0));
+    let model = service.model(context, &namespace.0).await.unwrap_or_default();
+    let _permit = service.parse_budget.admit(spec.cost(), context.call.left()).await?;
+    let (scan, _) = spec.cost().run(|| spec.parse(&namespace.1, model))?;
+    // The last read needs a part of the request's time.
+    let max_wait = if context.has_timeout { tail::MAX_WAIT.min(context.call.left() / 2) } else { tail::MAX_WAIT };
+    let batch = tail::poll(service, context, &namespace, (&scan, after), Instant::now() + wait.min(max_wait)).await?;
+    let documents = batch.documents.iter().map(|(_, json)| raw(json)).collect::<Result<_>>()?;
+    Ok(Response::json(&TailResponse { documents, position: batch.through.to_string() })?.index(batch.index))
+}

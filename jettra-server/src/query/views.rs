@@ -1,0 +1,156 @@
+//! Views: a scan of one becomes its pipeline, followed by the filter, the sort and the page of the scan. The optimizer
+//! then moves those towards the indexes of the source.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::exec::{self, Access, Collections, Executor};
+use super::logical::{Input, Operator, Pipeline, Plan, Scan, SortKey};
+use super::memory::Budget;
+use super::source::{Found, Items};
+use crate::document::options::{CollectionOptions, ViewDefinition};
+use crate::document::path::Path;
+use crate::document::{Filter, Sort, Value, ValueModel};
+use crate::error::{CollectionFault, Error, Result};
+
+/// The number of views that may be defined on each other.
+pub const MAX_VIEW_DEPTH: usize = 20;
+
+/// Finds the options of a collection by name.
+pub type OptionsOf = dyn Fn(&str) -> Option<Arc<CollectionOptions>> + Send + Sync;
+
+/// Stored collections, and the views on them.
+#[derive(Clone)]
+pub(super) struct WithViews {
+    stored: Arc<dyn Collections>,
+    options_of: Arc<OptionsOf>,
+    /// A join scans a view many times.
+    parsed: Arc<Mutex<HashMap<Arc<str>, Pipeline>>>,
+    depth: usize,
+}
+
+impl WithViews {
+    pub fn new(stored: Arc<dyn Collections>, options_of: Arc<OptionsOf>) -> Self {
+        WithViews { stored, options_of, parsed: Arc::default(), depth: 0 }
+    }
+
+    fn is_view(&self, name: &str) -> bool {
+        (self.options_of)(name).is_some_and(|options| options.view.is_some())
+    }
+
+    fn pipeline(&self, scan: &Scan, view: &ViewDefinition, budget: &Budget) -> Result<Pipeline> {
+        let mut parsed = self.parsed.lock();
+        if let Some(known) = parsed.get(&scan.collection) {
+            return Ok(known.clone());
+        }
+        let pipeline = Pipeline::parse_view(&view.pipeline, scan.filter.model())?;
+        budget.take(Plan::aggregate(view.source.as_str(), pipeline.clone()).memory(), "the definition of a view")?;
+        parsed.insert(scan.collection.clone(), pipeline.clone());
+        Ok(pipeline)
+    }
+}
+
+impl Collections for WithViews {
+    fn scan(&self, scan: &Scan, budget: &Budget) -> Result<Items<Found>> {
+        let options = (self.options_of)(&scan.collection);
+        let Some(view) = options.as_ref().and_then(|options| options.view.as_ref()) else {
+            return self.stored.scan(scan, budget);
+        };
+        if self.depth == MAX_VIEW_DEPTH {
+            return Err(too_deep(&scan.collection));
+        }
+        budget.step()?;
+        let plan = expand(scan, view, self.pipeline(scan, view, budget)?)?;
+        let collections = Arc::new(WithViews { depth: self.depth + 1, ..self.clone() });
+        let rows = exec::with_stack(|| exec::run(plan, &Executor { collections, budget: budget.clone() }))?;
+        Ok(Box::new(rows.map(|row| row.map(|body| Found { id: String::new(), body }))))
+    }
+
+    fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
+        if self.is_view(collection) {
+            return Ok(Access { is_narrowed: false, is_ordered: false });
+        }
+        self.stored.access(collection, filter, sort)
+    }
+
+    fn is_scalar(&self, collection: &str, path: &Path) -> bool {
+        !self.is_view(collection) && self.stored.is_scalar(collection, path)
+    }
+}
+
+fn expand(scan: &Scan, view: &ViewDefinition, pipeline: Pipeline) -> Result<Plan> {
+    if scan.filter.has_search() {
+        return Err(Error::bad_request(format!(
+            "$text and $near need an index, which a view lacks: search {}",
+            view.source
+        )));
+    }
+    let passed = scan.after.as_ref().map_or(Some(0), |after| after.position()?.try_into().ok());
+    let passed: usize =
+        passed.ok_or_else(|| Error::bad_request("after: a view is not ordered by _id: use X-Jettra-Next"))?;
+    let source = Scan {
+        collection: view.source.as_str().into(),
+        filter: Arc::new(Filter::all(pipeline.model)),
+        sort: if scan.sort.is_natural() { scan.sort.clone() } else { Sort::by_id(pipeline.model) },
+        offset: 0,
+        limit: None,
+        after: None,
+        goal: None,
+        ..scan.clone()
+    };
+    let (is_sorted, offset) =
+        (!scan.sort.is_natural() && !scan.sort.parts.is_empty(), scan.offset.saturating_add(passed));
+    let stages = [
+        (!scan.filter.is_all()).then(|| Operator::Match(scan.filter.clone())),
+        is_sorted.then(|| Operator::Sort { key: SortKey::Paths(scan.sort.clone()), limit: None }),
+        (offset > 0).then_some(Operator::Skip(offset)),
+        scan.limit.map(Operator::Limit),
+    ];
+    let mut plan = Plan { input: Input::Scan(source), pipeline };
+    stages.into_iter().flatten().for_each(|operator| plan.push("the query on a view", operator));
+    Ok(plan)
+}
+
+fn too_deep(name: &str) -> Error {
+    CollectionFault::ViewDepth.error(format!("the view {name} is part of a chain of more than {MAX_VIEW_DEPTH} views"))
+}
+
+/// Checks a definition for the view `name`: its stages, and that it does not depend on itself.
+///
+/// # Errors
+/// `bad_request`.
+pub fn check_view(name: &str, view: &ViewDefinition, model: ValueModel, options_of: &OptionsOf) -> Result<()> {
+    Pipeline::parse_view(&view.pipeline, model)?;
+    let mut level = sources(view, model);
+    for _ in 0..MAX_VIEW_DEPTH {
+        level.sort_unstable();
+        level.dedup();
+        if level.iter().any(|source| source == name) {
+            return Err(CollectionFault::ViewCycle.error(format!("the view {name} would depend on itself")));
+        }
+        let next = level.iter().filter_map(|source| Some(sources(options_of(source)?.view.as_ref()?, model)));
+        level = next.flatten().collect();
+    }
+    if level.is_empty() { Ok(()) } else { Err(too_deep(name)) }
+}
+
+/// The collections that a view reads directly.
+fn sources(view: &ViewDefinition, model: ValueModel) -> Vec<String> {
+    let (mut names, mut pipelines) = (vec![view.source.to_string()], vec![model.value(&view.pipeline)]);
+    while let Some(pipeline) = pipelines.pop() {
+        for (stage, operand) in pipeline.elements().flat_map(Value::members) {
+            match &*stage {
+                "$facet" => pipelines.extend(operand.members().map(|(_, inner)| inner)),
+                "$lookup" | "$graphLookup" | "$unionWith" => {
+                    names
+                        .push(operand.member("from").or(operand.member("coll")).unwrap_or(operand).text().into_owned());
+                    pipelines.extend(operand.member("pipeline"));
+                }
+                _ => {}
+            }
+        }
+    }
+    names
+}

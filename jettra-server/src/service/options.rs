@@ -1,0 +1,195 @@
+//! Collections with options: capped collections, validators, views and pre-images.
+
+use std::sync::Arc;
+
+use super::context::{Context, Namespace};
+use super::parsing::off_runtime;
+use super::shared::Service;
+use super::ttl_report::ExpiryReport;
+use super::{access, catalog};
+use crate::document::compose::ObjectWriter;
+use crate::document::index_pattern::KeyPattern;
+use crate::document::json::{self, push_string};
+use crate::document::options::CollectionOptions;
+use crate::document::place::quoted;
+use crate::document::value::Kind;
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, Value, ValueModel};
+use crate::error::{CollectionFault, Error, Result};
+use crate::feature;
+use crate::query::views::check_view;
+use crate::state::{CollectionAction, IndexChange, Op, State};
+
+/// A collection or a view with its options.
+pub struct Described {
+    pub name: CollectionName,
+    pub options: Option<Arc<CollectionOptions>>,
+}
+
+impl Described {
+    pub fn is_view(&self) -> bool {
+        self.options.as_ref().is_some_and(|options| options.view.is_some())
+    }
+
+    /// `{"name":…,"type":…,"options":…}`
+    pub fn to_json(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        let mut object = ObjectWriter::new(&mut out);
+        push_string(object.key("name"), self.name.as_str());
+        push_string(object.key("type"), if self.is_view() { "view" } else { "collection" });
+        object.key("options").extend(self.options.as_ref().map_or("{}", |options| options.json()).bytes());
+        object.end();
+        out
+    }
+}
+
+/// Lists the collections and views of a database, without the reserved ones, and the log index that the list reflects.
+pub async fn list(service: &Service, context: &Context, db: &DatabaseName) -> Result<(Vec<Described>, u64)> {
+    let (names, index) = catalog::collections(service, context, db).await?;
+    let state = service.cluster.state()?;
+    let describe = |name: CollectionName| Described { options: state.collection_options(db, name.as_str()), name };
+    Ok((names.into_iter().filter(|name| !name.is_reserved()).map(describe).collect(), index))
+}
+
+/// Creates a collection with options, given as JSON, unless it exists with the same ones. Returns the log index.
+///
+/// # Errors
+/// `conflict` if it exists with other options.
+pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<u64> {
+    let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
+    let options = checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json)))?;
+    if options.is_empty() && state.collection_options(&db, name.as_str()).is_none() {
+        return catalog::create_collection(service, context, db, name).await;
+    }
+    let action = CollectionAction::Create { options: options.json().to_owned() };
+    catalog::change(service, context, Op::Collection { db, name, action }).await
+}
+
+/// The result of [`alter`].
+pub struct Altered {
+    /// The log index of the change.
+    pub index: u64,
+    /// The previous definition of the index that was named, and its change.
+    pub index_change: Option<(Arc<IndexDefinition>, IndexChange)>,
+}
+
+/// Changes the options of a collection, and with the member `index` one of its indexes, like MongoDB's `collMod`.
+pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<Altered> {
+    let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
+    if !state.list_collections(&db).contains(&name) {
+        return Err(Error::not_found(format!("database {db} has no collection {name}")));
+    }
+    let mut changes = Vec::new();
+    let mut object = ObjectWriter::new(&mut changes);
+    for (option, value) in model.value(&json).members().filter(|(option, _)| option != "index") {
+        object.key(&option).extend_from_slice(&value);
+    }
+    object.end();
+    let current = state.collection_options(&db, name.as_str());
+    checked(&state, (&db, &name), || CollectionOptions::changed(current.as_deref(), model.value(&changes)))?;
+    let index = model.value(&json).member("index").filter(|index| !index.is_null());
+    let index_change = index.map(|index| index_change(&state, (&db, &name), index)).transpose()?;
+    if let Some((old, change)) = &index_change
+        && (old.expire_after.is_none() && change.expire_after.is_some())
+    {
+        let definition = IndexDefinition { expire_after: change.expire_after, ..IndexDefinition::clone(old) };
+        ExpiryReport::scan(service, (db.clone(), name.clone()), definition, context.call.left()).await?.check()?;
+    }
+    let action = CollectionAction::Alter {
+        changes: String::from_utf8_lossy(&changes).into_owned(),
+        index: index_change.as_ref().map(|(_, change)| change.clone()),
+    };
+    Ok(Altered { index: catalog::change(service, context, Op::Collection { db, name, action }).await?, index_change })
+}
+
+/// Renames a collection. With `drops_target`, it replaces one that has the new name in the same step.
+pub async fn rename(
+    service: &Service,
+    context: &Context,
+    db: DatabaseName,
+    (from, to): (CollectionName, CollectionName),
+    drops_target: bool,
+) -> Result<u64> {
+    let state = service.cluster.state()?;
+    // A rename to a free name, or to the same one, works at every feature level.
+    let may_replace = state.feature_level() >= feature::COLLECTION_OPTIONS || state.list_collections(&db).contains(&to);
+    if !drops_target || !may_replace || from == to {
+        return catalog::rename_collection(service, context, db, (from, to)).await;
+    }
+    access::check_schema_change(&context.principal, &db, &to)?;
+    let action = CollectionAction::Replace { from: from.to_string(), created_at: None };
+    catalog::change(service, context, Op::Collection { db, name: to, action }).await
+}
+
+/// Checks the caller, and returns the current state, the value model, and `text` as a compact object.
+async fn prepare(
+    service: &Service,
+    context: &Context,
+    (db, name): (&DatabaseName, &CollectionName),
+    text: &[u8],
+) -> Result<(State, ValueModel, Vec<u8>)> {
+    access::check_schema_change(&context.principal, db, name)?;
+    service.wait_until_readable(context).await?;
+    let model = service.local_model(context, db).unwrap_or_else(|| context.call.models.default_model());
+    let json =
+        json::compact(text, model).map_err(|error| Error::bad_request(format!("the options are not JSON: {error}")))?;
+    if !model.value(&json).is_object() {
+        return Err(Error::bad_request(format!("the options are an object, not {}", quoted(json))));
+    }
+    Ok((service.cluster.state()?, model, json.into_owned()))
+}
+
+/// Parses options, and checks the definition of a view, which `apply` only stores.
+fn checked(
+    state: &State,
+    (db, name): (&DatabaseName, &CollectionName),
+    parse: impl FnOnce() -> Result<CollectionOptions>,
+) -> Result<CollectionOptions> {
+    let (state, db) = (state.clone(), db.clone());
+    off_runtime(|| {
+        let options = parse()?;
+        if let Some(view) = &options.view {
+            check_view(name.as_str(), view, options.model, &move |other| state.collection_options(&db, other))?;
+        }
+        Ok(options)
+    })
+}
+
+/// Parses `{name or keyPattern, expireAfterSeconds?, hidden?}`, and finds the index.
+fn index_change(
+    state: &State,
+    (db, col): (&DatabaseName, &CollectionName),
+    json: Value<'_>,
+) -> Result<(Arc<IndexDefinition>, IndexChange)> {
+    let invalid = || {
+        let wanted = "name or keyPattern, with expireAfterSeconds (a non-negative integer) or hidden (a boolean)";
+        CollectionFault::InvalidOptions.error(format!("index takes {wanted}, not {}", quoted(json)))
+    };
+    let (mut selector, mut change) = (None, IndexChange { name: String::new(), expire_after: None, hidden: None });
+    for (name, value) in json.members() {
+        match (&*name, value.kind()) {
+            ("name", Kind::String) | ("keyPattern", Kind::Object) if selector.is_none() => selector = Some(value),
+            ("hidden", Kind::True | Kind::False) => change.hidden = Some(value == b"true"),
+            ("expireAfterSeconds", _) => {
+                change.expire_after =
+                    Some(value.integer().and_then(|seconds| seconds.try_into().ok()).ok_or_else(invalid)?);
+            }
+            _ => return Err(invalid()),
+        }
+    }
+    let selector = selector.filter(|_| change.expire_after.is_some() || change.hidden.is_some()).ok_or_else(invalid)?;
+    if matches!(selector.bytes(), br#""_id_""# | br#""_id""# | br#"{"_id":1}"#) {
+        return Err(Error::bad_request("the _id index is built in and cannot be changed"));
+    }
+    let pattern = selector.is_object().then(|| KeyPattern::of_json(selector)).transpose()?;
+    let mut found = state.indexes(db, col).into_iter().map(|(index, _)| index.definition.clone()).filter(|index| {
+        pattern.as_ref().map_or_else(|| index.name == selector.text(), |pattern| index.has_pattern(pattern))
+    });
+    match (found.next(), found.next()) {
+        (Some(index), None) => Ok((index.clone(), IndexChange { name: index.name.clone(), ..change })),
+        (None, _) => Err(CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {}", quoted(selector)))),
+        _ => {
+            Err(CollectionFault::InvalidOptions
+                .error(format!("several indexes are on {}: give a name", quoted(selector))))
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Pipelines that write their result. The pipeline reads one revision, so it never sees its own output.
+//!
+//! - `writer`: the commands on the target; `replace`: `$out`; `merge`: `$merge`
+
+mod merge;
+mod replace;
+mod writer;
+
+use std::sync::Arc;
+
+use self::writer::Writer;
+use super::access;
+use super::activity::subject::Subject;
+use super::context::Context;
+use super::query::view::{self, Scope};
+use super::shared::Service;
+use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::error::{CollectionFault, Result};
+use crate::query::exec;
+use crate::query::logical::{Input, Pipeline, Plan, Scan, Target};
+
+/// Runs a pipeline and writes its result to `target`. Returns the log index that reflects the writes.
+pub(super) async fn run(
+    service: &Service,
+    context: &Context,
+    (db, model): (DatabaseName, ValueModel),
+    (scan, pipeline): (Scan, Pipeline),
+    target: Arc<Target>,
+) -> Result<u64> {
+    if context.transaction.is_some() {
+        return Err(CollectionFault::NotInTransaction.error("$out and $merge cannot run in a transaction"));
+    }
+    let namespace = (target.db.clone().unwrap_or_else(|| db.clone()), target.collection.clone());
+    access::check_write(&context.principal, &namespace.0, &namespace.1)?;
+    let mut writer = Writer::new(service, context, namespace, model)?;
+    let subject = Subject::Aggregate(scan.collection.clone(), pipeline.clone());
+    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, CollectionName::parse(&scan.collection)?)) };
+    let written = view::compute(service, context, scope, subject, move |_, executor| {
+        writer.check_target()?;
+        let rows = exec::run(Plan { input: Input::Scan(scan), pipeline }, executor)?;
+        match &target.merge {
+            Some(merge) => merge::run(&mut writer, merge, rows, &executor.budget),
+            None => replace::run(&mut writer, rows, &executor.budget),
+        }?;
+        Ok(writer.index)
+    });
+    let index = written.await?.value;
+    // The time in a reply is that of this node.
+    service.cluster.consensus()?.wait_applied(index, context.renewed(service).call.left()).await;
+    Ok(index)
+}

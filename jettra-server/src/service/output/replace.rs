@@ -1,0 +1,72 @@
+//! `$out`: fills a staging collection that has the options and indexes of the target, and swaps it in with one command.
+
+use bytes::Bytes;
+
+use super::writer::{Writer, fill};
+use crate::document::CollectionName;
+use crate::error::{CollectionFault, Result};
+use crate::query::Budget;
+use crate::query::source::Items;
+use crate::service::restore::new_staging_name;
+use crate::state::{Action, CollectionAction, Condition, Op, Write};
+
+pub(super) fn run(writer: &mut Writer, rows: Items<Bytes>, budget: &Budget) -> Result<()> {
+    let ((state, pin), (db, name)) = (writer.snapshot()?, writer.namespace.clone());
+    if let Some(earlier) = writer.earlier(&state, writer.key.as_ref())? {
+        return earlier.result.map(drop);
+    }
+    let target = state.collection_at(&db, name.as_str(), &pin);
+    if target.options().is_some_and(|options| options.cap.is_some()) {
+        return Err(CollectionFault::CappedOutput
+            .error(format!("$out cannot replace the capped collection {name}: use $merge")));
+    }
+    let staging = CollectionName::parse(&new_staging_name(writer.cluster.consensus()?.id()))?;
+    let options = target.options().map_or("{}", |options| options.json()).to_owned();
+    let create = Op::Collection { db: db.clone(), name: staging.clone(), action: CollectionAction::Create { options } };
+    // Only the replacement belongs in the audit log.
+    writer.call.is_step = true;
+    let replaced = writer.propose(create, None).and_then(|created| {
+        for index in target.indexes().iter().filter(|index| index.is_kept()) {
+            let definition = Box::new((*index.definition).clone());
+            writer.propose(Op::CreateIndex { db: db.clone(), col: staging.clone(), definition }, None)?;
+        }
+        load(writer, &staging, rows, budget)?;
+        writer.call.is_step = false;
+        let action = CollectionAction::Replace { from: staging.to_string(), created_at: Some(created.rev) };
+        writer.propose(Op::Collection { db: db.clone(), name, action }, writer.key.clone())
+    });
+    if !replaced.as_ref().is_ok_and(|outcome| !outcome.replayed) {
+        // The caller's permission may have been revoked.
+        (writer.call.by, writer.call.is_step) = (None, true);
+        if let Err(error) = writer.propose(Op::DeleteCollection { db, name: staging.clone() }, None) {
+            tracing::warn!(%error, collection = %staging, "failed to drop the staging collection of $out");
+        }
+    }
+    replaced.map(drop)
+}
+
+fn load(writer: &mut Writer, staging: &CollectionName, mut rows: Items<Bytes>, budget: &Budget) -> Result<()> {
+    let ((db, target), state) = (writer.namespace.clone(), writer.cluster.state()?);
+    loop {
+        let mut batch = Vec::new();
+        fill(&mut batch, &mut rows)?;
+        let insert = |row: &Bytes| {
+            budget.step()?;
+            let document = writer.document(row)?;
+            // Rules apply by name, so `apply` does not check them for the staging collection.
+            state.check_rules(&db, &target, &document.json)?;
+            Ok(Write {
+                db: db.clone(),
+                col: staging.clone(),
+                action: Action::Save(document),
+                condition: Some(Condition::Absent),
+            })
+        };
+        let writes = batch.iter().map(insert).collect::<Result<Vec<_>>>()?;
+        budget.check()?;
+        if writes.is_empty() {
+            return Ok(());
+        }
+        writer.propose(Op::Batch(writes), None)?;
+    }
+}

@@ -1,0 +1,132 @@
+//! Follows the inserts of a capped collection. A reader keeps only a position, which is valid on every node.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use jettra_client::wire::{ErrorCode, Position};
+
+use super::activity::subject::Subject;
+use super::changes;
+use super::context::{Context, Namespace};
+use super::query::view::{self, Scope, View};
+use super::shared::{Service, internal};
+use crate::document::names::shown;
+use crate::error::{CollectionFault, Error, Result};
+use crate::query::Cursor;
+use crate::query::logical::Scan;
+
+/// The longest wait for new documents in one request.
+pub const MAX_WAIT: Duration = Duration::from_secs(30);
+/// A batch ends with the document that reaches this size.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// A point in the insertion order of one collection.
+#[derive(Debug, Clone, Copy)]
+pub struct TailPosition {
+    order: u64,
+    after: u64,
+}
+
+impl fmt::Display for TailPosition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.order, self.after)
+    }
+}
+
+impl TailPosition {
+    pub fn parse(text: &str) -> Result<Self> {
+        let parts = text.split_once('.');
+        let position =
+            parts.and_then(|(order, after)| Some(Self { order: order.parse().ok()?, after: after.parse().ok()? }));
+        position.ok_or_else(|| Error::bad_request(format!("after: {} is not the position of a response", shown(text))))
+    }
+}
+
+/// The documents after a position.
+pub struct TailBatch {
+    /// Each with the position that follows it.
+    pub documents: Vec<(TailPosition, Bytes)>,
+    /// No other document up to here matches.
+    pub through: TailPosition,
+    /// Whether the collection has no documents at all.
+    pub is_collection_empty: bool,
+    /// The log index that the batch reflects.
+    pub index: u64,
+    rev: u64,
+}
+
+/// Returns the next documents of a scan in insertion order, up to its limit, and waits for the first one until `until`.
+///
+/// # Errors
+/// `compacted` if unread documents were evicted; `not_found` if the collection is missing or was replaced.
+pub async fn poll(
+    service: &Service,
+    context: &Context,
+    namespace: &Namespace,
+    (scan, mut after): (&Scan, Option<TailPosition>),
+    until: Instant,
+) -> Result<TailBatch> {
+    if context.transaction.is_some() {
+        return Err(CollectionFault::NotInTransaction.error("a collection cannot be tailed in a transaction"));
+    }
+    if scan.filter.has_search() {
+        return Err(Error::bad_request("a collection cannot be tailed with $text or $near"));
+    }
+    loop {
+        let (context, scan) = (context.renewed(service), scan.clone());
+        let (scope, subject) =
+            (Scope::parsed_in(scan.filter.model(), namespace.clone()), Subject::Scan("find", scan.clone()));
+        let batch =
+            view::compute(service, &context, scope, subject, move |view, _| read(view, scan, after)).await?.value;
+        if !batch.documents.is_empty() || Instant::now() >= until {
+            return Ok(batch);
+        }
+        match changes::poll(service, &context, (&namespace.0, Some(&namespace.1)), Position::after(batch.rev), until)
+            .await
+        {
+            Ok((changes, _)) if changes.is_empty() => return Ok(batch),
+            Err(error) if error.code() != ErrorCode::Compacted => return Err(error),
+            _ => after = Some(batch.through),
+        }
+    }
+}
+
+fn read(view: &View, scan: Scan, from: Option<TailPosition>) -> Result<TailBatch> {
+    let (name, source) = (scan.collection.clone(), view.database.source(&scan.collection));
+    let order = match (source.insertion_order(), from) {
+        (Some(order), from) if from.is_none_or(|from| from.order == order.id.0) => order,
+        (_, None) if source.exists() => {
+            return Err(Error::bad_request(format!("{name} is not capped, so it cannot be tailed: watch it")));
+        }
+        (_, None) => return Err(Error::not_found(format!("there is no collection {name}"))),
+        _ => {
+            return Err(
+                CollectionFault::TailDropped.error(format!("{name} was dropped or renamed while it was tailed"))
+            );
+        }
+    };
+    let retained = order.retained().map_err(internal)?;
+    let after = from.map_or(retained.start - 1, |from| from.after);
+    if after < retained.start - 1 {
+        let message = format!(
+            "{name} has evicted documents that were not read yet: start again, and read faster or raise its limits"
+        );
+        return Err(CollectionFault::TailOvertaken.error(message));
+    }
+    let (at, limit) = (|after| TailPosition { order: order.id.0, after }, scan.limit.unwrap_or(usize::MAX));
+    let mut found = view.executor.scan(&Scan { after: Some(Cursor::at(after)), ..scan })?;
+    let (mut documents, mut through, mut bytes) = (Vec::new(), at(after), 0);
+    while documents.len() < limit && bytes < BATCH_BYTES {
+        let Some(found) = found.next().transpose()? else {
+            through = at(after.max(retained.end - 1));
+            break;
+        };
+        through = at(order.position(&found.id).map_err(internal)?.unwrap_or(through.after));
+        bytes += found.body.len();
+        documents.push((through, found.body));
+    }
+    view.operation.add_returned(documents.len() as u64);
+    let (index, rev) = (view.pin.index().unwrap_or(0), view.pin.rev());
+    Ok(TailBatch { documents, through, is_collection_empty: source.count() == 0, index, rev })
+}

@@ -1,0 +1,40 @@
+//! `tail <col> [filter]`
+
+use jettra_client::Document;
+
+use crate::commands::command::{Argument, Command};
+use crate::commands::relaxed;
+use crate::failure::Failure;
+use crate::output::{self, Report};
+use crate::shell::Shell;
+use crate::text;
+
+/// Follows a capped collection.
+pub const COMMAND: Command = Command {
+    name: "tail",
+    aliases: &[],
+    usage: "tail <col> [filter]",
+    help: "print the documents of a capped collection and each new one, one per line, until Ctrl-C",
+    arguments: &[Argument::Collection],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (collection, filter) = match arguments {
+        [collection] => (collection, None),
+        [collection, filter] => (collection, Some(relaxed::checked("the filter", filter)?)),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+    let (database, mut position) = (shell.database()?, None::<String>);
+    let mut interrupt = std::pin::pin!(tokio::signal::ctrl_c());
+    loop {
+        let batch = tokio::select! {
+            interrupted = &mut interrupt => return Ok(interrupted.map(|()| Report::Nothing)?),
+            batch = shell.client.tail::<Document>(database, collection, filter.as_deref(), position.as_deref()) => batch?,
+        };
+        for document in &batch.documents {
+            output::print_line(&text::compact(document.as_str()))?;
+        }
+        position = Some(batch.position);
+    }
+}
