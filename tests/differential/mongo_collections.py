@@ -77,16 +77,18 @@ class Rounds(Generator):
     def validators(self) -> Iterator[Command]:
         yield self.fill("c", 5)
         for key in range(5, 15):
-            rule = self.one(self.json_schema, self.on_n, {"$expr": {"$lt": ["$n", "$a"]}}, {"a": {"$not": self.pattern()}})
+            operators = self.one(self.on_n, {"$expr": {"$lt": ["$n", "$a"]}}, {"a": {"$not": self.pattern()}})
             level, action = self.one("strict", "moderate", "off"), self.one("error", "error", "warn")
-            yield {"collMod": "c", "validator": rule, **self.one({"validationLevel": level}, {"validationAction": action})}
+            setting = self.one({"validationLevel": level}, {"validationAction": action})
+            yield {"collMod": "c", "validator": self.one(self.json_schema, operators), **setting}
             yield {"insert": "c", "documents": [self.row(key)], "bypassDocumentValidation": self.random() < 0.2}
             yield self.update()
         yield {"find": "c"}
         yield {"listCollections": 1, "filter": {"name": "c"}}
 
     def capped(self) -> Iterator[Command]:
-        yield {"create": "c", "capped": True, "size": self.randint(50, 600), **self.one({}, {"max": self.randint(1, 8)})}
+        limit = self.one({}, {"max": self.randint(1, 8)})
+        yield {"create": "c", "capped": True, "size": self.randint(50, 600), **limit}
         keys = self.sample(range(1000), 40)
         for _ in range(10):
             yield {"insert": "c", "documents": self.some(lambda: self.row(keys.pop()), 1, 4)}
@@ -129,7 +131,8 @@ class Rounds(Generator):
                 "whenMatched": self.one("merge", "merge", "replace", "keepExisting", "fail", total),
                 "whenNotMatched": self.one("insert", "insert", "insert", "discard", "fail"),
             }
-            stages = [self.view_stage(), {"$set": {"_id": key, "k": key}}, self.one({"$out": "t"}, *[{"$merge": merge}] * 4)]
+            last = self.one({"$out": "t"}, *[{"$merge": merge}] * 4)
+            stages = [self.view_stage(), {"$set": {"_id": key, "k": key}}, last]
             yield {"aggregate": "c", "pipeline": stages, "cursor": {}}
 
 

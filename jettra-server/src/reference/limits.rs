@@ -56,6 +56,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Estimated memory of the rules of all databases", Bytes(Constant(crate::document::rule::MAX_RULE_BYTES))),
         ("Error message of a write; a longer one is truncated", Bytes(Private("state/apply/size_limits.rs", "MAX_ERROR_BYTES"))),
         ("Size of a JSON Schema", Bytes(Reported("schemaBytes"))),
+        ("Size of the options of a collection", Bytes(size(crate::document::options::MAX_OPTION_BYTES))),
+        ("Views that are defined on each other", Count(size(crate::query::views::MAX_VIEW_DEPTH))),
     ]),
     ("Requests", &[
         ("Time to send the request head; also the idle timeout of a connection", Time(Reported("headSeconds"))),
