@@ -47,12 +47,13 @@ INDEXES: list[list[Document]] = [
 class Generator(random.Random):
     """Documents and commands around one place, which may be a pole or on the antimeridian."""
 
-    center, spread = (0.0, 0.0), 1.0
+    center, spread, has_prefix = (0.0, 0.0), 1.0, False
 
     def data_set(self) -> list[Document]:
         self.center = self.choice([(0.0, 0.0), (13.4, 52.5), (180.0, -17.0), (-70.0, 89.5)])
         self.spread = self.choice([0.01, 2.0, 40.0])
         indexes = [{"name": f"i{n}", **self.choice(choices)} for n, choices in enumerate(INDEXES)]
+        self.has_prefix = next(iter(indexes[1]["key"])) == "kind"
         documents = [{"_id": f"{n:03}", **self.fields()} for n in range(DOCUMENTS)]
         steps: list[Document] = [{"createIndexes": "c", "indexes": indexes}, {"insert": "c", "documents": documents}]
         return [*self.sample(steps, 2), {"listIndexes": "c"}]
@@ -96,7 +97,10 @@ class Generator(random.Random):
         shapes = [polygon, {"$centerSphere": [self.pair(), math.radians(radius)]}, {"$center": [self.pair(), radius]}]
         shape = self.choice([*shapes, {"$box": [ring[0], ring[2]]}, {"$polygon": ring[::2]}])
         condition = self.choice([{"$geoWithin": shape}] * 4 + [{"$geoIntersects": polygon}])
-        return {self.choice(["at", "xy"]): {"$not": condition} if self.random() < 0.1 else condition}
+        # MongoDB's 2d index misses the part of a spherical circle that lies beyond the antimeridian or a pole.
+        may_wrap = "$centerSphere" in shape and (self.spread > 2 or max(self.center) > 80)
+        key = "at" if may_wrap else self.choice(["at", "xy"])
+        return {key: {"$not": condition} if self.random() < 0.1 else condition}
 
     def comparison(self) -> Document:
         operator = self.choice(["$eq", "$ne", "$gt", "$lte"])
@@ -137,7 +141,8 @@ class Generator(random.Random):
         query = self.choice([self.search() | kind, self.region() | kind, self.comparison(), self.region(), either])
         some = {"_id": {"$in": [f"{n:03}" for n in self.sample(range(DOCUMENTS), 6)]}}
         commands: list[Document] = [
-            self.nearest(kind),
+            # MongoDB rejects the search unless the first field of the index has a condition.
+            self.nearest({"kind": 1} if self.has_prefix else kind),
             self.ranked(self.search() | kind),
             {"find": "c", "filter": query, "sort": {"_id": self.choice([1, -1])}, "limit": self.choice([5, 100])},
             {"count": "c", "query": query},
@@ -152,6 +157,8 @@ def run(database: Any, command: Document) -> Any:
     reply = database.command(command)
     if "cursor" in reply:
         rows = reply["cursor"]["firstBatch"]
+        # A `json` database adds exactly, and returns a sum with many digits as a decimal.
+        rows = [row | {"sum": float(str(row["sum"]))} if "sum" in row else row for row in rows]
         return sorted(rows, key=lambda index: index["name"]) if "listIndexes" in command else rows
     return Failure(str(reply["writeErrors"])) if "writeErrors" in reply else reply.get("n")
 

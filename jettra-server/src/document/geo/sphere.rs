@@ -102,10 +102,11 @@ pub fn cap_bounds(center: Point, angle: f64) -> Vec<Rect> {
 pub fn angle_to_rect(point: Point, rect: Rect) -> f64 {
     let (min, max) = (rect.min(), rect.max());
     let (south, north) = (min.y.clamp(-90.0, 90.0), max.y.clamp(-90.0, 90.0));
-    if (min.x..=max.x).contains(&point.x) {
+    let (west, east) = (min.x.clamp(-180.0, 180.0), max.x.clamp(-180.0, 180.0));
+    if (west..=east).contains(&point.x) {
         return (point.y - point.y.clamp(south, north)).abs().to_radians();
     }
-    let gap = (min.x - point.x).rem_euclid(360.0).min((point.x - max.x).rem_euclid(360.0));
+    let gap = (west - point.x).rem_euclid(360.0).min((point.x - east).rem_euclid(360.0));
     // With the nearer side rotated to longitude 0, the point projects onto it at this latitude.
     let rotated = Vector::of(Point { x: gap, y: point.y });
     let nearest = libm::atan2(rotated.0[2], rotated.0[0]).to_degrees();

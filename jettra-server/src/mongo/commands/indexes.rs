@@ -68,7 +68,7 @@ fn extended_options(fields: &Fields<'_>, keys: &KeyPattern, model: ValueModel) -
 /// Rejects a specification that does not describe the index on `_id`.
 pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
     let keys = keys(fields, "key")?;
-    if !keys.is_primary() {
+    if !keys.0.is_empty() && !keys.is_primary() {
         return Err(Error::bad_request("the key of the _id index must be {_id: 1}"));
     }
     let given = ["expireAfterSeconds", "partialFilterExpression"].into_iter().find(|name| fields.get(name).is_some());

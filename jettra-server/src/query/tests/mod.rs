@@ -44,7 +44,8 @@ impl Memory {
             .map(|index| IndexDefinition::asked(model.value(index.as_bytes())).unwrap().unwrap())
             .collect();
         // A document that an index rejects is not written.
-        let is_taken = |document: &&String| definitions.iter().all(|index| index.keys_of(document.as_bytes()).is_ok());
+        let is_taken =
+            |document: &&String| definitions.iter().all(|index| index.keys_of(&with_id(0, document)).is_ok());
         for (n, document) in documents.iter().filter(is_taken).enumerate() {
             let body = crate::document::json::compact(&with_id(n, document), model).unwrap().into_owned();
             let id = crate::document::DocumentId::of_text(
