@@ -72,6 +72,7 @@ fn flags_count_more_than_environment_and_environment_more_than_the_file() {
 fn every_key_can_come_from_the_environment_and_all_but_secrets_from_flags() {
     let sample = |key: &Key| match (&key.kind, key.name) {
         (_, "AdvertiseUrl") => "https://h:1".to_owned(),
+        (_, "MongoAdvertise") => "h:2".to_owned(),
         (_, "LogFormat") => "json".to_owned(),
         (_, "StorageEngine") => "sled".to_owned(),
         (_, "LogLevel") => "debug".to_owned(),

@@ -35,6 +35,8 @@ async fn such_a_collection_is_an_ordinary_one() {
     node.restart().await;
     node.catch_up().await;
     let mut admin = connect_as(&node, "admin").await;
+    admin.run("shop", doc! { "collMod": "_User", "validator": { "name": { "$exists": true } } }).await.ok();
+    admin.run("shop", doc! { "insert": "_User", "documents": [{}] }).await.error(121);
     for name in NAMES {
         assert_eq!(contents(&mut admin, "copy", name).await, [doc! { "_id": "a" }]);
         let encoded: String = name.bytes().map(|byte| format!("%{byte:02X}")).collect();
