@@ -20,7 +20,7 @@ use crate::mongo;
 use crate::net::acceptor::Acceptor;
 use crate::net::listener::Listener;
 use crate::net::slots::ConnectionSlots;
-use crate::offline::recover;
+use crate::offline::{recover, repair};
 use crate::peers::{Secret, Secrets};
 use crate::raft::Settings;
 use crate::service::{Service, restore, transactions};
@@ -55,12 +55,24 @@ impl StartError {
 /// Runs a node until `shutdown`, or until it is stopped through the cluster.
 ///
 /// Several nodes can run in one process, and share its metrics. A node's storage stays open until the process exits, so
-/// its data directory cannot be used again by the same process.
+/// its data directory cannot be used again by the same process. After corruption, this function therefore fails, and the
+/// next process that runs the node repairs it.
 ///
 /// # Errors
 /// See [`StartError`].
 pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(), StartError> {
-    run_until(config, futures_util::FutureExt::map(shutdown, |()| Shutdown::AfterDrain)).await
+    match run_until(config, futures_util::FutureExt::map(shutdown, |()| Shutdown::AfterDrain)).await? {
+        Exit::Stopped => Ok(()),
+        Exit::NeedsRestart(error) => Err(error),
+    }
+}
+
+/// How a node has ended, unless it has failed for good.
+pub(crate) enum Exit {
+    /// On request.
+    Stopped,
+    /// It has found corruption, which a new process repairs.
+    NeedsRestart(StartError),
 }
 
 /// When a node that was asked to stop closes its ports.
@@ -73,11 +85,14 @@ pub(crate) enum Shutdown {
 }
 
 /// Like [`run`], but `shutdown` decides whether the node drains.
-pub(crate) async fn run_until(mut config: Config, shutdown: impl Future<Output = Shutdown>) -> Result<(), StartError> {
+pub(crate) async fn run_until(
+    mut config: Config,
+    shutdown: impl Future<Output = Shutdown>,
+) -> Result<Exit, StartError> {
     fit_connections(&mut config).map_err(StartError::Start)?;
     check_admin_password(&mut config).map_err(StartError::Start)?;
     let prepared = prepare(&config).await.map_err(StartError::Start)?;
-    let Prepared { cluster, prometheus, listener, mongo_listener, lock } = prepared;
+    let Prepared { cluster, prometheus, listener, mongo_listener, probe_listener, lock } = prepared;
     // The storage stays open after this function returns, so the lock must too.
     std::mem::forget(lock);
     let auth = Auth::new(cluster.clone(), config.admin_password.as_ref().map(|p| p.expose().to_owned()));
@@ -92,6 +107,10 @@ pub(crate) async fn run_until(mut config: Config, shutdown: impl Future<Output =
     let (ended, server) = tokio::sync::oneshot::channel::<()>();
     let stop_serving = CancellationToken::new();
     let _stop_on_return = stop_serving.clone().drop_guard();
+    if let Some(listener) = probe_listener {
+        let probes = stop_serving.clone().run_until_cancelled_owned(http::serve_probes(app.clone(), listener));
+        cluster.keep("the probe server", futures_util::FutureExt::map(probes, drop));
+    }
     let slots = ConnectionSlots::new(config.max_connections, config.max_connections_per_address);
     let acceptor = |listener| Acceptor::new(listener, slots.clone(), config.send_timeout);
     let http = http::serve(app, acceptor(listener), stop_serving.clone().cancelled_owned(), limits::REQUESTS_FINISH);
@@ -141,6 +160,10 @@ pub(crate) async fn run_until(mut config: Config, shutdown: impl Future<Output =
                 },
             }
         }
+    };
+    let outcome = match outcome {
+        Err(error) if cluster.needs_restart() && !cluster.is_draining() => Ok(Exit::NeedsRestart(error)),
+        outcome => outcome.map(|()| Exit::Stopped),
     };
     cluster.request_stop();
     tracing::info!("stopping");
@@ -199,6 +222,7 @@ struct Prepared {
     prometheus: PrometheusHandle,
     listener: Listener,
     mongo_listener: Option<Listener>,
+    probe_listener: Option<Listener>,
     /// Keeps other nodes out of the data directory.
     lock: File,
 }
@@ -217,14 +241,11 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
         ));
     }
     let listener = Listener::bind(&config.host, config.port).await?;
-    let mongo_listener = match config.mongo_port {
-        Some(port) => Some(
-            Listener::bind(&config.host, port)
-                .await
-                .map_err(|why| format!("MongoPort: {}", why.replace("--port", "--mongo-port")))?,
-        ),
-        None => None,
-    };
+    let mongo_listener = bind_optional(config, config.mongo_port, "MongoPort", "--mongo-port").await?;
+    let probe_listener = bind_optional(config, config.probe_port, "ProbePort", "--probe-port").await?;
+    let dir = config.data_dir.clone();
+    let corrected = tokio::task::spawn_blocking(move || repair::correct_small_files(&dir)).await;
+    corrected.map_err(|e| e.to_string())?.map_err(|e| unreadable(&e, &config.data_dir))?;
     let identity = Identity::load_or_create(&config.data_dir, config.node_id.as_ref().map(|n| n.as_str()))
         .map_err(|e| unreadable(&e, &config.data_dir))?;
     let stored = Secret::load(&config.data_dir.join("secret")).map_err(|e| unreadable(&e, &config.data_dir))?;
@@ -265,7 +286,12 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
     let read = config.clone();
     let tls = tokio::task::spawn_blocking(move || Tls::load(&read)).await.map_err(|e| e.to_string())??;
     let cluster = Cluster::new(options, identity, secrets, ours, machine, tls)?;
-    Ok(Prepared { cluster, prometheus: prometheus()?, listener, mongo_listener, lock })
+    Ok(Prepared { cluster, prometheus: prometheus()?, listener, mongo_listener, probe_listener, lock })
+}
+
+async fn bind_optional(config: &Config, port: Option<u16>, key: &str, flag: &str) -> Result<Option<Listener>, String> {
+    let Some(port) = port else { return Ok(None) };
+    Listener::bind(&config.host, port).await.map(Some).map_err(|why| format!("{key}: {}", why.replace("--port", flag)))
 }
 
 /// What is said of a small file in `dir` that cannot be read or is damaged.
@@ -349,7 +375,7 @@ async fn begin(cluster: &Arc<Cluster>, config: &Config) -> Result<(), String> {
         }
         begin_cluster(cluster, config).await?;
     }
-    let consensus = cluster.open().await?;
+    let Some(consensus) = cluster.open_or_rejoin(config.voter).await? else { return Ok(()) };
     cluster.keep("the announcement of this node's address", cluster.clone().announce_move(consensus.clone(), peers));
     tracing::info!(
         url = cluster.url(),

@@ -113,6 +113,25 @@ fn soak_run() {
     });
 }
 
+#[test]
+#[ignore = "takes as long as FAULTS_MINUTES says; needs root, /dev/net/tun and libfaketime"]
+fn soak_bit_flips() {
+    apart::run("soak_bit_flips", async || {
+        let (seed, length) =
+            (setting("FAULTS_SEED", fresh_seed()), Duration::from_secs_f64(60.0 * setting("FAULTS_MINUTES", 4.0)));
+        let verdict =
+            run::run(&Options { seed, length, only: vec!["bit flips".to_owned()], ..Options::default() }).await;
+        println!("{}\n{verdict}", verdict.timeline);
+        assert!(verdict.holds(), "seed {seed} failed, see above");
+        for target in ["RunningTables", "Manifest", "Log", "Tables", "SmallFile"] {
+            assert!(
+                verdict.timeline.contains(&format!("has repaired {target}")),
+                "{target} was never repaired: run longer"
+            );
+        }
+    });
+}
+
 /// The table of all runs that wrote their figures into the file `FAULTS_FIGURES`.
 #[test]
 #[ignore = "prints what runs have left"]

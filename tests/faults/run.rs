@@ -137,8 +137,11 @@ impl Run {
         let mut monitors = JoinSet::new();
         monitors.spawn(world.availability.clone().watch());
         monitors.spawn(resources::watch_logs(world.clone()));
-        let wanted = |name: &str| options.only.is_empty() || options.only.iter().any(|only| only == name);
-        let possible = |kind: &dyn Fault| wanted(kind.name()) && kind.needs().iter().all(|need| world.has(*need));
+        let wanted = |kind: &dyn Fault| match options.only.is_empty() {
+            true => options.long || kind.suits_short_runs(),
+            false => options.only.iter().any(|only| only == kind.name()),
+        };
+        let possible = |kind: &dyn Fault| wanted(kind) && kind.needs().iter().all(|need| world.has(*need));
         let kinds: Vec<_> = faults::all().into_iter().filter(|kind| possible(&**kind)).collect();
         assert!(!kinds.is_empty(), "none of these faults is possible here: {:?}", options.only);
         let workload = workload::Options { updates, ..environment.workload() };

@@ -44,6 +44,8 @@ pub enum Need {
     FiveVoters,
     /// At least three nodes of a release that has `BootstrapExpect`.
     Founders,
+    /// At least three nodes of a release that repairs corruption.
+    SelfRepair,
     /// A leader that can commit megabytes per second and has the space for them.
     BulkWrites,
     TightDisks,
@@ -115,6 +117,7 @@ impl World {
             Need::Upgrade => self.next_version.is_some(),
             Need::FiveVoters => self.size() == 5,
             Need::Founders => self.size() >= 3 && machines::has_flag("--bootstrap-expect"),
+            Need::SelfRepair => self.size() >= 3 && machines::has_flag("--probe-port"),
             Need::BulkWrites => matches!(self.environment, Environment::Zones | Environment::SlowReplica),
             Need::TightDisks => self.environment == Environment::TightDisks,
         }

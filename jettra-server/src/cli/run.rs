@@ -2,6 +2,7 @@
 //! start as told, 130 stopped at once by a second signal.
 
 use std::io::Read;
+use std::os::unix::process::CommandExt as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -138,7 +139,12 @@ async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
     tokio::pin!(node);
 
     let shutdown = tokio::select! {
-        outcome = &mut node => return exit_code(outcome),
+        outcome = &mut node => {
+            if matches!(outcome, Ok(node::Exit::NeedsRestart(_))) {
+                restart();
+            }
+            return exit_code(outcome);
+        }
         signal = signals.next() => {
             tracing::info!(signal, "stopping; a second signal forces an immediate exit");
             node::Shutdown::AfterDrain
@@ -172,10 +178,22 @@ fn exit_now(code: u8) -> ! {
     std::process::exit(code.into())
 }
 
-fn exit_code(outcome: Result<(), node::StartError>) -> u8 {
+/// Replaces this process with a new run of the same command. The process id stays, so no supervisor is needed. Returns only
+/// if that fails.
+fn restart() {
+    tracing::warn!("restarting to repair the corruption");
+    stdio::flush(LAST_LINES);
+    // After an upgrade has replaced the file, only the link still leads to the running version.
+    let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    let mut arguments = std::env::args_os();
+    let error = std::process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec();
+    tracing::error!(%error, "failed to restart");
+}
+
+fn exit_code(outcome: Result<node::Exit, node::StartError>) -> u8 {
     match outcome {
-        Ok(()) => 0,
-        Err(error) => {
+        Ok(node::Exit::Stopped) => 0,
+        Ok(node::Exit::NeedsRestart(error)) | Err(error) => {
             stdio::final_error(format_args!("jettra-server: {error}"));
             error.exit_code()
         }

@@ -36,7 +36,7 @@ use super::tasks::missing_backups::{check_backups, replace_missing_backups};
 use super::tasks::sampler::{SamplesResponse, samples_for_peer};
 use super::tasks::schedule::{Logged, backup_schedule};
 use crate::document::{CollectionName, DatabaseName};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, ProveRequest, Secret, Secrets};
 use crate::raft::{Committed, Consensus};
 use crate::state::{By, Command, MemberDoc, State};
@@ -129,6 +129,17 @@ impl Cluster {
     /// Subscribes to the stop signal.
     pub fn stopped(&self) -> watch::Receiver<Stop> {
         self.local.lifecycle.stopped()
+    }
+
+    /// Whether the node has stopped because of corruption that its next start repairs.
+    pub fn needs_restart(&self) -> bool {
+        self.local.lifecycle.needs_restart()
+    }
+
+    /// Turns an `internal` error into a retryable one if this node's store has found corruption. Each protocol passes its
+    /// errors through this.
+    pub fn retryable_if_corrupt(&self, error: Error) -> Error {
+        self.local.retryable_if_corrupt(error)
     }
 
     /// Requests a graceful shutdown that begins with a [drain](Cluster::drain).

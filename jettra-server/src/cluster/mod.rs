@@ -22,6 +22,7 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 
+pub use self::local::incident::Incident;
 pub use self::local::lifecycle::Stop;
 pub use self::local::options::Options;
 pub use self::local::split_brain::{ClaimNotice, FIRST_RAFT_ID};
@@ -52,11 +53,13 @@ use self::local::identity::Identity;
 use self::local::identity_store::IdentityStore;
 use self::local::maintenance::Maintenance;
 use self::local::node::LocalNode;
-use self::local::startup::open_stores;
+use self::local::repair::record_corruption;
+use self::local::startup::{open_log, open_state};
 use self::membership::Members;
 use self::membership::formation::{first_entries, founders};
 use self::membership::join::accept_membership;
 use self::membership::leadership::transfer_leadership;
+use self::membership::replacement;
 use self::routing::Routing;
 use self::routing::call::Requester;
 use self::routing::forward::not_leader;
@@ -66,8 +69,7 @@ use self::tasks::context::TaskContext;
 use crate::backup::shelf::Shelf;
 use crate::error::{Error, Result};
 use crate::peers::{Peers, Secrets, Sessions};
-use crate::raft::{Consensus, Envelope};
-use crate::sys::fatal::FatalError;
+use crate::raft::{Consensus, Envelope, LogStore};
 use crate::sys::host_metrics::HostMetrics;
 use crate::sys::window_counter::WindowCounter;
 use crate::tls::Tls;
@@ -153,26 +155,52 @@ impl Cluster {
         }))
     }
 
+    /// Like [`Cluster::open`], at the start of the process. If the log is corrupt and the other members can form a majority,
+    /// returns `None` and asks them to replace this member; `voter` applies if they no longer know its role.
+    ///
+    /// # Errors
+    /// As [`Cluster::open`].
+    pub async fn open_or_rejoin(self: &Arc<Self>, voter: bool) -> std::result::Result<Option<Arc<Consensus>>, String> {
+        let local = &self.local;
+        // A leader may repeat its `join` meanwhile, which must not open the stores a second time.
+        let _opening = self.membership.changes.lock_for_join().await;
+        if let Some(consensus) = local.lifecycle.running() {
+            return Ok(Some(consensus));
+        }
+        let fault = match open_log(local).await {
+            Ok(log) => return self.open_with(log).await.map(Some),
+            Err(fault) => fault,
+        };
+        let urls = replacement::begin_rejoin(&self.membership.survey, &fault).await;
+        let urls = urls.ok_or_else(|| local.lifecycle.describe(&fault))?;
+        self.keep("the registration with the other members", self.clone().request_registration(urls, voter));
+        Ok(None)
+    }
+
     /// Opens the stores and Raft as the member that the identity names.
     ///
     /// # Errors
-    /// I/O errors and damage, as one line.
-    pub async fn open(self: &Arc<Self>) -> std::result::Result<Arc<Consensus>, String> {
-        let identity = self.local.identity.get();
-        let membership = identity.membership.ok_or("the node is no member yet")?;
-        let told = |fault: FatalError| fault.told(&self.local.options().data_dir);
-        self.local.peers.set_caller(self.local.identity.secrets(), &membership.cluster_id, membership.raft_id);
-        let (log, store) = open_stores(&self.local, &membership, identity.has_promised).await.map_err(told)?;
-        let consensus = Consensus::open(
-            membership.raft_id,
-            &membership.cluster_id,
-            &self.local.options().raft,
-            log,
-            store,
-            self.peers.clone(),
-        )
-        .await
-        .map_err(told)?;
+    /// I/O errors and corruption, as one line.
+    async fn open(self: &Arc<Self>) -> std::result::Result<Arc<Consensus>, String> {
+        self.open_with(open_log(&self.local).await.map_err(|fault| self.local.lifecycle.describe(&fault))?).await
+    }
+
+    async fn open_with(self: &Arc<Self>, log: LogStore) -> std::result::Result<Arc<Consensus>, String> {
+        let local = &self.local;
+        let membership = local.identity.get().membership.ok_or("the node is no member yet")?;
+        let (id, cluster) = (membership.raft_id, &membership.cluster_id);
+        local.peers.set_caller(local.identity.secrets(), cluster, id);
+        let store = open_state(local, &membership, &log).await.map_err(|fault| local.lifecycle.describe(&fault))?;
+        let opened =
+            Consensus::open(id, cluster, &local.options().raft, log.clone(), store.clone(), self.peers.clone());
+        let consensus = match opened.await {
+            Ok(consensus) => consensus,
+            Err(fault) => {
+                // Replaying the log reads documents that opening the state does not.
+                record_corruption(local, &log, &store, &fault).await;
+                return Err(local.lifecycle.describe(&fault));
+            }
+        };
         let is_founder = first_entries::initialize(&self.local, &consensus).await?;
         self.local.lifecycle.set_running(&consensus);
         if is_founder {
@@ -256,7 +284,7 @@ impl Cluster {
             Work::ReadIndex(_) => tracing::debug_span!("forwarded", id = forward.id, user = forward.principal),
             _ => tracing::info_span!("forwarded", id = forward.id, user = forward.principal),
         };
-        self.work(forward).instrument(span).await
+        self.work(forward).instrument(span).await.map_err(|error| self.retryable_if_corrupt(error))
     }
 
     async fn work(self: &Arc<Self>, forward: Forward) -> Result<Forwarded> {

@@ -34,7 +34,7 @@ impl Config {
             Some(file) => values.add_file(file)?,
             None => (Vec::new(), None),
         };
-        values.add_env(env)?;
+        warnings.extend(values.add_env(env)?);
         values.add_flags(flags);
         let config = build(&values)?;
         warnings.extend(without_effect(&config));
@@ -50,6 +50,7 @@ pub(super) fn defaults() -> Config {
         mongo_port: None,
         mongo_replica_set: None,
         mongo_advertise: None,
+        probe_port: None,
         data_dir: PathBuf::from("data"),
         backup_dir: None,
         distributed: false,
@@ -110,6 +111,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         mongo_port,
         mongo_replica_set,
         mongo_advertise,
+        probe_port: Some(values.number(keys::PROBE_PORT, 0)?).filter(|port| *port > 0),
         data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
             .unwrap_or(default.data_dir),
         backup_dir: path(values, keys::BACKUP_DIR, "a directory, such as /mnt/backups")?,

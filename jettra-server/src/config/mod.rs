@@ -52,6 +52,8 @@ pub struct Config {
     pub mongo_replica_set: Option<String>,
     /// The `host:port` that drivers discover, if the node is a member of a replica set.
     pub mongo_advertise: Option<String>,
+    /// An additional port without TLS, for probes that have no client certificate.
+    pub probe_port: Option<u16>,
     /// Where everything is kept. Absolute once loaded by [`Config::load`].
     pub data_dir: PathBuf,
     /// Directory of the node's backups; none: one in the data directory.

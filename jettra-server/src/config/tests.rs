@@ -295,3 +295,12 @@ fn the_environment_file_of_the_packages_has_every_key() {
     let there = std::fs::read_to_string(path).unwrap_or_default();
     assert!(there == environment_file(), "run this test once with JETTRA_WRITE_EXPECTED=1 and look at the change");
 }
+
+#[test]
+fn service_links_do_not_override_ports() {
+    let file = FileText { path: "config.json".into(), text: r#"{"Port": 9000}"#.into() };
+    let names = ["JETTRA_PORT", "JETTRA_MONGO_PORT", "JETTRA_PROBE_PORT"];
+    let env = names.map(|name| (name.to_owned(), "tcp://192.0.2.1:8080".to_owned())).into();
+    let Loaded { config, warnings, .. } = Config::resolve(Some(&file), &env, &Flags::default()).unwrap();
+    assert_eq!((config.port, config.mongo_port, config.probe_port, warnings.len()), (9000, None, None, 3));
+}

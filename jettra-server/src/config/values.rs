@@ -108,20 +108,26 @@ impl Values {
         Ok((warnings, note))
     }
 
-    /// Adds what the environment says. A variable that is empty counts as not set.
-    pub(super) fn add_env(&mut self, env: &BTreeMap<String, String>) -> Result<(), ConfigError> {
+    /// Adds the values of the environment, and returns warnings. An empty variable counts as not set.
+    pub(super) fn add_env(&mut self, env: &BTreeMap<String, String>) -> Result<Vec<String>, ConfigError> {
         let given = env.iter().filter(|(_, text)| !text.is_empty()).map(|(name, _)| name);
         for name in given.filter(|name| KEYS.iter().all(|key| key.env != *name)) {
             if let Some(key) = Key::of_variable_meant_by(name) {
                 return Err(ConfigError::Misspelt { name: name.clone(), origin: Source::Environment, meant: key.env });
             }
         }
+        let mut warnings = Vec::new();
         for key in KEYS {
-            if let Some(text) = env.get(key.env).filter(|text| !text.is_empty()) {
+            let Some(text) = env.get(key.env).filter(|text| !text.is_empty()) else { continue };
+            // Kubernetes sets `<SERVICE>_PORT=tcp://…` for each Service, and Docker for each link.
+            if key.env.ends_with("_PORT") && text.starts_with("tcp://") {
+                warnings
+                    .push(format!("{}={text} is ignored: it is the address of a linked service, not a port", key.env));
+            } else {
                 self.0.insert(key.name, (from_text(key, text), Source::Env(key.env)));
             }
         }
-        Ok(())
+        Ok(warnings)
     }
 
     /// Adds what the command line says.

@@ -27,6 +27,13 @@ impl Error {
         self
     }
 
+    /// The same details, such as the number of documents written, with the code and message of `other`.
+    #[must_use]
+    pub fn recast(mut self, other: &Error) -> Self {
+        (self.0.code, self.0.message) = (other.code(), other.message().to_owned());
+        self
+    }
+
     /// The error's code.
     pub fn code(&self) -> ErrorCode {
         self.0.code

@@ -161,7 +161,8 @@ async fn enter(
             None => Ok(answer.into_response()),
         }
     };
-    let answered = entered.await.unwrap_or_else(|e| span::of_failure(route, id).in_scope(|| response::error(e)));
+    let answered = entered.await.map_err(|e| app.service.cluster.retryable_if_corrupt(e));
+    let answered = answered.unwrap_or_else(|e| span::of_failure(route, id).in_scope(|| response::error(e)));
     (answered, known)
 }
 

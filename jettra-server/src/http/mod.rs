@@ -5,6 +5,7 @@
 //! - `route`, `routes`: the route table, with one file of handlers per area
 //! - `request`, `body`, `body_fields`, `upload`, `response`, `sse`: parsing and rendering
 //! - `proxy`: requests that another node must serve
+//! - `probes`: the separate port for probes
 //! - `rpc`: calls from other nodes
 //! - `span`, `meter`: logging and metrics
 //! - `cluster_feed`: the cluster status that the web UI follows
@@ -18,6 +19,7 @@ mod conn;
 mod meter;
 mod middleware;
 mod openapi;
+mod probes;
 mod proxy;
 mod request;
 mod response;
@@ -31,5 +33,6 @@ mod upload;
 
 pub use self::app::App;
 pub use self::conn::server::serve;
+pub use self::probes::serve_probes;
 use self::route::{Access, Database};
 use self::routes::all as routes;

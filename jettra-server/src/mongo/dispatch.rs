@@ -62,7 +62,8 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
             body.scalar("ok", Typed::Double(1.0));
             (body, index, !has_write_errors, "ok")
         }
-        Err(mut error) => {
+        Err(error) => {
+            let mut error = server.service.cluster.retryable_if_corrupt(error);
             if is_user_changed(&error) {
                 let (service, limit) = (&server.service, server.service.config.request_timeout);
                 let explained =

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use clap::Args;
 
+use crate::cluster::Incident;
 use crate::cluster::addresses::{self, Addresses};
 use crate::cluster::identity::{self, Identity};
 use crate::offline::data_dir::DataDir;
@@ -36,6 +37,10 @@ pub struct RepairArgs {
 
 /// Memory for reading a state, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
+
+const CORRECTED: &str = "corrected";
+/// The search for a flipped bit takes quadratic time, and no intact file is this large.
+const MAX_CORRECTED_BYTES: usize = 16 << 10;
 
 /// A line of the report.
 struct Row {
@@ -118,9 +123,6 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
         return Err(why);
     }
     let of = |name: &str| dir.join(name);
-    let is_identity = |bytes: &[u8]| checksummed::read_json::<Identity>(bytes).is_some();
-    let is_line = |bytes: &[u8]| checksummed::read_line(bytes).is_some();
-    let is_addresses = |bytes: &[u8]| checksummed::read_json::<Addresses>(bytes).is_some();
     let mut identity_is_lost = small_file(&mut report, &identity::path(dir.path()), &is_identity) == Small::Lost;
     // A node makes it at its first start, before anything else.
     identity_is_lost |= !identity::path(dir.path()).exists();
@@ -247,6 +249,38 @@ impl Who {
     }
 }
 
+fn is_identity(bytes: &[u8]) -> bool {
+    checksummed::read_json::<Identity>(bytes).is_some()
+}
+
+fn is_addresses(bytes: &[u8]) -> bool {
+    checksummed::read_json::<Addresses>(bytes).is_some()
+}
+
+fn is_line(bytes: &[u8]) -> bool {
+    checksummed::read_line(bytes).is_some()
+}
+
+/// Corrects single flipped bits in the checksummed files of a node that is starting. Other corruption is left to the code that
+/// reads each file. Blocks.
+///
+/// # Errors
+/// A correction cannot be recorded.
+pub fn correct_small_files(dir: &Path) -> std::io::Result<()> {
+    let (mut report, state) = (Report::default(), dir.join("state"));
+    small_file(&mut report, &identity::path(dir), &is_identity);
+    small_file(&mut report, &addresses::path(dir), &is_addresses);
+    for path in [dir.join("secret"), state.join("CURRENT")] {
+        small_file(&mut report, &path, &is_line);
+    }
+    if let Ok(Some(generation)) = state_in_use(&state) {
+        small_file(&mut report, &storage::mark_path(&state.join(generation.to_string())), &is_line);
+    }
+    report.rows.iter().filter(|row| row.done == CORRECTED).try_for_each(|row| {
+        Incident::record_repair(dir, &format!("one flipped bit in {}", row.what), "corrected the bit")
+    })
+}
+
 /// How a small file is after it was looked at.
 #[derive(Debug, PartialEq, Eq)]
 enum Small {
@@ -274,9 +308,10 @@ fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool
         report.whole(name, "intact");
         return Small::Whole;
     }
-    match checksummed::with_one_bit_mended(&bytes, is_whole).map(|mended| write_as_before(path, &mended)) {
+    let corrected = (bytes.len() <= MAX_CORRECTED_BYTES).then(|| checksummed::with_one_bit_mended(&bytes, is_whole));
+    match corrected.flatten().map(|mended| write_as_before(path, &mended)) {
         Some(Ok(())) => {
-            report.damaged(name, "one flipped bit", "corrected");
+            report.damaged(name, "one flipped bit", CORRECTED);
             Small::Whole
         }
         Some(Err(e)) => {
@@ -312,9 +347,7 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
     let mut contradiction = Ok(None);
     let verified = state_in_use(state).and_then(|generation| {
         if let Some(generation) = generation {
-            small_file(report, &storage::mark_path(&state.join(generation.to_string())), &|bytes| {
-                checksummed::read_line(bytes).is_some()
-            });
+            small_file(report, &storage::mark_path(&state.join(generation.to_string())), &is_line);
         }
         // Everything is read below; a collection with all its documents is a long read, and the only certain one.
         let Some(store) = StateStore::look(state, &Options { cache_bytes: CACHE_BYTES, ..Options::default() })? else {

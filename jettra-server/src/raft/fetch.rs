@@ -9,16 +9,19 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 
-use super::log::{LogId, LogStore, Position};
-use super::machine::log_id;
+use super::log::{LogId, LogStore, Position, Vote};
+use super::machine::{apply_entries, log_id};
 use super::snapshot::{self, Reader};
 use super::store::{Fresh, StateStore};
 use crate::peers::StreamKey;
-use crate::state::{Importer, Pin, State};
+use crate::state::{Halt, Importer, Pin, State};
 use crate::sys::fatal::{FatalError, Kind};
 
 /// A side that does nothing for so long is given up.
 const IDLE: Duration = Duration::from_secs(30);
+
+/// Bytes of entries that [`rebuild`] applies in one batch.
+const REPLAY_BYTES: usize = 1 << 20;
 
 /// The pinned state as a stream of sealed chunks.
 pub fn stream(
@@ -86,6 +89,41 @@ where
     }
     let swapped = tokio::task::spawn_blocking(move || store.swap(fresh, state)).await;
     swapped.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
+}
+
+/// Applies the committed entries of a log that was never purged to a new store, verifies it and installs it. Blocks.
+///
+/// # Errors
+/// I/O errors, and corruption of the log or the new store. The state in use is then untouched.
+pub fn rebuild(log: &LogStore, store: &StateStore) -> Result<(), FatalError> {
+    let fault = |halt: Halt| halt.fault();
+    let fresh = store.fresh().map_err(fault)?;
+    let state = fresh.store().and_then(State::open).map_err(fault)?;
+    let (mut next, end) = (0, log.committed().map_or(0, |id| id.index + 1));
+    while next < end {
+        let entries = tokio::runtime::Handle::current().block_on(log.read(next, end, REPLAY_BYTES));
+        let entries = entries.map_err(|e| FatalError::io("cannot read the Raft log", &e))?;
+        if entries.is_empty() {
+            return Err(FatalError::new(Kind::Damage, format!("the Raft log has no entry {next}")));
+        }
+        next += entries.len() as u64;
+        apply_entries(&state, &entries.into_iter().map(|entry| (entry, None)).collect::<Vec<_>>()).map_err(fault)?;
+    }
+    state.durable_point().and_then(|_| state.verify()).map_err(fault)?;
+    store.swap(fresh, state).map_err(fault)
+}
+
+/// Advances the stored term to that of a fetched state, so that no entry of the log is newer than the vote. The node votes for
+/// itself, which cannot affect that term: it already has a leader.
+///
+/// # Errors
+/// I/O errors.
+pub async fn adopt_term(log: &LogStore, state: &State, raft_id: u64) -> std::io::Result<()> {
+    let term = log_id(&state.applied().position)?.map_or(0, |id| Position::from(id).term);
+    if term > log.vote().map_or(0, |vote| vote.leader_id.term) {
+        log.save_vote(Vote::new(term, raft_id)).await?;
+    }
+    Ok(())
 }
 
 /// Fits the log to a state that came from another member, and takes the note of that away; refuses any other state that
@@ -257,6 +295,27 @@ mod tests {
         assert_eq!(log.bounds(), (6, 6));
         assert!(!member.has_arrived() && !dir.path().join("member/ARRIVED").exists());
         reconcile(&log, &member).await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_rebuild_applies_only_committed_entries_and_keeps_the_log() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = log(&dir.path().join("log"), &[1, 1, 2, 2], Some(LogId::new_term_index(2, 2))).await;
+        let store = store(&dir.path().join("state"), 0);
+        tokio::task::block_in_place(|| rebuild(&log, &store)).unwrap();
+        reconcile(&log, &store).await.unwrap();
+        assert_eq!((store.state().applied().index, log.bounds()), (Some(2), (0, 4)));
+    }
+
+    #[tokio::test]
+    async fn a_fetched_state_replaces_only_the_vote_of_an_earlier_term() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = log(&dir.path().join("log"), &[1], None).await;
+        log.save_vote(Vote::new(3, 9)).await.unwrap();
+        for (term, expected) in [(2, Vote::new(3, 9)), (3, Vote::new(3, 9)), (4, Vote::new(4, 1))] {
+            adopt_term(&log, &state(term, 5), 1).await.unwrap();
+            assert_eq!(log.vote(), Some(expected));
+        }
     }
 
     #[tokio::test]

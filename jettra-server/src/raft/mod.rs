@@ -50,7 +50,7 @@ pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;
 pub use store::{
     StateStore, engine_in as state_engine, in_use as state_in_use, mark_damaged, point_to as point_state_to,
-    unmark_damaged,
+    snapshot_index_in, unmark_damaged,
 };
 pub use succession::refuses;
 pub use wire::Envelope;

@@ -73,8 +73,9 @@ pub fn mark_damaged(dir: &Path, what: &str) -> io::Result<()> {
 /// I/O errors.
 pub fn unmark_damaged(dir: &Path) -> io::Result<()> {
     match std::fs::remove_file(dir.join(DAMAGED)) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
-        _ => Ok(()),
+        Ok(()) => crate::sys::files::keep_name(&dir.join(DAMAGED)),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(e) => Err(e),
     }
 }
 
@@ -107,11 +108,47 @@ impl StateStore {
         Self::open_generation(dir, generation, options).map(Some)
     }
 
+    /// Opens an empty placeholder beside the corrupt state in `dir`. That state stays current, also after a crash, until
+    /// [`StateStore::swap`] installs a verified one. Blocks.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub(crate) fn open_beside(dir: &Path, options: &Options) -> Result<Self, Halt> {
+        let options = Options { engine: engine_in(dir).unwrap_or(options.engine), ..*options };
+        if let Ok(Some(corrupt)) = in_use(dir) {
+            remove_others(dir, corrupt).map_err(|e| halt(dir, &e))?;
+        }
+        let highest = generations(dir).map_err(|e| halt(dir, &e))?.pop().unwrap_or(1);
+        Self::open_store(dir, highest + 1, &options, None)
+    }
+
+    /// Ends the repair that [`StateStore::open_beside`] began: removes the corruption marker and the stores that precede
+    /// `placeholder`. Blocks.
+    ///
+    /// # Errors
+    /// I/O errors; no state was installed.
+    pub(crate) fn discard_corrupt(&self, placeholder: u64) -> io::Result<()> {
+        if self.generation() <= placeholder {
+            return Err(io::Error::other("the corrupt state has not been replaced"));
+        }
+        unmark_damaged(&self.dir)?;
+        let mut corrupt = generations(&self.dir)?.into_iter().filter(|number| *number < placeholder);
+        corrupt.try_for_each(|number| std::fs::remove_dir_all(self.dir.join(number.to_string())))
+    }
+
+    /// The number of the store in use.
+    pub(crate) fn generation(&self) -> u64 {
+        self.current.read().0
+    }
+
     fn open_generation(dir: &Path, generation: u64, options: &Options) -> Result<Self, Halt> {
+        Self::open_store(dir, generation, options, arrived(dir, generation)?)
+    }
+
+    fn open_store(dir: &Path, generation: u64, options: &Options, arrived: Option<u64>) -> Result<Self, Halt> {
         let path = dir.join(generation.to_string());
         let state = State::open(Arc::new(Store::open(&path, options)?))?;
         state.durable_point()?;
-        let arrived = arrived(dir, generation)?;
         Ok(StateStore {
             dir: dir.to_owned(),
             options: Options { engine: storage::detect_engine(&path).unwrap_or(options.engine), ..*options },
@@ -233,9 +270,21 @@ impl StateStore {
 
     /// Keeps why the state machine ends, for the person who is told, and makes it an error for openraft.
     pub(super) fn ending(&self, halt: Halt) -> io::Error {
+        self.fail(&halt);
+        io::Error::other(halt)
+    }
+
+    /// Records a fatal error of the state, and wakes the task that stops the node.
+    pub(crate) fn fail(&self, halt: &Halt) {
         self.fault.get_or_init(|| halt.fault());
         self.failed.notify_one();
-        io::Error::other(halt)
+    }
+
+    /// Makes a storage error fatal that only a reader has seen so far.
+    pub(crate) fn check_storage(&self) {
+        if let Some(error) = self.state().store().failure() {
+            self.fail(&error.clone().into());
+        }
     }
 
     /// What has ended the state machine, if anything.
@@ -335,6 +384,11 @@ pub fn engine_in(dir: &Path) -> Option<EngineKind> {
     numbers.map(|number| dir.join(number.to_string())).find_map(|path| storage::detect_engine(&path))
 }
 
+/// The index of a snapshot in `dir` that the log may not cover yet, if that can be read.
+pub fn snapshot_index_in(dir: &Path) -> Option<u64> {
+    arrived(dir, in_use(dir).ok()??).ok()?
+}
+
 /// The index that the note in `dir` tells of `generation`; a note of another one was overtaken.
 fn arrived(dir: &Path, generation: u64) -> Result<Option<u64>, Halt> {
     let note = dir.join(ARRIVED);
@@ -393,6 +447,39 @@ fn halt(path: &Path, e: &io::Error) -> Halt {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_corrupt_state_stays_current_at_every_crash_point_before_the_swap() {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let _entered = runtime.enter();
+        for completed_steps in 0..4 {
+            let (root, options) = (tempfile::tempdir().unwrap(), Options::default());
+            let dir = root.path();
+            drop(StateStore::open(dir, &options).unwrap());
+            mark_damaged(dir, "a bad block").unwrap();
+            let store = StateStore::open_beside(dir, &options).unwrap();
+            let placeholder = store.generation();
+            assert!(store.discard_corrupt(placeholder).is_err());
+            if completed_steps > 0 {
+                let mut fresh = store.fresh().unwrap();
+                let state = State::open(fresh.store().unwrap()).unwrap();
+                match completed_steps {
+                    // A crash leaves the incomplete store on disk.
+                    1 => fresh.path = PathBuf::new(),
+                    _ => store.swap(fresh, state).unwrap(),
+                }
+            }
+            if completed_steps == 3 {
+                store.discard_corrupt(placeholder).unwrap();
+            }
+            drop(store);
+            let current = if completed_steps < 2 { 1 } else { 3 };
+            assert_eq!((in_use(dir).unwrap(), dir.join("1").exists()), (Some(current), completed_steps < 3));
+            assert_eq!(StateStore::open(dir, &options).is_ok(), completed_steps == 3);
+            drop(StateStore::open_beside(dir, &options).unwrap());
+            assert_eq!(generations(dir).unwrap(), [current, current + 1], "interrupted repairs do not accumulate");
+        }
+    }
 
     #[test]
     fn a_look_makes_and_removes_nothing() {

@@ -48,7 +48,7 @@ const SETTINGS: &[(&str, &str)] = &[
 /// `value` in the unit that the name of its key or setting implies.
 fn with_unit(name: &str, value: u64) -> String {
     match name {
-        "Port" | "MongoPort" => value.to_string(),
+        "Port" | "MongoPort" | "ProbePort" => value.to_string(),
         _ if name.ends_with("Bytes") => bytes(value),
         _ if name.ends_with("Ms") => millis(value),
         _ => count(value),

@@ -111,6 +111,8 @@ pub const METRICS: &[Metric] = &[
         help: "Members that took part in the last comparison." },
     Metric { name: "jettra_digest_mismatch", kind: Kind::Gauge,
         help: "On the leader, 1 while a member's copy of a collection differs from the others." },
+    Metric { name: "jettra_corruption_timestamp_seconds", kind: Kind::Gauge,
+        help: "When this node found the corruption that its last start repaired, in seconds since 1970." },
     Metric { name: "jettra_scrub_keys_total", kind: Kind::Counter,
         help: "Keys verified by the scrub." },
     Metric { name: "jettra_scrub_passes_total", kind: Kind::Counter,

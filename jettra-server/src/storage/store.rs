@@ -409,6 +409,11 @@ impl Store {
         Scan::new(self, from, to, Order::Descending)
     }
 
+    /// The first failure of the engine, after which every call fails.
+    pub fn failure(&self) -> Option<&StorageError> {
+        self.failure.get()
+    }
+
     fn works(&self) -> Result<()> {
         self.failure.get().map_or(Ok(()), |failure| Err(failure.clone()))
     }

@@ -148,6 +148,12 @@ pub fn repair_command(data_dir: &Path) -> String {
     format!("jettra-server repair --data-dir {}", shell_word(&data_dir.display().to_string()))
 }
 
+/// The advice for a corrupt state of which no healthy copy exists.
+pub fn salvage_advice(data_dir: &Path) -> String {
+    let dir = shell_word(&data_dir.display().to_string());
+    format!("copy what is readable: jettra-server salvage {dir} [directories of other members] --into <new directory>")
+}
+
 /// `text` as one word of a shell's command line.
 pub fn shell_word(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-:".contains(c);

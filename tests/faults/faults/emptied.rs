@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::kill::everyone;
-use super::membership::{register, remove};
+use super::membership::patience;
 use super::{Aim, Deed, Fault, seconds, start};
 use crate::machines::Machine;
 use crate::world::{Claim, Need, World};
@@ -61,26 +61,26 @@ impl Fault for Emptied {
                 start(machine, &entry).await;
             }
             world.rest(seed.between(Duration::ZERO, seconds(3))).await;
-            for machine in empty {
+            // An intact majority replaces the lost member.
+            for machine in empty.iter().filter(|_| count > 1) {
                 let view = machine.get("/api/cluster", seconds(30)).await?.success()?;
                 if !view["clusterId"].is_null() {
                     return Err(format!("{} started empty and is in a cluster: {view}", machine.name));
                 }
             }
+            // All stop first: once a majority is back, it would replace any that is still empty.
+            for machine in unmounted {
+                machine.node.lock().await.kill();
+            }
             for machine in unmounted {
                 let mut node = machine.node.lock().await;
-                node.kill();
                 node.configure("DataDir", "data");
                 std::fs::remove_dir_all(mount_point(machine.dir())).unwrap();
                 drop(node);
                 start(machine, &entry).await;
             }
             drop(absent);
-            // If it ran, it would join by itself, and a repeated removal would hit the new member.
-            lost.node.lock().await.kill();
-            remove(&world, lost, &mut seed).await?;
-            start(lost, &entry).await;
-            register(&world, lost, true, &mut seed).await
+            world.machines.are_whole(patience(&world)).await
         }))
     }
 }

@@ -14,7 +14,7 @@ use crate::world::{Claim, World};
 /// How long it may take until the cluster does what it is told, while other faults go on and end.
 const PATIENCE: Duration = seconds(60);
 
-fn patience(world: &World) -> Duration {
+pub fn patience(world: &World) -> Duration {
     PATIENCE.mul_f64(world.starvation.factor()) + world.environment.transfer_time()
 }
 

@@ -4,6 +4,7 @@
 //! A new one: implement [`Fault`] and add it to [`all`].
 
 mod aimed;
+mod bit_flips;
 mod clock;
 mod disk;
 mod emptied;
@@ -39,6 +40,11 @@ pub trait Fault: Send + Sync {
     /// What it cannot be done without.
     fn needs(&self) -> &'static [Need] {
         &[]
+    }
+
+    /// Whether a short run draws it without naming it.
+    fn suits_short_runs(&self) -> bool {
+        true
     }
 
     /// Chooses what it is done to and how; nothing where that is not to be had at the moment.
@@ -129,6 +135,7 @@ pub fn all() -> Vec<Box<dyn Fault>> {
     all.extend(others);
     all.extend(outages::all());
     all.extend(volume::all());
+    all.push(Box::new(bit_flips::BitFlips::default()));
     all
 }
 

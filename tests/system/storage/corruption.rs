@@ -1,5 +1,4 @@
-//! A bit flips in a file of a node that does not run: it is found before anything wrong is served, and the command in
-//! the message mends it, or names the commands that do.
+//! Corruption is found before wrong data is served. The node repairs it, or names the commands that do.
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -45,6 +44,16 @@ async fn documents(node: &Node, consistency: &str) -> Result<Value, String> {
     node.try_get(&format!("/api/query?db=shop&col=things&limit=0{consistency}")).await?.success()
 }
 
+/// Repeats a read until it succeeds. Every error must be one that clients retry.
+async fn read_through_repair(node: &Node, path: &str) -> Value {
+    eventually(LIMIT, "the read succeeds", async || {
+        let response = node.try_get(path).await?;
+        assert!(matches!(response.status, 200 | 503 | 504), "{}", response.shown());
+        response.success()
+    })
+    .await
+}
+
 /// Starts the node at `place` and reads everything from it, until it has what the others have or has ended.
 async fn start(cluster: &mut Cluster, place: usize) -> Start {
     let expected = match cluster.nodes.len() {
@@ -70,8 +79,8 @@ async fn start(cluster: &mut Cluster, place: usize) -> Start {
                 // A document is read by its id on another path than a query's.
                 for document in expected.as_array().unwrap() {
                     let id = document["_id"].as_str().unwrap();
-                    let one = node.get(&format!("/api/doc?db=shop&col=things&id={id}")).await;
-                    assert_eq!(&one.ok(), document);
+                    let path = format!("/api/doc?db=shop&col=things&id={id}");
+                    assert_eq!(&read_through_repair(node, &path).await, document);
                 }
                 return Start::Serves;
             }
@@ -112,6 +121,10 @@ async fn run_named(node: &Node, command: &[String]) -> (i32, String) {
     (output.status.code().unwrap(), printed)
 }
 
+async fn repair(node: &Node) -> (i32, String) {
+    run_named(node, &["repair", "--data-dir", "data"].map(str::to_owned)).await
+}
+
 /// Start, middle and end.
 fn places(path: &Path) -> [usize; 3] {
     let bytes = std::fs::metadata(path).unwrap().len() as usize;
@@ -132,20 +145,20 @@ async fn a_flipped_bit_in_a_small_file_is_found_and_put_back() {
         for n in 0..3 {
             let at = places(&path)[n];
             let whole = flip(&path, at, n as u8);
-            let Start::Refused(said) = start(&mut cluster, VICTIM).await else {
-                panic!("{path:?} at {at} went unnoticed")
-            };
-            let command = command_of(&said, &path.file_name().unwrap().to_string_lossy());
-            let (code, printed) = run_named(&cluster.nodes[VICTIM], &command).await;
-            assert_eq!(code, 0, "{printed}");
-            assert!(printed.contains("corrected"), "{printed}");
+            if n == 0 {
+                assert!(matches!(start(&mut cluster, VICTIM).await, Start::Serves), "{path:?}");
+                let name = path.file_name().unwrap().to_string_lossy();
+                assert!(cluster.nodes[VICTIM].log().contains(&format!("one flipped bit in {name}")));
+                cluster.nodes[VICTIM].kill();
+                continue;
+            }
+            let (code, printed) = repair(&cluster.nodes[VICTIM]).await;
+            assert!(code == 0 && printed.contains("corrected"), "{printed}");
             // The store's own mark moves on when the repair reads the store.
             if !path.ends_with("durable") {
                 assert_eq!(std::fs::read(&path).unwrap(), whole, "{path:?} is as it was");
             }
         }
-        assert!(matches!(start(&mut cluster, VICTIM).await, Start::Serves));
-        cluster.nodes[VICTIM].kill();
     }
     // The mark has two slots and the addresses are written anew: a node goes on without them.
     for path in [dir.join("log.acked"), dir.join("members.json")] {
@@ -230,38 +243,28 @@ async fn state_is_built_again(engine: &str) {
                 break; // the state was set aside, and the new one has other files
             }
             flip(path, at, n as u8 + 1);
-            let (said, command) = match start(&mut cluster, VICTIM).await {
-                Start::Refused(said) => {
-                    let command = command_of(&said, "state");
-                    (said, command)
+            let repairs = |cluster: &Cluster| cluster.nodes[VICTIM].log().matches("rebuilt its state").count();
+            let before = repairs(&cluster);
+            let started = start(&mut cluster, VICTIM).await;
+            assert!(matches!(started, Start::Serves), "{path:?} at {at}: {started:?}");
+            cluster.nodes[VICTIM].stop_gracefully().await;
+            if repairs(&cluster) == before {
+                // The block is unused, or no reader has needed it yet. `repair` reads everything.
+                let is_read_late = DOCUMENTS.iter().any(|below| path.parent().unwrap().ends_with(below));
+                assert!(is_read_late, "{path:?} at {at} went unnoticed");
+                let (code, printed) = repair(&cluster.nodes[VICTIM]).await;
+                assert_eq!(code, 0, "{printed}");
+                if !printed.contains("set aside") {
+                    continue;
                 }
-                Start::Serves => {
-                    // A slot that nobody uses, or one that no reader has come to yet: the check reads all.
-                    let is_read_late = DOCUMENTS.iter().any(|below| path.parent().unwrap().ends_with(below));
-                    assert!(is_read_late, "{path:?} at {at} went unnoticed");
-                    cluster.nodes[VICTIM].stop_gracefully().await;
-                    ("nothing".to_owned(), ["repair", "--data-dir", "data"].map(str::to_owned).to_vec())
-                }
-            };
-            let (code, printed) = run_named(&cluster.nodes[VICTIM], &command).await;
-            assert_eq!(code, 0, "{said}\n{printed}");
-            if said == "nothing" && !printed.contains("CORRUPT") {
-                continue;
             }
             found += 1;
             kinds.insert(path.parent().unwrap().file_name().unwrap().to_string_lossy().into_owned());
-            assert!(printed.contains("set aside"), "{said}\n{printed}");
-            assert!(matches!(start(&mut cluster, VICTIM).await, Start::Serves), "after {said}");
-            cluster.nodes[VICTIM].stop_gracefully().await;
             break;
         }
         assert!(matches!(start(&mut cluster, VICTIM).await, Start::Serves));
     }
     assert!(found >= 4 && kinds.len() >= 3, "{found} flips were found in {kinds:?}");
-    let aside = std::fs::read_dir(data(&cluster.nodes[VICTIM])).unwrap();
-    let aside =
-        aside.filter(|entry| entry.as_ref().unwrap().file_name().to_string_lossy().starts_with("state.damaged-"));
-    assert_eq!(aside.count(), found, "nothing was deleted");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -287,9 +290,6 @@ async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_o
     let manifest = in_use(&dir).join("tree/current");
     let middle = places(&manifest)[1];
     flip(&manifest, middle, 6);
-    let Start::Refused(said) = start(&mut cluster, VICTIM).await else { panic!("unnoticed") };
-    let (code, printed) = run_named(&cluster.nodes[VICTIM], &command_of(&said, "tree/")).await;
-    assert!(code == 0 && printed.contains("fetches the state from another member"), "{printed}");
 
     // The others go on writing meanwhile. It is killed while it fetches, and begins again.
     let writers = Writers::start(&cluster, 4, "meanwhile");
@@ -333,16 +333,25 @@ fn newest_chunk(node: &Node) -> PathBuf {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_member() {
     let mut cluster = members_with_data().await;
+    // A node that knows no other members cannot ask them to replace it, so it exits.
+    let addresses = data(&cluster.nodes[VICTIM]).join("members.json");
+    let hidden = addresses.with_extension("hidden");
     for gently in [true, false] {
         write_some(&cluster, if gently { "gently" } else { "killed" }).await;
         cluster.nodes[0].post("/api/doc?db=shop&col=things", json!({"_id": "needle", "n": gently})).await.ok();
         cluster.settled().await;
+        eventually(LIMIT, "all addresses are stored", async || {
+            let text = std::fs::read_to_string(&addresses).unwrap_or_default();
+            if text.contains("node3") { Ok(()) } else { Err(text) }
+        })
+        .await;
         let victim = &mut cluster.nodes[VICTIM];
         if gently {
             victim.stop_gracefully().await;
         } else {
             victim.kill();
         }
+        std::fs::rename(&addresses, &hidden).unwrap();
         let chunk = newest_chunk(victim);
         let bytes = std::fs::read(&chunk).unwrap();
         let needle = last_place_of(&bytes, b"needle");
@@ -367,6 +376,7 @@ async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_memb
             assert_eq!(std::fs::read(&chunk).unwrap(), flipped, "a damaged log is left as it is");
             std::fs::write(&chunk, &bytes).unwrap();
         }
+        std::fs::rename(&hidden, &addresses).unwrap();
         // Whole again, it serves; a tail of zeros was promised to nobody and goes.
         std::fs::write(&chunk, [&bytes[..], &[0; 500]].concat()).unwrap();
         assert!(matches!(start(&mut cluster, VICTIM).await, Start::Serves));
@@ -376,8 +386,7 @@ async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_memb
     // The commands that the repair names, as they stand there.
     let chunk = newest_chunk(&cluster.nodes[VICTIM]);
     flip(&chunk, 20, 3);
-    let Start::Refused(said) = start(&mut cluster, VICTIM).await else { panic!("unnoticed") };
-    let (code, printed) = run_named(&cluster.nodes[VICTIM], &command_of(&said, "log")).await;
+    let (code, printed) = repair(&cluster.nodes[VICTIM]).await;
     assert_eq!(code, 1, "{printed}");
     let commands = printed.split("as a new member: run: ").last().unwrap().trim();
     let (first, rest) = commands.split_once("; then start the node with \"Bootstrap\": false").expect(commands);

@@ -19,7 +19,8 @@ pub(super) fn lost(input: &HealthInput, claim: &Claim) -> Found {
         works: "health probes and cluster status; the other members continue without this node".to_owned(),
         at_risk: "the cluster has one working member fewer than it lists".to_owned(),
         next: format!(
-            "start it with its own data directory; if that is lost, {}",
+            "start it with its own data directory; if that is lost, it rejoins through its Peers while the other members \
+             have a majority; without Peers, {}",
             claim.way_back(&input.data_dir, false)
         ),
     }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use parking_lot::RwLock;
 
 use super::identity::{Identity, Membership, path};
+use super::retired::RetiredMember;
 use crate::peers::{Secret, Secrets};
 use crate::sys::fatal::FatalError;
 
@@ -17,6 +18,8 @@ pub struct IdentityStore {
     secrets: RwLock<Option<Secrets>>,
     /// Whether the secret was generated rather than configured, so that nodes of the same user may receive it.
     secret_is_ours: RwLock<bool>,
+    /// The member whose files are still in the data directory, while this node waits to rejoin.
+    retired: RwLock<Option<RetiredMember>>,
 }
 
 impl IdentityStore {
@@ -27,6 +30,7 @@ impl IdentityStore {
             identity_changes: tokio::sync::Mutex::default(),
             secrets: RwLock::new(secrets),
             secret_is_ours: RwLock::new(secret_is_ours),
+            retired: RwLock::default(),
         }
     }
 
@@ -55,6 +59,20 @@ impl IdentityStore {
         *self.secret_is_ours.read()
     }
 
+    /// Gives up the membership, in memory only, because the log is corrupt: see [`super::retired`].
+    pub fn retire(&self, cause: String) {
+        let mut identity = self.identity.write();
+        let Some(membership) = identity.membership.clone() else { return };
+        *self.retired.write() = Some(RetiredMember { identity: identity.clone(), membership, cause });
+        (identity.membership, identity.has_promised) = (None, false);
+        identity.incarnation = crate::sys::random::hex::<16>();
+    }
+
+    /// The membership that this node has given up, while it waits to rejoin.
+    pub fn retired_membership(&self) -> Option<Membership> {
+        self.retired.read().as_ref().map(|retired| retired.membership.clone())
+    }
+
     /// Makes this node member `membership` of a cluster at `feature_level`, with a `secret` where none is configured.
     ///
     /// # Errors
@@ -69,7 +87,9 @@ impl IdentityStore {
         identity.membership = Some(membership);
         identity.feature_level = feature_level;
         let (dir, stored, kept) = (self.data_dir.clone(), identity.clone(), secret.clone());
+        let retired = self.retired.read().clone();
         let storing = tokio::task::spawn_blocking(move || {
+            retired.map_or(Ok(()), |retired| retired.set_aside(&dir))?;
             // The secret first: a member without one could not be told from a stranger.
             if let Some(secret) = kept {
                 secret.store(&dir.join("secret"))?;
@@ -83,6 +103,7 @@ impl IdentityStore {
             *self.secret_is_ours.write() = true;
         }
         *self.identity.write() = identity;
+        *self.retired.write() = None;
         Ok(())
     }
 

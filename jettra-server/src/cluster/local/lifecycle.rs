@@ -1,6 +1,7 @@
 //! Whether this node is starting, running, draining or stopping.
 
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -29,7 +30,8 @@ pub struct Lifecycle {
     consensus: watch::Sender<Option<Arc<Consensus>>>,
     started: watch::Sender<bool>,
     opened: OnceLock<Instant>,
-    fetch_status: Mutex<Option<String>>,
+    is_repairing: AtomicBool,
+    needs_restart: AtomicBool,
     drain: CancellationToken,
     founding_status: Mutex<Option<String>>,
     stop: watch::Sender<Stop>,
@@ -42,7 +44,8 @@ impl Lifecycle {
             consensus: watch::Sender::new(None),
             started: watch::Sender::new(false),
             opened: OnceLock::new(),
-            fetch_status: Mutex::default(),
+            is_repairing: AtomicBool::new(false),
+            needs_restart: AtomicBool::new(false),
             drain: CancellationToken::new(),
             founding_status: Mutex::default(),
             stop: watch::Sender::new(Stop::Running),
@@ -67,14 +70,25 @@ impl Lifecycle {
         }
     }
 
-    /// The progress of fetching a lost state, if a fetch is in progress.
-    pub fn fetch_status(&self) -> Option<String> {
-        self.fetch_status.lock().clone()
+    /// Whether this start had to replace the state.
+    pub fn is_repairing(&self) -> bool {
+        self.is_repairing.load(Ordering::Relaxed)
     }
 
-    /// Sets or clears the [fetch status](Self::fetch_status).
-    pub fn set_fetch_status(&self, status: Option<String>) {
-        *self.fetch_status.lock() = status;
+    /// Notes that the state is being replaced. That can take long, so requests fail instead of waiting for the start.
+    pub fn set_repairing(&self) {
+        self.is_repairing.store(true, Ordering::Relaxed);
+        self.set_started();
+    }
+
+    /// Notes that the next start will repair the corruption that is stopping this node.
+    pub fn request_restart(&self) {
+        self.needs_restart.store(true, Ordering::Release);
+    }
+
+    /// Whether a [restart was requested](Self::request_restart).
+    pub fn needs_restart(&self) -> bool {
+        self.needs_restart.load(Ordering::Acquire)
     }
 
     /// The reason why an empty node with `BootstrapExpect` has not founded a cluster.
@@ -156,7 +170,15 @@ impl Lifecycle {
 
     /// Ends the process because of `fault`.
     pub fn halt(&self, fault: &FatalError) {
-        self.fail(fault.told(&self.data_dir));
+        self.fail(self.describe(fault));
+    }
+
+    /// The message for `fault`, with its remedy.
+    pub fn describe(&self, fault: &FatalError) -> String {
+        match self.needs_restart() {
+            true => format!("{fault}: the next start repairs this"),
+            false => fault.told(&self.data_dir),
+        }
     }
 
     /// Ends the process; `why` is for the person who is to mend it.

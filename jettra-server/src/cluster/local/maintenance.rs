@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::disk_guard::{self, DiskGuard};
 use super::lifecycle::Stop;
 use super::node::LocalNode;
+use super::repair::record_corruption;
 use crate::raft::{Consensus, LogStore};
 use crate::state::{Halt, HistorySweep, State};
 use crate::storage::Urgency;
@@ -120,7 +121,7 @@ impl Maintenance {
             pause = match tokio::task::spawn_blocking(move || release_space(&state, urgency)).await {
                 Ok(Ok(true)) => RELEASE_PAUSE,
                 Ok(Ok(false)) => RELEASE_IDLE_PAUSE,
-                Ok(Err(e)) => return self.local.lifecycle.halt(&e.fault()),
+                Ok(Err(halt)) => return consensus.store().fail(&halt),
                 Err(e) => return self.local.lifecycle.fail(e.to_string()),
             };
         }
@@ -164,8 +165,9 @@ impl Maintenance {
                 () = consensus.store().filling() => {}
                 _ = stop.wait_for(|s| *s != Stop::Running) => return,
             }
+            consensus.store().check_storage();
             if let Some(fault) = consensus.failure() {
-                return self.local.lifecycle.halt(&fault);
+                return self.halt(&consensus, &fault).await;
             }
             let (log, store) = (consensus.log().clone(), consensus.store().clone());
             let marks = move || log.write_mark().and_then(|()| store.settle(log.first_on_disk()));
@@ -186,14 +188,17 @@ impl Maintenance {
             }
             let picture = consensus.picture();
             if let Some(fault) = picture.halted.or_else(|| consensus.log().fault()) {
-                return self.local.lifecycle.halt(&fault);
+                return self.halt(&consensus, &fault).await;
             }
             self.disk.refresh().await;
             // What was superseded while nobody writes goes as well.
             let state = consensus.state();
             match tokio::task::spawn_blocking(move || reclaim(&state, RECLAIM_KEYS)).await {
                 Ok(Ok(_)) => {}
-                Ok(Err(e)) => return self.local.lifecycle.halt(&e.fault()),
+                Ok(Err(halt)) => {
+                    consensus.store().fail(&halt);
+                    continue;
+                }
                 Err(e) => return self.local.lifecycle.fail(e.to_string()),
             }
             let disk = consensus.log().disk_bytes();
@@ -214,10 +219,15 @@ impl Maintenance {
         }
     }
 
+    async fn halt(&self, consensus: &Consensus, fault: &FatalError) {
+        record_corruption(&self.local, consensus.log(), consensus.store(), fault).await;
+        self.local.lifecycle.halt(fault);
+    }
+
     /// Stops the node if Raft panics. It would otherwise keep reporting its last role while it serves nothing.
     async fn halt_on_raft_panic(self: Arc<Self>, consensus: Arc<Consensus>) {
         if let Some(fault) = consensus.wait_for_panic().await {
-            self.local.lifecycle.halt(&fault);
+            self.halt(&consensus, &fault).await;
         }
     }
 

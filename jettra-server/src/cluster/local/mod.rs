@@ -3,6 +3,7 @@
 //! - `node`: [`LocalNode`](node::LocalNode), which every other component holds; `options`: its configuration
 //! - `identity`, `addresses`: the files `node.json` and `members.json`; `identity_store`: identity and secrets at run time
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
+//! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
 //! - `maintenance`: checkpoints, log purging and garbage collection
 //! - `disk_guard`: rejects writes when the disk is nearly full
 //! - `clock`: cluster time
@@ -18,11 +19,14 @@ pub mod disk_guard;
 pub mod founding;
 pub mod identity;
 pub mod identity_store;
+pub mod incident;
 pub mod lifecycle;
 pub mod maintenance;
 pub mod node;
 pub mod node_url;
 pub mod options;
+pub mod repair;
+pub mod retired;
 pub mod shutdown;
 pub mod split_brain;
 pub mod startup;

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jettra_client::wire::ErrorCode;
+
 use super::founding::PromiseStore;
 use super::identity_store::IdentityStore;
 use super::lifecycle::Lifecycle;
@@ -14,6 +16,7 @@ use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, Peers, RPC_VERSION};
 use crate::raft::{Consensus, Member};
 use crate::state::{MemberDoc, State};
+use crate::sys::fatal::Kind;
 use crate::sys::supervise;
 use crate::tls::Tls;
 
@@ -114,14 +117,23 @@ impl LocalNode {
             ))
             .with("removed", index));
         }
-        self.lifecycle.running().ok_or_else(|| {
+        let running = self.lifecycle.running();
+        if running.as_ref().is_some_and(|consensus| is_corrupt(consensus)) {
+            return Err(corrupt());
+        }
+        running.ok_or_else(|| {
             if self.identity.is_member() {
-                return match self.lifecycle.fetch_status() {
-                    Some(why) => Error::unavailable(format!(
-                        "this node has lost its state and is still fetching it from another member: {why}"
-                    )),
-                    None => Error::unavailable("this node is starting: try again in a moment"),
-                };
+                return Error::unavailable(match self.lifecycle.is_repairing() {
+                    true => {
+                        "this node is replacing its corrupt or lost state: use another node; its log shows the progress"
+                    }
+                    false => "this node is starting: try again in a moment",
+                });
+            }
+            if self.identity.retired_membership().is_some() {
+                return Error::unavailable(
+                    "this node's Raft log is corrupt, and it is waiting to rejoin: use another node",
+                );
             }
             if self.lifecycle.founding_status().is_some() {
                 return Error::unavailable("this node is waiting for the other founders: see GET /api/cluster/doctor");
@@ -132,6 +144,19 @@ impl LocalNode {
                 self.options.url
             ))
         })
+    }
+
+    /// Turns an `internal` error into a retryable one if this node's store has found corruption, and starts the repair.
+    pub fn retryable_if_corrupt(&self, error: Error) -> Error {
+        if error.code() == ErrorCode::Internal
+            && let Some(consensus) = self.lifecycle.running()
+        {
+            consensus.store().check_storage();
+            if is_corrupt(&consensus) {
+                return error.recast(&corrupt());
+            }
+        }
+        error
     }
 
     /// The state in use.
@@ -191,4 +216,12 @@ impl LocalNode {
         let node = self.clone();
         supervise::spawn(name, work, move |why| node.lifecycle.fail(why));
     }
+}
+
+fn is_corrupt(consensus: &Consensus) -> bool {
+    consensus.store().fault().is_some_and(|fault| fault.kind() == Kind::Damage)
+}
+
+fn corrupt() -> Error {
+    Error::unavailable("this node has found corruption in its copy of the data: use another node, or try again")
 }

@@ -10,9 +10,22 @@ use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Refusal, Result};
 use crate::peers::{NodeInfo, OwnProcess, Peer, PeerError, RPC_VERSION, Secret, Target};
 use crate::raft::{Consensus, Envelope};
+use crate::state::MemberDoc;
 
 /// Who answers at `url`, if it may join. Nothing is written yet: a node that cannot be let in leaves no trace.
 pub async fn identify_joiner(local: &LocalNode, consensus: &Consensus, url: &str) -> Result<NodeInfo> {
+    let info = identify(local, consensus, url).await?;
+    check_is_distinct(local, consensus, url, &info)?;
+    Ok(info)
+}
+
+/// Whether the node at the URL of `old` is an empty one of the same name, which may join once `old` is removed.
+pub async fn identify_replacement(local: &LocalNode, consensus: &Consensus, old: &MemberDoc) -> Result<bool> {
+    let info = identify(local, consensus, &old.url).await?;
+    Ok(info.raft_id.is_none() && info.name == old.id && info.incarnation != old.incarnation)
+}
+
+async fn identify(local: &LocalNode, consensus: &Consensus, url: &str) -> Result<NodeInfo> {
     let stranger = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
     let info = stranger.who().await.map_err(|e| cannot_register(url, e))?;
     check_joiner(local, consensus, url, &info)?;
@@ -63,7 +76,12 @@ fn check_joiner(local: &LocalNode, consensus: &Consensus, url: &str, info: &Node
     {
         return Err(cannot_register(url, PeerError::Refused(was_removed())));
     }
-    for member in members {
+    Ok(())
+}
+
+/// Checks that no other member has the joiner's name or URL.
+fn check_is_distinct(local: &LocalNode, consensus: &Consensus, url: &str, info: &NodeInfo) -> Result<()> {
+    for member in consensus.state().members() {
         if member.id == info.name && member.incarnation != info.incarnation {
             return Err(Error::conflict(format!(
                 "{url} has the same NodeID {:?} as the member at {}: give it a unique NodeID; if it is that \

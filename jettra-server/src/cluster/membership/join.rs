@@ -63,6 +63,14 @@ pub async fn accept_membership(
             membership.raft_id, membership.cluster_id
         )));
     }
+    if let Some(retired) = local.identity.retired_membership()
+        && (retired.cluster_id != wanted.cluster_id || retired.raft_id >= wanted.raft_id)
+    {
+        return Err(Error::conflict(format!(
+            "this node has the data of member {} of cluster {}, and rejoins only that cluster, with a new Raft id",
+            retired.raft_id, retired.cluster_id
+        )));
+    }
     if !local.options().distributed {
         return Err(Error::conflict("this node is standalone: set \"distributed\": true in its config.json"));
     }

@@ -6,7 +6,7 @@
 //! - `operations`: deregister, stop, pause, resume and transfer; `replicas`: promote and demote; `upgrade`: the feature level
 //! - `leadership`: leadership transfer
 //! - `register`, `handshake`: the leader's side of a join; `join_requests`: nodes that ask to join
-//! - `join`: the joining node's side
+//! - `join`: the joining node's side; `replacement`: a member that has lost its log
 //! - `formation`: how empty nodes agree on one cluster
 //! - `moves`: members whose URL has changed
 //! - `admission`: which callers may open a session
@@ -24,6 +24,7 @@ pub mod moves;
 pub mod operations;
 pub mod plan;
 pub mod register;
+pub mod replacement;
 mod replicas;
 pub mod upgrade;
 

@@ -15,8 +15,10 @@ use super::formation::first_entries::skip_founder_ids;
 use super::handshake::{cannot_register, identify_joiner, itself, send_membership, was_removed};
 use super::leadership::not_leading;
 use super::plan::{Action, Verdict};
+use super::replacement::remove_predecessor;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::node_url::normalize_url;
+use crate::cluster::routing::call::NODE_PRINCIPAL;
 use crate::cluster::status::render::node_view;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
@@ -109,7 +111,7 @@ pub async fn register(
     wanted: Registration,
     principal: &str,
 ) -> Result<Value> {
-    let Registration { url, description, asked, voter } = wanted;
+    let Registration { url, mut description, asked, mut voter } = wanted;
     let url = joiners_url(&changes.local, &url)?;
     if asked.as_ref() == Some(&url) {
         return Err(itself(&url));
@@ -123,6 +125,13 @@ pub async fn register(
         // Only its steps are queued: a node that takes long to catch up holds up nobody.
         let joined = {
             let _queue = node.lock(limits::JOIN).await?;
+            // Only a node's own request replaces a member: an administrator who registers it gets the conflict to resolve.
+            if asked.is_none()
+                && principal == NODE_PRINCIPAL
+                && let Some(old) = remove_predecessor(&node, &consensus, &at).await?
+            {
+                (description, voter) = (old.description, Some(!old.replica));
+            }
             let known = node.local.find_member(&at)?;
             if let Some(e) = known.as_ref().and_then(|doc| role_conflict(&node.local, doc, voter)) {
                 return Err(e);

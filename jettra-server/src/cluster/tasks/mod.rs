@@ -4,6 +4,7 @@
 //! - `promotion`: promotes learners that have caught up, and finishes changes that another leader left incomplete
 //! - `elections`: records each election in the event log
 //! - `digests`: compares the members' data; `scrub`: verifies the data on this node's disk
+//! - `repairs`: reports repaired corruption in the event log
 //! - `sampler`: collects throughput, latency and lag
 //! - `indexes`: advances index builds and deletes expired documents
 //! - `history`: advances the recovery window, and shortens it if a disk is nearly full
@@ -42,6 +43,7 @@ pub mod missing_backups;
 mod other_clusters;
 mod progress;
 mod promotion;
+mod repairs;
 mod roles;
 mod round_trips;
 mod rules;
@@ -75,6 +77,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, backup_health::BackupHealth::default());
     runner::spawn(cx, consensus, elections::Elections::default());
     runner::spawn(cx, consensus, digests::Comparison::default());
+    runner::spawn(cx, consensus, repairs::RepairReport::default());
     runner::spawn(cx, consensus, scrub::Passes::default());
     runner::spawn(cx, consensus, health_check::HealthCheck);
     runner::spawn(cx, consensus, progress::ProgressCheck);

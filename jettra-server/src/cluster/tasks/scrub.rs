@@ -1,5 +1,4 @@
-//! The scrub in the background: reads everything on this node's disk again, about once a day, and stops the node where
-//! it is not what was written.
+//! Verifies all data on this node's disk about once a day. Corruption starts a repair.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::raft::Consensus;
-use crate::state::{Halt, SCRUB_STEP, Scrubbed};
+use crate::state::{SCRUB_STEP, Scrubbed};
 
 /// A node that has just started has better things to do.
 const FIRST: Duration = Duration::from_secs(60);
@@ -78,31 +77,12 @@ impl PeriodicTask for Passes {
                 (self.expected, self.read) = (self.read, 0);
             }
             Ok(Err(halt)) => {
-                let dir = std::path::PathBuf::from(cx.local.full_data_dir());
-                // Whoever starts the node again must not have it serve that.
-                if halt.is_damage()
-                    && let Err(e) = crate::raft::mark_damaged(&dir.join("state"), &halt.to_string())
-                {
-                    tracing::error!(
-                        error = %e,
-                        "failed to write the corruption marker; run `jettra-server repair` before restarting this node"
-                    );
-                }
-                cx.local.lifecycle.fail(damaged(&halt, &dir));
+                consensus.store().fail(&halt);
+                self.pause = EVERY;
             }
             Err(e) => cx.local.lifecycle.fail(e.to_string()),
         }
     }
-}
-
-/// What to tell of damage, with the command that mends it.
-fn damaged(halt: &Halt, data_dir: &std::path::Path) -> String {
-    format!(
-        "the scrub found corruption in {}: {halt}. The node is stopping so that it does not serve wrong data; \
-         inspect and repair it with: {}",
-        data_dir.join("state").display(),
-        crate::sys::fatal::repair_command(data_dir)
-    )
 }
 
 #[cfg(test)]
@@ -116,13 +96,5 @@ mod tests {
             assert!(documents as f64 / rate(documents) < 24.0 * 3600.0);
         }
         assert_eq!(rate(u64::MAX), 20_000.0);
-    }
-
-    #[test]
-    fn damage_names_the_place_and_the_command() {
-        let halt = Halt::Damage { what: "db/c".to_owned() };
-        let said = damaged(&halt, std::path::Path::new("/var/lib/jettra"));
-        assert!(said.contains("/var/lib/jettra/state") && said.contains("repair --data-dir /var/lib/jettra"), "{said}");
-        assert!(damaged(&halt, std::path::Path::new("/a b")).ends_with("repair --data-dir '/a b'"));
     }
 }

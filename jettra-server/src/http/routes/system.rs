@@ -34,7 +34,12 @@ async fn livez(_: &Arc<App>, _: Request) -> Result<Response> {
 
 async fn readyz(app: &Arc<App>, request: Request) -> Result<Response> {
     // Unauthenticated clients learn which check fails, but no ids or addresses.
-    let shows_details = !request.context.principal.is_nobody();
+    let report = readiness_report(app, !request.context.principal.is_nobody()).await;
+    report.map(|text| Response::raw(TEXT, text.into())).map_err(|text| Error::unavailable(text.trim_end()))
+}
+
+/// One line per readiness check, as an error if the node is not ready.
+pub async fn readiness_report(app: &App, shows_details: bool) -> Result<String, String> {
     let (mut text, mut is_ready) = (String::new(), true);
     for health::Check { name, is_required, result } in health::readiness(&app.service).await {
         let (mark, details) = match result {
@@ -44,7 +49,7 @@ async fn readyz(app: &Arc<App>, request: Request) -> Result<Response> {
         is_ready &= mark != '-';
         text += &if shows_details { format!("[{mark}] {name}: {details}\n") } else { format!("[{mark}] {name}\n") };
     }
-    if is_ready { Ok(Response::raw(TEXT, text.into())) } else { Err(Error::unavailable(text.trim_end())) }
+    if is_ready { Ok(text) } else { Err(text) }
 }
 
 async fn prometheus(app: &Arc<App>, _: Request) -> Result<Response> {

@@ -173,7 +173,10 @@ async fn answer_call(
     }
     end_if_removed(app, admitted.from)?;
     match call.handler {
-        Handler::Whole(handler) => handler(app.clone(), Caller::Member(admitted), body).await.map(Reply::Whole),
+        Handler::Whole(handler) => {
+            let result = handler(app.clone(), Caller::Member(admitted), body).await;
+            result.map(Reply::Whole).map_err(|error| app.service.cluster.retryable_if_corrupt(error))
+        }
         Handler::Sends(handler) => handler(app.clone(), admitted, body).await.map(Reply::Stream),
         Handler::Connects(handler) => {
             let line = parts.extensions.remove::<OnUpgrade>();

@@ -3,6 +3,7 @@
 mod bootstrap;
 mod founders;
 mod random_starts;
+mod replacement;
 mod second_cluster;
 
 use serde_json::{Value, json};

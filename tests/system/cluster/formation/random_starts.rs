@@ -5,9 +5,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde_json::json;
 
-use super::{
-    DOCS, SECRET, assert_serves_no_data, change_membership, cluster_id, doctor_reports, identical, read, write,
-};
+use super::{DOCS, SECRET, assert_serves_no_data, cluster_id, doctor_reports, identical, read, write};
 use crate::common::{Cluster, Node};
 
 const STARTS_PER_CLUSTER: u64 = 4;
@@ -69,7 +67,7 @@ async fn life_of_a_cluster(seed: u64) {
         write(&cluster.nodes[random.order()[0]], &document).await;
         cluster.nodes.iter_mut().for_each(Node::kill);
         let order = random.order();
-        let (emptied, intact) = order.split_at(count);
+        let emptied = &order[..count];
         emptied.iter().for_each(|place| cluster.nodes[*place].wipe());
         for place in random.order() {
             cluster.nodes[place].start().await;
@@ -79,15 +77,12 @@ async fn life_of_a_cluster(seed: u64) {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
-        for place in emptied {
+        // One emptied member is replaced, but two leave no majority that could remove them.
+        for place in emptied.iter().filter(|_| count == 2) {
             doctor_reports(&cluster.nodes[*place], "counts it as the member").await;
             assert_serves_no_data(&cluster.nodes[*place]).await;
         }
         check(&cluster, &id, &document).await;
-        if let [place] = emptied {
-            read(&cluster.nodes[intact[0]], &document).await;
-            change_membership(&cluster.nodes[intact[0]], "deregister", &cluster.nodes[*place]).await;
-        }
         if count < 2 {
             for node in &cluster.nodes {
                 read(node, "first").await;

@@ -18,9 +18,10 @@ const RETRY: Duration = Duration::from_millis(50);
 /// I/O errors, as one line.
 pub async fn initialize(local: &LocalNode, consensus: &Consensus) -> Result<bool, String> {
     let founders = match local.promise.of_cluster(consensus.cluster()) {
-        Some(plan) => plan.founders,
+        // A founder that has rejoined with a new Raft id still has the plan.
+        Some(plan) if consensus.id() <= plan.founders.len() as u64 => plan.founders,
         None if consensus.id() == FIRST_RAFT_ID => vec![local.member()],
-        None => return Ok(false),
+        _ => return Ok(false),
     };
     consensus.initialize((FIRST_RAFT_ID..).zip(founders).collect()).await?;
     // The note that the log has entries must not reach the disk before they do.

@@ -64,7 +64,7 @@ pub struct FormationStatus {
 
 /// This node's phase, and the nodes that it surveys.
 pub struct Survey {
-    pub(super) local: Arc<LocalNode>,
+    pub local: Arc<LocalNode>,
     phase: Mutex<Phase>,
     /// `Peers`, and the URLs learned from and about candidates.
     contacts: Mutex<BTreeSet<String>>,
@@ -89,6 +89,11 @@ impl Survey {
 
     pub(super) fn set_phase(&self, phase: Phase) {
         *self.phase.lock() = phase;
+    }
+
+    /// Shows other empty nodes that a cluster exists, so that they create none with or beside this node.
+    pub fn set_joining(&self) {
+        self.set_phase(Phase::Joining);
     }
 
     pub(super) fn contacts(&self) -> Vec<String> {

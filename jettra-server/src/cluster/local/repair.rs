@@ -1,0 +1,187 @@
+//! Replaces a corrupt or missing state. The log and the vote stay, so the node keeps its Raft id.
+//!
+//! A failed engine cannot be closed or reused, so a running node marks its state and restarts. The start then takes these steps,
+//! before Raft opens:
+//!
+//! | Step | The start after a crash |
+//! |---|---|
+//! | Write the corruption marker | Repairs, or finds the corruption again |
+//! | Fill and verify a new store, from the log or from another member | Removes the new store and repeats the repair |
+//! | Switch `state/CURRENT` | Sees the marker and repeats the repair |
+//! | Remove the marker, then the corrupt store | Opens the new store and removes the corrupt one |
+//!
+//! Any member can supply the state, because applied entries are committed.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::addresses::{Address, Addresses};
+use super::identity::Membership;
+use super::incident::Incident;
+use super::node::LocalNode;
+use crate::peers::Target;
+use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_damaged, snapshot_index_in};
+use crate::sys::fatal::{FatalError, Kind, salvage_advice};
+
+/// The first and the longest pause between two rounds of requests. A failed transfer may have read most of the sender's disk.
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const MAX_PAUSE: Duration = Duration::from_secs(10);
+/// Restarts within one incident, after which the node exits: repairs evidently do not help.
+const MAX_RESTARTS: u32 = 3;
+
+/// Runs `work` on a blocking thread.
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, FatalError> + Send + 'static,
+) -> Result<T, FatalError> {
+    tokio::task::spawn_blocking(work).await.map_err(|e| FatalError::other(e.to_string()))?
+}
+
+/// If `fault` is corruption, records it, and requests a restart if the next start can repair it. The caller stops the node.
+pub async fn record_corruption(local: &LocalNode, log: &LogStore, store: &StateStore, fault: &FatalError) {
+    let is_in_state = store.fault().as_ref() == Some(fault);
+    if fault.kind() != Kind::Damage || !(is_in_state || log.unread().as_ref() == Some(fault)) {
+        return;
+    }
+    let (dir, cause, has_entire_log) = (local.options().data_dir.clone(), fault.to_string(), log.bounds().0 == 0);
+    let record = move || -> io::Result<bool> {
+        if is_in_state {
+            mark_damaged(&dir.join("state"), &cause)?;
+        }
+        let incident = Incident::update(&dir, &cause, |incident| incident.stops += 1)?;
+        let has_peers = Addresses::load(&dir).map_or(true, |known| known.is_some_and(|known| known.members.len() > 1));
+        Ok(incident.stops <= MAX_RESTARTS && (has_peers || is_in_state && has_entire_log))
+    };
+    match tokio::task::spawn_blocking(record).await.map_err(io::Error::other).flatten() {
+        Ok(true) => local.lifecycle.request_restart(),
+        Ok(false) => {}
+        Err(error) => {
+            tracing::error!(%error, "failed to record the corruption; run `jettra-server repair` before restarting this node");
+        }
+    }
+}
+
+/// Replaces the state, which is corrupt because of `cause`. Waits for as long as none of `others` can supply one.
+///
+/// # Errors
+/// I/O errors; there is no other copy; the node is stopped.
+pub async fn replace_state(
+    local: &LocalNode,
+    membership: &Membership,
+    log: &LogStore,
+    others: &[Address],
+    cause: String,
+) -> Result<Arc<StateStore>, FatalError> {
+    let options = local.options().clone();
+    let (dir, state_dir) = (options.data_dir.clone(), options.data_dir.join("state"));
+    let (purged, is_alone, marker) = (log.bounds().0.checked_sub(1), others.is_empty(), cause.clone());
+    let (store, required) = blocking(move || {
+        // An installed snapshot was acknowledged to the leader, even if a crash came before the log was purged.
+        let required = purged.max(snapshot_index_in(&state_dir).filter(|_| !is_alone));
+        if required.is_some() && is_alone {
+            return Err(FatalError::new(Kind::Damage, marker));
+        }
+        tracing::error!(cause = marker, "this node's state is corrupt; replacing it");
+        mark_damaged(&state_dir, &marker)
+            .and_then(|()| Incident::update(&options.data_dir, &marker, |_| {}))
+            .map_err(|e| FatalError::io("failed to record the corruption", &e))?;
+        Ok((Arc::new(StateStore::open_beside(&state_dir, &options.storage).map_err(|e| e.fault())?), required))
+    })
+    .await?;
+    let placeholder = store.generation();
+    let remedy = match required {
+        Some(index) => {
+            format!("fetched its state from {}", fetch_state(local, membership, &store, others, index).await?)
+        }
+        None => {
+            local.lifecycle.set_repairing();
+            let (log, store) = (log.clone(), store.clone());
+            blocking(move || fetch::rebuild(&log, &store)).await?;
+            "rebuilt its state from its log".to_owned()
+        }
+    };
+    blocking(move || {
+        store
+            .discard_corrupt(placeholder)
+            .and_then(|()| Incident::record_repair(&dir, &cause, &remedy))
+            .map_err(|e| FatalError::io("failed to finish the repair", &e))?;
+        Ok(store)
+    })
+    .await
+}
+
+/// Installs the state of another member that has applied `min_index`, and returns that member's name.
+///
+/// # Errors
+/// The node is stopped.
+pub async fn fetch_state(
+    local: &LocalNode,
+    membership: &Membership,
+    store: &Arc<StateStore>,
+    others: &[Address],
+    min_index: u64,
+) -> Result<String, FatalError> {
+    tracing::warn!(min_index, "this node has no usable state; fetching it from another member");
+    local.lifecycle.set_repairing();
+    let fetch = async {
+        let (mut pause, mut logged) = (FIRST_PAUSE, Vec::new());
+        loop {
+            let mut failures = Vec::new();
+            for source in sources(local, membership, others).await {
+                match fetch_from(local, membership, store, &source, min_index).await {
+                    Ok(()) => {
+                        tracing::info!(from = source.name, at = store.state().applied().index, "fetched the state");
+                        return source.name;
+                    }
+                    Err(why) => failures.push(format!("{} at {}: {why}", source.name, source.url)),
+                }
+            }
+            if failures != logged {
+                let (why, advice) = (failures.join("; "), salvage_advice(&local.options().data_dir));
+                tracing::warn!(why, "failed to fetch the state; retrying. If no member has a healthy copy, {advice}");
+                logged = failures;
+            }
+            tokio::time::sleep(pause).await;
+            pause = (2 * pause).min(MAX_PAUSE);
+        }
+    };
+    local.lifecycle.unless_stopped(fetch).await.ok_or_else(|| FatalError::other("stopped while fetching the state"))
+}
+
+/// The `known` members, and those that respond at the configured peers: addresses may have changed.
+async fn sources(local: &LocalNode, membership: &Membership, known: &[Address]) -> Vec<Address> {
+    let peers = local.options().peers.iter().map(|url| member_at(local, membership, url));
+    let mut sources: Vec<Address> = futures_util::future::join_all(peers).await.into_iter().flatten().collect();
+    sources.retain(|source| !known.contains(source));
+    [known, &sources].concat()
+}
+
+/// The other member of the same cluster that responds at `url`.
+async fn member_at(local: &LocalNode, membership: &Membership, url: &str) -> Option<Address> {
+    let info = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 }).who().await.ok()?;
+    let raft_id = info.raft_id.filter(|id| *id != membership.raft_id)?;
+    let ours = info.cluster_id.as_ref() == Some(&membership.cluster_id);
+    ours.then(|| Address { raft_id, name: info.name, url: url.to_owned() })
+}
+
+async fn fetch_from(
+    local: &LocalNode,
+    membership: &Membership,
+    store: &Arc<StateStore>,
+    other: &Address,
+    min_index: u64,
+) -> Result<(), String> {
+    let peer = local.peers.get(&Target { url: other.url.clone(), raft_id: other.raft_id });
+    let call = Envelope {
+        cluster: membership.cluster_id.clone(),
+        from: membership.raft_id,
+        to: other.raft_id,
+        body: min_index,
+    };
+    let call = Bytes::from(serde_json::to_vec(&call).map_err(|e| e.to_string())?);
+    let opened = peer.receive("/raft/rpc/fetch-state", call).await;
+    let (response, key) = opened.map_err(|e| e.to_string())?;
+    fetch::receive(store.clone(), Box::pin(response.bytes_stream()), key, min_index).await
+}
