@@ -11,6 +11,7 @@ use crate::config::{Flags, KEYS, Key, Kind};
 use crate::offline::recover::RecoverArgs;
 use crate::offline::recover::backup::{BackupTask, RestoreArgs};
 use crate::offline::repair::RepairArgs;
+use crate::offline::salvage::SalvageArgs;
 use crate::tls::certs::CertsArgs;
 
 static VERSION: LazyLock<String> =
@@ -43,6 +44,8 @@ pub enum Task {
     Demo(DemoArgs),
     /// Check the data directory of a stopped node and repair it where that is safe
     Repair(RepairArgs),
+    /// Copy what is readable in corrupt data directories to a new one, and list what is lost
+    Salvage(SalvageArgs),
     /// Verify, inspect or remove backups, or create a key for the users in backups
     #[command(subcommand)]
     Backup(BackupTask),

@@ -10,7 +10,7 @@ use crate::cli::args::{Cli, RunArgs, Task};
 use crate::cli::{demo, import_legacy, telemetry};
 use crate::cluster::identity;
 use crate::config::{Config, ConfigError, Loaded};
-use crate::offline::{recover, repair};
+use crate::offline::{recover, repair, salvage};
 use crate::sys::signals::Signals;
 use crate::sys::{fd_limit, permissions, stdio};
 use crate::{legacy, limits};
@@ -39,6 +39,7 @@ pub fn main() -> ExitCode {
     // Where a command writes for a node that does not run.
     let dir = match &task {
         Task::Repair(args) => Some(args.data_dir.clone()),
+        Task::Salvage(args) => Some(args.into.clone()),
         Task::Recover(args) => args.apply.clone(),
         Task::ImportOld(args) => args.data_dir.clone(),
         Task::Restore(args) => Some(args.data_dir.clone()),
@@ -48,6 +49,7 @@ pub fn main() -> ExitCode {
         Task::Run(args) => run(args),
         Task::Demo(args) => on_runtime(demo::run(args)).unwrap_or_else(|failed| failed),
         Task::Repair(args) => repair::run(&args),
+        Task::Salvage(args) => salvage::run(&args),
         Task::Recover(args) => recover::run(&args),
         Task::ImportOld(args) => on_runtime(import_legacy::run(args)).unwrap_or_else(|failed| failed),
         Task::Backup(task) => recover::backup::run(&task),

@@ -426,6 +426,7 @@ fn can_be_rebuilt(report: &mut Report, first: u64, who: &Who) -> bool {
 /// Sets the state aside where it can be had again. The next state gets the same engine.
 fn set_aside(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
     if !can_be_rebuilt(report, first, who) {
+        report.left.push(format!("if no healthy copy exists, {}", fatal::salvage_advice(dir.path())));
         return Ok(());
     }
     let engine = state_engine(&dir.join("state"));

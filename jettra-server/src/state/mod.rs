@@ -30,6 +30,7 @@
 //! - `machine`: [`State`]: opening, applying, durable points, pins
 //! - `read`: what is read, at one revision, beside writes
 //! - `upkeep`: deletes what nobody needs, and looks whether the rest is whole and the same everywhere
+//! - `salvage`: builds a state from the readable records of corrupt ones
 //!
 //! # Revisions
 //!
@@ -55,6 +56,7 @@ mod model;
 mod pins;
 mod positions;
 mod read;
+mod salvage;
 mod stage;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -82,6 +84,7 @@ pub use pins::Pin;
 pub use read::{
     AsOf, Changes, ChangesLimit, CollectionView, Doc, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
 };
+pub use salvage::{Loss, salvage};
 pub use upkeep::{Backlog, Difference, HistorySweep, SCRUB_STEP, Scrubbed, compare};
 
 pub use crate::storage::keys::CollectionId;

@@ -9,6 +9,7 @@
 //! - [`Store`]: a write buffer before an engine: what the state works on; [`Scan`]: iterators over it, in bounded chunks;
 //!   [`ReadAhead`]: long ones, on two threads
 //! - [`records`]: keys and values in the chunks of a snapshot or backup
+//! - [`Remains`]: the readable records of a corrupt store
 //! - `open`, `format`: which engine a directory was made with, and its store
 //!
 //! # What a store promises
@@ -32,6 +33,7 @@ pub mod keys;
 mod memory;
 mod open;
 pub mod records;
+mod salvage;
 mod scan;
 mod sled;
 mod sorted;
@@ -51,6 +53,7 @@ pub use ahead::ReadAhead;
 pub use batch::Batch;
 pub use format::{detect_engine, record_engine};
 pub use open::{EngineKind, Options};
+pub use salvage::Remains;
 pub use scan::{Scan, as_slice, read_ahead_bytes};
 pub use store::Store;
 

@@ -45,7 +45,7 @@ async fn documents(node: &Node, consistency: &str) -> Result<Value, String> {
 }
 
 /// Repeats a read until it succeeds. Every error must be one that clients retry.
-async fn read_through_repair(node: &Node, path: &str) -> Value {
+pub(super) async fn read_through_repair(node: &Node, path: &str) -> Value {
     eventually(LIMIT, "the read succeeds", async || {
         let response = node.try_get(path).await?;
         assert!(matches!(response.status, 200 | 503 | 504), "{}", response.shown());

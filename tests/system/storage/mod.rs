@@ -1,6 +1,7 @@
 //! Corruption, disk space, restarts, backups and disaster recovery.
 
 mod backup;
+mod bad_blocks;
 mod continuous;
 mod corruption;
 mod disaster_recovery;

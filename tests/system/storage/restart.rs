@@ -11,7 +11,7 @@ use crate::common::{Cluster, LIMIT, Node, eventually, run_to_end, slow_fsync_lib
 const THINGS: &str = "/api/doc?db=shop&col=things";
 
 /// The directory of the store in use.
-fn store(node: &Node) -> PathBuf {
+pub(super) fn store(node: &Node) -> PathBuf {
     let state = node.dir().join("data/state");
     let current = std::fs::read_to_string(state.join("CURRENT")).unwrap();
     state.join(current.split_whitespace().next().unwrap())
@@ -22,7 +22,7 @@ fn uses_sled(node: &Node) -> bool {
 }
 
 /// Runs the program in the node's directory. Returns its exit code and output.
-async fn run(node: &Node, arguments: &str) -> (i32, String) {
+pub(super) async fn run(node: &Node, arguments: &str) -> (i32, String) {
     let output = run_to_end(node.dir(), &arguments.split(' ').collect::<Vec<_>>()).await;
     (output.status.code().unwrap(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
@@ -33,7 +33,7 @@ async fn serves(node: &Node, id: &str) {
 }
 
 /// Saves documents until the node has purged its log beyond `index`.
-async fn purge_log_beyond(node: &Node, index: u64) {
+pub(super) async fn purge_log_beyond(node: &Node, index: u64) {
     eventually(2 * LIMIT, "the log is purged", async || {
         node.try_post(THINGS, json!({"_id": "filler", "text": "x".repeat(300_000)})).await?.success()?;
         let first: u64 = node.figure("jettra_log_first_index").await?;

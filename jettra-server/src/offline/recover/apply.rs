@@ -83,9 +83,10 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
 fn unrecoverable(chosen: &Candidate, damage: &str) -> String {
     format!(
         "{} is corrupt: {damage}: the state cannot be rebuilt from the log alone, so it cannot be recovered: use \
-         another member's directory, or {}",
+         another member's directory, or {}, or {}",
         chosen.dir.path().display(),
-        super::RESTORE_ADVICE
+        super::RESTORE_ADVICE,
+        fatal::salvage_advice(chosen.dir.path())
     )
 }
 

@@ -20,6 +20,8 @@ use crate::sys::plural::count_of;
 
 /// Where a state is restored, in the data directory that it is for.
 const WORKSHOP: &str = ".restoring";
+/// The folder in which a salvage leaves its report.
+pub const SALVAGE_REPORT: &str = "salvage";
 /// What an empty directory may have: the rest of a restore that was cut off, what a node has left that did not start on it,
 /// and what a file system makes itself.
 const PASSED_OVER: [&str; 3] = [WORKSHOP, "lock", "lost+found"];
@@ -156,7 +158,7 @@ pub fn unfinished(dir: &Path) -> Option<String> {
     (dir.join(WORKSHOP).exists() && !dir.join("node.json").exists()).then(|| {
         let dir = dir.display();
         format!(
-            "a restore into {dir} is not finished: run jettra-server restore again, or empty the directory to start \
+            "a restore into {dir} is not finished: run jettra-server restore or salvage again, or empty the directory to start \
              without it"
         )
     })
@@ -165,14 +167,16 @@ pub fn unfinished(dir: &Path) -> Option<String> {
 /// Removes what the last run had moved to its place when it was cut off there.
 fn move_back(workshop: &Path, dir: &Path) -> std::io::Result<()> {
     let was_moving = workshop.join("node.json").exists() && !dir.join("node.json").exists();
-    for path in NAMES.iter().map(|name| dir.join(name)).filter(|path| was_moving && path.exists()) {
+    for path in
+        NAMES.iter().chain(&[SALVAGE_REPORT]).map(|name| dir.join(name)).filter(|path| was_moving && path.exists())
+    {
         if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) }?;
     }
     Ok(())
 }
 
 /// Moves what was made to its place, who the node is last: without that no node starts on the rest.
-fn move_in(workshop: &Path, dir: &Path) -> std::io::Result<()> {
+pub fn move_in(workshop: &Path, dir: &Path) -> std::io::Result<()> {
     let names = std::fs::read_dir(workshop)?.map(|entry| Ok(entry?.file_name()));
     let mut names = names.collect::<std::io::Result<Vec<_>>>()?;
     names.sort_by_key(|name| name == "node.json");
@@ -201,11 +205,9 @@ fn starting_point(
     Ok((source.base(&inventory, when, scratch)?, Some(inventory)))
 }
 
-fn restored(args: &RestoreArgs) -> Result<(), String> {
-    let dir = &args.data_dir;
-    // Apart until it is whole, and in the directory, which may be a disk of its own.
-    let workshop = dir.join(WORKSHOP);
-    move_back(&workshop, dir).map_err(|e| format!("{}: {e}", dir.display()))?;
+/// Fails unless `dir` is empty, apart from the remains of an interrupted restore.
+pub fn check_is_empty(dir: &Path) -> Result<(), String> {
+    move_back(&dir.join(WORKSHOP), dir).map_err(|e| format!("{}: {e}", dir.display()))?;
     let is_other = |entry: std::io::Result<std::fs::DirEntry>| {
         entry.is_ok_and(|entry| !PASSED_OVER.iter().any(|name| entry.file_name() == **name))
     };
@@ -213,6 +215,23 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     if dir.exists() && !is_empty(dir).map_err(|e| format!("{}: {e}", dir.display()))? {
         return Err(format!("{} is not empty: choose an empty or new directory", dir.display()));
     }
+    Ok(())
+}
+
+/// Creates the folder in which the content of `dir` is built. It is inside `dir`, which may be a disk of its own.
+pub fn create_workshop(dir: &Path) -> Result<PathBuf, String> {
+    let workshop = dir.join(WORKSHOP);
+    if workshop.exists() {
+        std::fs::remove_dir_all(&workshop).map_err(|e| format!("{}: {e}", workshop.display()))?;
+    }
+    crate::sys::permissions::directory(dir)?;
+    crate::sys::permissions::directory(&workshop)?;
+    Ok(workshop)
+}
+
+fn restored(args: &RestoreArgs) -> Result<(), String> {
+    let dir = &args.data_dir;
+    check_is_empty(dir)?;
     let when = args.at.as_deref().map(parse_point_in_time).transpose().map_err(|e| format!("--{}", e.message()))?;
     let source = Source::open(&args.file)?;
     let (mut backup, inventory) = starting_point(&source, args, when)?;
@@ -231,12 +250,8 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
         }
         None => None,
     };
+    let workshop = create_workshop(dir)?;
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
-    if workshop.exists() {
-        std::fs::remove_dir_all(&workshop).map_err(failed)?;
-    }
-    crate::sys::permissions::directory(dir)?;
-    crate::sys::permissions::directory(&workshop)?;
     let options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
     let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
     let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;

@@ -223,7 +223,7 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
         return Err(
             "none of these directories is intact: jettra-server repair --data-dir <DIR> corrects single flipped \
              bits; --apply <DIR> --accept-loss continues with a corrupt log; a corrupt state needs a backup \
-             (jettra-server restore)"
+             (jettra-server restore) or jettra-server salvage"
                 .to_owned(),
         );
     };

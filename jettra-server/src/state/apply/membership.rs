@@ -18,7 +18,7 @@ pub(super) fn follow(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<()
 }
 
 /// What the log or a recovery says of members cannot be refused.
-fn halted(stop: AnswerOrHalt) -> Halt {
+pub(super) fn halted(stop: AnswerOrHalt) -> Halt {
     match stop {
         AnswerOrHalt::Halt(halt) => halt,
         AnswerOrHalt::Answer(error) => Halt::damage(error.to_string()),

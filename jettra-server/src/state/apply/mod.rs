@@ -20,6 +20,7 @@ mod modify;
 mod namespaces;
 mod options;
 pub(super) mod preflight;
+pub(super) mod reindex;
 mod requests;
 mod rule_changes;
 mod rules;

@@ -15,6 +15,7 @@ mod properties;
 mod redo;
 mod restore;
 mod rules;
+mod salvage;
 mod scrub;
 mod size_limits;
 mod stories;

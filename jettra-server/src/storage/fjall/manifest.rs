@@ -19,6 +19,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Cursor, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf as _, BufMut as _};
@@ -98,7 +99,41 @@ fn check(tree: &Path, marked: Option<u64>) -> Result<()> {
     if xxh3_128(&bytes) != current.checksum {
         return Err(StorageError::damage(&manifest, "it does not match the checksum in `current`"));
     }
+    levels_of(&bytes).unwrap_or_default().iter().flatten().flatten().try_for_each(|table| {
+        let path = table_path(tree, table.id);
+        check_section_count(&path).map_err(|e| StorageError::io(&path, &e))
+    })
+}
+
+/// The library allocates for a table's list of sections before it verifies that list, so a flipped bit in the count would abort
+/// the process. A table ends with the position and the length of the list, which starts with a magic number and the count.
+fn check_section_count(table: &Path) -> io::Result<()> {
+    let file = patiently(|| fs::File::open(table))?;
+    let length = file.metadata()?.len();
+    let (mut position, mut count) = ([0; 8], [0; 4]);
+    file.read_exact_at(&mut position, length.saturating_sub(16))?;
+    file.read_exact_at(&mut count, u64::from_le_bytes(position).min(length) + 4)?;
+    if u64::from(u32::from_le_bytes(count)) > length.saturating_sub(u64::from_le_bytes(position)) {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "the list of its sections is corrupt"));
+    }
     Ok(())
+}
+
+/// The tables of the manifest in use, even if one bit of that manifest or of `current` has flipped.
+pub(super) fn corrected_levels(tree: &Path) -> io::Result<Levels> {
+    let pointer = fs::read(tree.join("current"))?;
+    let checksum = pointer.get(8..).and_then(<[u8]>::first_chunk).map(|bytes| u128::from_le_bytes(*bytes));
+    let is_current = |bytes: &[u8]| checksum.is_some_and(|checksum| (checksum ^ xxh3_128(bytes)).count_ones() <= 1);
+    let mut files = fs::read_dir(tree)?.filter_map(|entry| fs::read(entry.ok()?.path()).ok());
+    let corrected = || checksummed::with_one_bit_mended(&read(tree, number(tree).ok()?).ok()?, is_current);
+    let levels = files.find(|bytes| is_current(bytes)).or_else(corrected).and_then(|bytes| levels_of(&bytes));
+    levels.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the list of its tables is corrupt"))
+}
+
+/// The tables that an intact manifest lists.
+fn levels_of(manifest: &[u8]) -> Option<Levels> {
+    let (_, tables) = sections(manifest).ok()?.into_iter().find(|(name, _)| name == TABLES)?;
+    (0..tables.len()).step_by(256).find_map(|uncounted| decode(&tables, uncounted))
 }
 
 /// The name of the section that lists the tables.
@@ -126,11 +161,14 @@ pub(super) fn table_path(tree: &Path, id: u64) -> PathBuf {
     tree.join(format!("tables/{id}"))
 }
 
-/// The names and contents of the sections of manifest `number`.
-fn sections(tree: &Path, number: u64) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let bytes = patiently(|| fs::read(tree.join(format!("v{number}"))))?;
+fn read(tree: &Path, number: u64) -> io::Result<Vec<u8>> {
+    patiently(|| fs::read(tree.join(format!("v{number}"))))
+}
+
+/// The names and contents of the sections of a manifest.
+fn sections(bytes: &[u8]) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
     let invalid = || io::Error::new(io::ErrorKind::InvalidData, "the manifest cannot be parsed");
-    let archive = sfa::Reader::from_reader(&mut Cursor::new(&bytes)).map_err(|_| invalid())?;
+    let archive = sfa::Reader::from_reader(&mut Cursor::new(bytes)).map_err(|_| invalid())?;
     let section = |entry: &sfa::TocEntry| {
         let content = bytes.get(usize::try_from(entry.pos()).ok()?..)?.get(..usize::try_from(entry.len()).ok()?)?;
         Some((entry.name().to_vec(), content.to_vec()))
@@ -142,7 +180,7 @@ fn sections(tree: &Path, number: u64) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
 pub(super) fn replace_tables(tree: &Path, levels: &Levels) -> io::Result<()> {
     let current = number(tree)?;
     let mut archive = sfa::Writer::from_writer(Cursor::new(Vec::new()));
-    for (name, content) in sections(tree, current)? {
+    for (name, content) in sections(&read(tree, current)?)? {
         let content = if name == TABLES { encode(levels)? } else { content };
         archive.start(name)?;
         archive.write_all(&content)?;
@@ -195,9 +233,7 @@ fn decode(mut bytes: &[u8], mut uncounted: usize) -> Option<Levels> {
 /// The tables of the manifest in use if it lists more than 255 runs in level 0. The library then writes every run but only the
 /// lowest byte of their number.
 pub(super) fn overflowed_levels(tree: &Path) -> io::Result<Option<Levels>> {
-    let sections = sections(tree, number(tree)?)?;
-    let Some((_, tables)) = sections.iter().find(|(name, _)| name == TABLES) else { return Ok(None) };
-    let levels = (0..tables.len()).step_by(256).find_map(|uncounted| decode(tables, uncounted));
+    let levels = levels_of(&read(tree, number(tree)?)?);
     Ok(levels.filter(|levels| levels.first().is_some_and(|level| level.len() > usize::from(u8::MAX))))
 }
 

@@ -7,7 +7,7 @@
 //! - `tombstones`: compactions of the ranges in which deleted keys slow scans
 //! - [`manifest`]: which files make up the tree, and whether that can be believed
 //! - `pace`: how flushes and merges give way to others
-//! - `failure`: what the library's errors mean
+//! - `failure`: what the library's errors mean; `salvage`: reads a corrupt tree
 //!
 //! What its source says (3.1.10), and what follows from it here:
 //!
@@ -29,6 +29,7 @@ mod garbage;
 mod manifest;
 mod pace;
 mod rewrite;
+pub(super) mod salvage;
 mod tables;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -3,7 +3,7 @@
 //! - `mod`: the engine, and its handles on the library
 //! - `values`, `large`: values read and put together; how large ones are kept apart
 //! - `files`: whether sled's own files are whole
-//! - `failure`: what the library's errors and panics mean
+//! - `failure`: what the library's errors and panics mean; `salvage`: reads a corrupt store
 //!
 //! What its source says (1.0.0-alpha.124), and what follows from it here:
 //!
@@ -33,6 +33,7 @@
 mod failure;
 mod files;
 mod large;
+pub(super) mod salvage;
 mod values;
 
 use std::fs;
@@ -423,11 +424,15 @@ fn make_tree(config: &SledConfig) -> Result<()> {
     crate::sys::files::keep_all(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)
 }
 
-/// Waits for the lock of the directory, which on a busy machine can outlast the handle that was just dropped.
 fn open_db(config: &SledConfig, name: &str) -> Result<Db> {
+    when_unlocked(|| try_open_db(config, name))
+}
+
+/// Waits for the lock of the directory, which on a busy machine can outlast the handle that was just dropped.
+fn when_unlocked<T>(open: impl Fn() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
-        match try_open_db(config, name) {
+        match open() {
             Err(error) if error.kind == Kind::InUse && Instant::now() < deadline => std::thread::sleep(LOCK_RETRY),
             result => return result,
         }

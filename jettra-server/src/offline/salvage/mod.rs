@@ -1,0 +1,159 @@
+//! `jettra-server salvage`: copies what is readable in corrupt data directories to a new single-node cluster.
+
+mod report;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::Args;
+
+use self::report::Report;
+use super::data_dir::DataDir;
+use super::recover::backup::{check_is_empty, create_workshop, move_in};
+use super::recover::{NewCluster, RESTORE_ADVICE, begin_in, behind};
+use crate::cluster::identity::{self, Identity};
+use crate::raft::{Position, Survey, offline, state_in_use};
+use crate::state::{State, salvage};
+use crate::storage::{Options, Remains, Store, detect_engine};
+use crate::sys::{checksummed, files, stdio};
+
+/// What to salvage, and where to.
+#[derive(Debug, Clone, Args)]
+pub struct SalvageArgs {
+    /// The data directories of one cluster, which fill each other's gaps; stop their nodes first
+    #[arg(value_name = "DIR", required = true)]
+    pub dirs: Vec<PathBuf>,
+    /// The new data directory, for a node with the NodeID of the first DIR; it must be empty or not exist
+    #[arg(long, value_name = "NEW")]
+    pub into: PathBuf,
+}
+
+/// Returns the exit code: 0 if no document is lost, 1 if some may be, and 2 if no directory was created.
+pub fn run(args: &SalvageArgs) -> u8 {
+    match create(args) {
+        Ok(report) => {
+            report.print(&args.into);
+            u8::from(report.has_losses())
+        }
+        Err(why) => {
+            stdio::complain(format_args!("jettra-server: {why}"));
+            2
+        }
+    }
+}
+
+/// A locked data directory.
+struct Replica {
+    dir: DataDir,
+    identity: Identity,
+    log: Survey,
+}
+
+impl Replica {
+    fn take(path: &Path) -> Result<Replica, String> {
+        let (dir, file) = (DataDir::take(path)?, identity::path(path));
+        let identity =
+            checksummed::bytes_of(&file).ok().flatten().and_then(|bytes| checksummed::read_json::<Identity>(&bytes));
+        let identity = identity.ok_or_else(|| {
+            format!(
+                "{} is unreadable: correct it with jettra-server repair, or copy it from another member",
+                file.display()
+            )
+        })?;
+        identity.check_version(path)?;
+        let log = Survey::of(&dir.join("log"), false)
+            .map_err(|e| format!("cannot read the log in {}: {e}", path.display()))?;
+        Ok(Replica { dir, identity, log })
+    }
+
+    fn cluster(&self) -> Option<&str> {
+        self.identity.membership.as_ref().map(|membership| membership.cluster_id.as_str())
+    }
+
+    /// The store in use, and the last one that `repair` has set aside.
+    fn stores(&self) -> Vec<PathBuf> {
+        let aside = (1..).map(|n| self.dir.join(&format!("state.damaged-{n}"))).take_while(|dir| dir.is_dir()).last();
+        let store = |dir: PathBuf| {
+            // Later stores are unfinished copies.
+            let oldest = || {
+                std::fs::read_dir(&dir).ok()?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).min()
+            };
+            Some(dir.join(state_in_use(&dir).ok().flatten().or_else(oldest)?.to_string()))
+        };
+        [self.dir.join("state")]
+            .into_iter()
+            .chain(aside)
+            .filter_map(store)
+            .filter(|store| store.join("tree").is_dir())
+            .collect()
+    }
+}
+
+fn create(args: &SalvageArgs) -> Result<Report, String> {
+    let replicas = args.dirs.iter().map(|dir| Replica::take(dir)).collect::<Result<Vec<_>, _>>()?;
+    let first = replicas.first().ok_or("pass at least one data directory")?;
+    if let Some(other) = replicas.iter().find(|other| other.cluster() != first.cluster()) {
+        let (first, other) = (first.dir.path().display(), other.dir.path().display());
+        return Err(format!("{first} and {other} belong to different clusters: pass directories of one cluster"));
+    }
+    check_is_empty(&args.into)?;
+    let workshop = create_workshop(&args.into)?;
+    let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
+    let mut report = Report::new(&workshop).map_err(failed)?;
+    let state = salvage_state(&replicas, &workshop, &mut report)?;
+    replay_logs(&replicas, &state, &mut report);
+    state.finish_salvage().map_err(|e| e.to_string())?;
+    report.finish(&state).map_err(failed)?;
+
+    let mut identity = Identity::load_or_create(&workshop, Some(&first.identity.name)).map_err(failed)?;
+    identity.feature_level = state.feature_level();
+    let ends = replicas.iter().filter_map(|replica| replica.log.last_position()).map(|end| end.index);
+    let at = Position { term: 1, index: behind(ends.chain(state.applied().index).max().unwrap_or(0))? };
+    begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;
+    files::keep_all(&workshop).and_then(|()| move_in(&workshop, &args.into)).map_err(failed)?;
+    Ok(report)
+}
+
+/// Builds the state of the newest checkpoint in `workshop`.
+fn salvage_state(replicas: &[Replica], workshop: &Path, report: &mut Report) -> Result<State, String> {
+    let (scratch, mut remains) = (workshop.join("scratch"), Vec::new());
+    let stores: Vec<PathBuf> = replicas.iter().flat_map(Replica::stores).collect();
+    for (n, store) in stores.iter().enumerate() {
+        match Remains::read(store, &scratch.join(n.to_string())) {
+            Ok(read) => {
+                stdio::say!("{}: unreadable key ranges: {}", store.display(), read.gaps(&[]).count());
+                remains.push(read);
+            }
+            Err(e) if e.kind == crate::sys::fatal::Kind::Damage => stdio::say!("skipping {e}"),
+            Err(e) => return Err(e.to_string()),
+        }
+    }
+    let mut options = Options::default();
+    options.engine = stores.iter().find_map(|store| detect_engine(store)).unwrap_or(options.engine);
+    let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
+    let level = replicas.iter().map(|replica| replica.identity.feature_level).max().unwrap_or(1);
+    let salvaged = salvage(remains, store, level, |collection, body| report.add_orphan(collection, body));
+    let (state, losses) =
+        salvaged.map_err(|e| if e.is_damage() { format!("{e}: {RESTORE_ADVICE}") } else { e.to_string() })?;
+    report.collections = losses;
+    std::fs::remove_dir_all(&scratch).map_err(|e| format!("{}: {e}", scratch.display()))?;
+    Ok(state)
+}
+
+/// Applies the newest log, which has every acknowledged entry of the others.
+fn replay_logs(replicas: &[Replica], state: &State, report: &mut Report) {
+    let checkpoint = state.applied().index.unwrap_or(0);
+    report.log_problems.extend(replicas.iter().filter_map(|replica| replica.log.damage()));
+    let Some(newest) = replicas.iter().max_by_key(|replica| replica.log.last_position()) else { return };
+    let log = newest.dir.join("log");
+    let replayed = match offline::contradiction(state, &log) {
+        Ok(None) => offline::replay(state, &log),
+        Ok(Some(why)) | Err(why) => Err(why),
+    };
+    let applied = state.applied().index.unwrap_or(0);
+    report.replayed_entries = applied - checkpoint;
+    report.log_problems.extend(replayed.err());
+    if applied + 1 < newest.log.first_index() {
+        report.log_problems.push(format!("the writes from index {} on are lost", applied + 1));
+    }
+}

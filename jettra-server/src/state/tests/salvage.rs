@@ -1,0 +1,113 @@
+//! A salvage gives a consistent state, and reports every difference from the original.
+
+use std::ops::Bound;
+
+use serde_json::json;
+
+use super::*;
+use crate::document::IndexDefinition;
+use crate::storage::{Remains, keys};
+
+const IDS: [&str; 4] = ["a", "b", "c", "d"];
+
+fn filled(level: u64) -> Replica {
+    let mut replica = Replica::at_level(level);
+    let definition = Box::new(IndexDefinition::parse(br#"{"field":"v","unique":true}"#).unwrap());
+    replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
+    for (n, id) in IDS.iter().chain(&IDS).enumerate() {
+        replica.save("db", "c", id, &json!({ "v": n, "text": "x".repeat(200) }).to_string());
+    }
+    replica
+}
+
+/// Adds the store of `replica` as a layer in which the keys that are `lost` cannot be read.
+fn add_layer(remains: &mut Remains, replica: &Replica, lost: impl Fn(&[u8]) -> bool) {
+    remains.next_layer();
+    for (key, value) in dump(replica.state.store()) {
+        match lost(&key) {
+            true => remains.add_gap((Bound::Included(key.to_vec()), Bound::Included(key.to_vec()))),
+            false => remains.add(&key, Some(&value)).unwrap(),
+        }
+    }
+}
+
+fn remains_of(replica: &Replica, lost: impl Fn(&[u8]) -> bool) -> Remains {
+    let mut remains = Remains::new(Store::in_memory());
+    add_layer(&mut remains, replica, lost);
+    remains
+}
+
+fn is_document(key: &[u8], ids: &[&str]) -> bool {
+    key[0] == keys::CURRENT && ids.contains(&keys::current_id(key).unwrap())
+}
+
+/// The salvaged replica, its losses and the number of orphans. It must pass a scrub and fit in a snapshot.
+fn salvaged(replicas: Vec<Remains>, level: u64) -> (Replica, Vec<Loss>, usize) {
+    let (store, mut orphans) = (Arc::new(Store::in_memory()), 0);
+    let count = |_, _: &[u8]| {
+        orphans += 1;
+        Ok(())
+    };
+    let (state, losses) = salvage(replicas, store.clone(), level, count).unwrap();
+    state.finish_salvage().unwrap();
+    while !matches!(state.scrub(SCRUB_STEP).unwrap(), Scrubbed::Pass) {}
+    let mut importer = Importer::new(Arc::new(Store::in_memory())).unwrap();
+    state.export(&state.pin()).map(Result::unwrap).for_each(|(key, value)| importer.put(key, value).unwrap());
+    importer.finish().unwrap();
+    assert_eq!(state.feature_level(), level);
+    (Replica::on(store), losses, orphans)
+}
+
+#[test]
+fn the_loss_of_any_record_leaves_a_working_state_and_is_reported_if_it_was_a_document() {
+    for level in [8, feature::LEVEL] {
+        let original = filled(level);
+        for (lost, _) in dump(original.state.store()) {
+            let (mut replica, losses, orphans) = salvaged(vec![remains_of(&original, |key| key == lost)], level);
+            assert_eq!(
+                (replica.index, losses.len()),
+                (original.index, usize::from(lost[0] == keys::CURRENT)),
+                "{lost:?}"
+            );
+            for id in IDS {
+                let is_reported = orphans == IDS.len() || losses.iter().any(|loss| loss.documents.contains_key(id));
+                assert_eq!(
+                    replica.body("db", "c", id),
+                    original.body("db", "c", id).filter(|_| !is_reported),
+                    "{lost:?}"
+                );
+                let versions = replica.versions(id);
+                assert!(
+                    versions == original.versions(id) || matches!(lost[0], keys::CURRENT | keys::HISTORY),
+                    "{lost:?}"
+                );
+                replica.save("db", "c", id, &json!({ "v": id }).to_string());
+            }
+        }
+    }
+}
+
+#[test]
+fn versions_that_a_bad_block_had_replaced_are_named() {
+    let mut original = filled(feature::LEVEL);
+    let mut remains = remains_of(&original, |_| false);
+    original.save("db", "c", "a", r#"{"v":"new"}"#);
+    original.run(Op::Write(write("db", "c", delete("b")))).unwrap();
+    original.save("db", "c", "e", "{}");
+    add_layer(&mut remains, &original, |key| key[0] == keys::META || is_document(key, &["a", "b", "c", "e"]));
+    let (replica, losses, _) = salvaged(vec![remains], feature::LEVEL);
+    assert_eq!(json!(losses[0].documents), json!({ "a": "outdated", "b": "undeleted", "e": "missing" }));
+    assert_eq!(replica.index, original.index, "the log must not be applied twice");
+}
+
+#[test]
+fn replicas_at_different_checkpoints_fill_each_others_gaps() {
+    let mut original = filled(feature::LEVEL);
+    let older = remains_of(&original, |key| is_document(key, &["b"]));
+    original.save("db", "c", "c", r#"{"v":"new"}"#);
+    original.run(Op::Write(write("db", "c", delete("d")))).unwrap();
+    let newer = remains_of(&original, |key| is_document(key, &["a"]));
+    let (replica, losses, _) = salvaged(vec![older, newer], feature::LEVEL);
+    assert!(losses.is_empty(), "{losses:?}");
+    assert_eq!(IDS.map(|id| replica.body("db", "c", id)), IDS.map(|id| original.body("db", "c", id)));
+}
