@@ -1,0 +1,6 @@
+apiVersion: v2
+name: jettradb
+description: A replicated JSON document database
+type: application
+version: 0.3.0
+appVersion: "0.3.0"
