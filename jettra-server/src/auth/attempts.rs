@@ -1,9 +1,8 @@
-//! How fast passwords may be guessed.
+//! Rate limits on password guesses.
 //!
-//! Attempts are counted for each user *and* network, so that nobody shuts a user out everywhere, and for each network
-//! over all names. It is a pace and no ban: a few at once, then one in a while. An attempt is counted before it is
-//! checked, so that guesses made at once are counted as well, and given back when it was right. Names count whether
-//! there is such a user or not. Nothing of it is replicated: a stranger writes nothing to the log.
+//! Attempts are counted per user and network, so that nobody can lock a user out everywhere, and per network over all users.
+//! An attempt is counted before the check, so that concurrent guesses count, and is refunded if it was correct. Unknown names
+//! count too. The counts are local, so an unauthenticated client cannot write to the Raft log.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -12,16 +11,16 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// Wrong passwords of one user from one network at once, and then one in each of these times.
+/// The burst, and then the interval, of wrong passwords for one user from one network.
 const BY_USER: (u32, Duration) = (10, Duration::from_secs(6));
-/// The same of all users of one network together.
+/// The burst and the interval for all users of one network together.
 const BY_NETWORK: (u32, Duration) = (100, Duration::from_secs(1));
-/// After so many wrong ones a network's passwords are checked behind those of others.
+/// After this many wrong passwords, a network's checks get the lowest priority.
 const SUSPECT: u32 = 10;
-/// What is counted at once. Each entry takes a check of a password, so more come up only where those cost nothing.
-const MOST: usize = 20_000;
+/// Beyond this number, new users and networks share one bucket.
+const MAX_BUCKETS: usize = 20_000;
 
-/// Who is taken for one stranger: the addresses of a /24 or a /64, or this machine.
+/// The addresses that count as one client: a /24, a /64 or this machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Network {
     /// All of its loopback addresses.
@@ -60,19 +59,19 @@ impl fmt::Display for Network {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Counted {
+enum Bucket {
     /// One user, by the keyed hash of the name, from one network.
     User([u8; 16], Network),
     Network(Network),
-    /// All that there was no place for.
-    Rest,
+    /// Shared by all for which the table has no space.
+    Overflow,
 }
 
-impl Counted {
+impl Bucket {
     fn pace(self) -> (u32, Duration) {
         match self {
-            Counted::Network(_) => BY_NETWORK,
-            Counted::User(..) | Counted::Rest => BY_USER,
+            Bucket::Network(_) => BY_NETWORK,
+            Bucket::User(..) | Bucket::Overflow => BY_USER,
         }
     }
 }
@@ -82,66 +81,66 @@ impl Counted {
 pub struct Attempts {
     began: Instant,
     key: [u8; 32],
-    /// Until when, since the beginning, what was taken is paid for: each attempt costs its time (a leaky bucket).
-    paid: Mutex<HashMap<Counted, Duration>>,
+    /// When each leaky bucket will be empty, measured from `began`.
+    drained_at: Mutex<HashMap<Bucket, Duration>>,
 }
 
 impl Default for Attempts {
     fn default() -> Self {
-        Attempts { began: Instant::now(), key: crate::sys::random::bytes(), paid: Mutex::default() }
+        Attempts { began: Instant::now(), key: crate::sys::random::bytes(), drained_at: Mutex::default() }
     }
 }
 
 impl Attempts {
-    /// Takes an attempt at the password of `user`, or says how long it is until there is one.
+    /// Counts an attempt, or returns the time until one is allowed.
     pub fn take(&self, user: &str, from: Network) -> Result<(), Duration> {
         self.take_at(self.began.elapsed(), user, from)
     }
 
     fn take_at(&self, now: Duration, user: &str, from: Network) -> Result<(), Duration> {
-        let mut paid = self.paid.lock();
-        if paid.len() + 3 > MOST {
-            paid.retain(|_, until| *until > now);
+        let mut drained_at = self.drained_at.lock();
+        if drained_at.len() + 3 > MAX_BUCKETS {
+            drained_at.retain(|_, until| *until > now);
         }
-        let is_full = paid.len() + 3 > MOST;
+        let is_full = drained_at.len() + 3 > MAX_BUCKETS;
         let both = self
             .counted(user, from)
-            .map(|counted| if is_full && !paid.contains_key(&counted) { Counted::Rest } else { counted });
+            .map(|counted| if is_full && !drained_at.contains_key(&counted) { Bucket::Overflow } else { counted });
         for counted in both {
-            let (at_once, every) = counted.pace();
-            let until = paid.get(&counted).copied().unwrap_or_default().max(now);
-            let wait = (until + every).saturating_sub(now + every * at_once);
+            let (burst, every) = counted.pace();
+            let until = drained_at.get(&counted).copied().unwrap_or_default().max(now);
+            let wait = (until + every).saturating_sub(now + every * burst);
             if !wait.is_zero() {
                 return Err(wait);
             }
         }
         for counted in both {
-            let until = paid.entry(counted).or_default();
+            let until = drained_at.entry(counted).or_default();
             *until = (*until).max(now) + counted.pace().1;
         }
         Ok(())
     }
 
-    /// What was taken was no wrong one.
+    /// Refunds an attempt that was correct or was not checked.
     pub fn give_back(&self, user: &str, from: Network) {
-        let mut paid = self.paid.lock();
+        let mut drained_at = self.drained_at.lock();
         for counted in self.counted(user, from) {
-            if let Some(until) = paid.get_mut(&counted) {
+            if let Some(until) = drained_at.get_mut(&counted) {
                 *until = until.saturating_sub(counted.pace().1);
             }
         }
     }
 
-    /// Whether so many wrong ones came from there that others go first.
+    /// Whether the network has recently sent more than [`SUSPECT`] wrong passwords.
     pub fn is_suspect(&self, from: Network) -> bool {
-        let until = self.paid.lock().get(&Counted::Network(from)).copied().unwrap_or_default();
+        let until = self.drained_at.lock().get(&Bucket::Network(from)).copied().unwrap_or_default();
         until.saturating_sub(self.began.elapsed()) > BY_NETWORK.1 * SUSPECT
     }
 
-    fn counted(&self, user: &str, from: Network) -> [Counted; 2] {
+    fn counted(&self, user: &str, from: Network) -> [Bucket; 2] {
         let mut name = [0; 16];
         name.copy_from_slice(&blake3::keyed_hash(&self.key, user.as_bytes()).as_bytes()[..16]);
-        [Counted::User(name, from), Counted::Network(from)]
+        [Bucket::User(name, from), Bucket::Network(from)]
     }
 }
 
@@ -194,7 +193,7 @@ mod tests {
             let from = network(&format!("10.{}.{}.1", n / 250, n % 250));
             taken(from, 0..200);
         }
-        assert!(attempts.paid.lock().len() <= MOST);
+        assert!(attempts.drained_at.lock().len() <= MAX_BUCKETS);
         assert_eq!(taken(network("203.0.113.1"), 0..100), 0, "those without a place share one");
     }
 }

@@ -1,4 +1,4 @@
-//! Who is logged in: each login is kept by the cluster, so that administrators can see it and end it.
+//! The replicated records of logins, which administrators can list and revoke.
 
 use std::time::Duration;
 
@@ -10,10 +10,9 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::{Answer, Command, Op, State};
 
-/// How long a login waits until it is kept.
-const KEPT: Duration = Duration::from_secs(2);
+const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A call in a user's name: unlike those of the node itself it needs room on the leader's disk.
+/// A call on behalf of `user`. Unlike the node's own calls, it is subject to the disk reserve.
 pub(super) fn of_user(user: &str, limit: Duration) -> Call {
     Call { principal: user.to_owned(), ..Call::internal(limit) }
 }
@@ -26,12 +25,12 @@ fn too_many() -> Error {
 }
 
 impl Auth {
-    /// Keeps a login by its record. Without a leader there is none: the token is good all the same, since that is when
-    /// administrators need one, and its first use with a leader keeps it.
+    /// Replicates the record of a login. Without a leader the token is valid unrecorded, because administrators need one
+    /// during an outage; a later use records it.
     ///
     /// # Errors
     /// `busy`: there are too many logins.
-    pub(super) async fn keep_login(&self, state: &State, user: &str, record: Op) -> Result<()> {
+    pub(super) async fn record_login(&self, state: &State, user: &str, record: Op) -> Result<()> {
         if record.feature_level() > state.feature_level() {
             return Ok(());
         }
@@ -40,19 +39,19 @@ impl Auth {
             tracing::info!("login not recorded yet: there is no leader");
             return Ok(());
         }
-        match self.cluster.write(&of_user(user, KEPT), &Command::new(record)).await {
+        match self.cluster.write(&of_user(user, RECORD_TIMEOUT), &Command::new(record)).await {
             Ok(done) => {
                 if matches!(done.outcome.into_result()?, Answer::Done { changed: false }) {
                     return Err(too_many());
                 }
-                consensus.wait_applied(done.index, KEPT).await;
+                consensus.wait_applied(done.index, RECORD_TIMEOUT).await;
             }
             Err(e) => tracing::info!(error = %e, "login not recorded yet"),
         }
         Ok(())
     }
 
-    /// The logins that are good, newest first, at most `limit`; which of them the caller came with is marked.
+    /// Up to `limit` valid logins, newest first. The caller's own is marked.
     ///
     /// # Errors
     /// `unavailable` before this node has a state; `internal`.
@@ -79,10 +78,10 @@ impl Auth {
         Ok(shown.collect())
     }
 
-    /// Ends the login with the token `id`, on every node; fine where it was ended already.
+    /// Revokes the token `id` on every node. Idempotent.
     ///
     /// # Errors
-    /// `not_found`, and what the write says.
+    /// `not_found`, and the errors of a write.
     pub async fn end_login(&self, call: &Call, id: &str) -> Result<()> {
         self.cluster.ready_to_read(call, Consistency::Linearizable, None).await?;
         let known = self.cluster.state()?.token(id).map_err(|e| Error::internal(e.to_string()))?;
@@ -99,10 +98,10 @@ impl Auth {
         self.run((call, None), Op::TokenEnd { id: token.id, user: token.user, until_ms }).await
     }
 
-    /// Ends all logins by a new key: who knows the old one can make no more tokens.
+    /// Replaces the signing key, which revokes all tokens.
     ///
     /// # Errors
-    /// What the write says.
+    /// The errors of a write.
     pub async fn rotate_token_key(&self, call: &Call) -> Result<()> {
         self.run((call, None), Op::RotateTokenKey { token_key: crate::sys::random::bytes::<32>().to_vec() }).await
     }

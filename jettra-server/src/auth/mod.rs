@@ -1,20 +1,32 @@
-//! Who asks, and what they may do.
+//! Authentication: passwords, tokens and users. `service::access` authorizes the resulting [`Principal`].
 //!
-//! - `origin`: is it the user that this node runs as; `page`: is it a browser that was led here
-//! - `password`: Argon2id, and the memory of what was right
-//! - [`scram`], `scram_login`: the logins of MongoDB's clients
-//! - `attempts`: how fast passwords may be guessed
-//! - `users`: who there is, and which databases they may use
-//! - `token`: what login gives; `logins`: who has one
+//! An HTTP request gets its principal from [`Auth::principal`], and a logged-in MongoDB connection from
+//! [`Auth::scram_principal`]. Until an administrator has a password, the cluster is in *protected mode* and serves only
+//! direct local connections of the node's OS user or root.
 //!
-//! All of it meets in [`Auth::principal`], the one place where a request gets its principal.
+//! # Invariants
+//!
+//! - Users, password hashes and revocations are replicated. Caches and rate limits are local.
+//! - This node's users may be outdated. A command therefore carries the user's revision, and `apply` checks it again.
+//! - A token is valid for one revision of its user, so any change of the user revokes it.
+//! - A member whose state is not open never assumes protected mode.
+//! - An unknown user costs the same work and gets the same error as a wrong password.
+//!
+//! Passwords use Argon2id (RFC 9106, crate `argon2`), and MongoDB logins SCRAM-SHA-256 (RFC 5802, RFC 7677).
+//!
+//! # Layout
+//!
+//! - `origin`: the local user behind a connection; `page`: defenses against cross-site requests and DNS rebinding
+//! - `password`: hashing, and the cache of correct passwords; [`scram`], `scram_login`: MongoDB logins
+//! - `attempts`, `rate_limit`: limits on wrong passwords and on logins
+//! - `users`: creating and changing users; `token`, `logins`: tokens and their records
 
 mod attempts;
 mod logins;
-mod often;
 mod origin;
 mod page;
 mod password;
+mod rate_limit;
 pub mod scram;
 mod scram_login;
 mod token;
@@ -33,8 +45,8 @@ use std::time::Duration;
 
 use base64::Engine as _;
 
-use self::often::Often;
 use self::password::{Verifier, check_fitness, hash};
+use self::rate_limit::UserRateLimit;
 use self::scram_login::VerifierChecks;
 use self::token::Renewals;
 use crate::cluster::{Call, Cluster, Consistency};
@@ -46,23 +58,23 @@ use jettra_client::wire::{ErrorCode, LoginAnswer};
 /// The administrator's name.
 pub const ADMIN: &str = "admin";
 
-/// Who a request acts for.
+/// The user on whose behalf a request runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Principal {
     /// The user's name.
     pub name: String,
-    /// What the user may do.
+    /// The user's role.
     pub role: Role,
     /// The revision of the user's last change, as this node knows it; 0 in protected mode.
     pub rev: u64,
-    /// The token's id, where it was by a token.
+    /// The id of the token that authenticated the request, if any.
     pub token: Option<String>,
-    /// The databases that the user is held to; `None`: all.
+    /// The databases that the user may access; `None` means all.
     pub databases: Option<Vec<String>>,
 }
 
 impl Principal {
-    /// Who has not been asked for anything: public routes act for nobody.
+    /// The unauthenticated caller of a public route.
     pub fn nobody() -> Self {
         Principal { name: String::new(), role: Role::Reader, rev: 0, token: None, databases: None }
     }
@@ -76,7 +88,7 @@ impl Principal {
         Principal { name: ADMIN.to_owned(), role: Role::Admin, rev: 0, token: None, databases: None }
     }
 
-    /// The right by which they ask, to be looked at again where what they ask is done.
+    /// The credentials that a command carries, so that the leader and `apply` can check them again.
     pub fn by(&self) -> Option<By> {
         let by = By { user: self.name.clone(), rev: self.rev, token: self.token.clone() };
         Some(by).filter(|by| !by.user.is_empty())
@@ -104,44 +116,44 @@ pub fn is_user_changed(error: &Error) -> bool {
     error.has_cause(Cause::UserChanged)
 }
 
-/// What a request is answered from: so much must be known of who asks.
+/// How current this node's users must be to authenticate a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Basis {
-    /// What this node knows, however little: what is needed when the cluster is broken must not need the cluster.
+    /// The local copy is enough. Diagnostics must work without a leader.
     ThisNode,
-    /// The cluster.
+    /// The node catches up with the leader if its copy may be outdated.
     Cluster,
 }
 
 /// Checks credentials on one node.
 pub struct Auth {
     cluster: Arc<Cluster>,
-    /// `AdminPassword`: while it is being set, this node is not in protected mode.
+    /// `AdminPassword`. Until it is stored, local connections are not trusted without it.
     configured: Option<String>,
     verifier: Verifier,
     renewals: Renewals,
     verifier_checks: VerifierChecks,
-    /// Each login is kept for as long as it may be used, and there is room for so many.
-    logins: Often,
-    /// Ends of all of one's logins: each is in the audit log.
-    ends: Often,
+    /// Limits each user's logins, because every login is stored until it expires.
+    logins: UserRateLimit,
+    /// Limits how often a user revokes all tokens, because every revocation is audited.
+    ends: UserRateLimit,
 }
 
-/// How long this node asks the leader whether credentials are newer than what it knows.
-const LEARN: Duration = Duration::from_secs(2);
+/// The time limit for catching up with the leader to learn of newer credentials.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a request waits for the configured password to be set.
-const BEING_SET: Duration = Duration::from_secs(5);
+const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Auth {
     /// Checks against the users in the cluster's state.
     pub fn new(cluster: Arc<Cluster>, configured: Option<String>) -> Arc<Self> {
         let verifier = Verifier::new(cluster.wrong_passwords.clone());
-        let logins = Often::new(
+        let logins = UserRateLimit::new(
             "too many logins for this user: reuse the token, which is valid for 15 min and is renewed while in use",
             1_000.0,
             10.0,
         );
-        let ends = Often::new("this user has revoked all tokens too often: try again later", 20.0, 0.2);
+        let ends = UserRateLimit::new("this user has revoked all tokens too often: try again later", 20.0, 0.2);
         Arc::new(Auth {
             cluster,
             configured,
@@ -177,7 +189,7 @@ impl Auth {
 
     /// Waits until the configured password is in force.
     async fn wait_until_set(&self) -> Result<()> {
-        let deadline = tokio::time::Instant::now() + BEING_SET;
+        let deadline = tokio::time::Instant::now() + SETUP_TIMEOUT;
         while self.is_being_set() {
             if tokio::time::Instant::now() >= deadline {
                 let is_empty = self.cluster.running().is_some_and(|consensus| consensus.applied_index() == 0);
@@ -192,8 +204,7 @@ impl Auth {
         Ok(())
     }
 
-    /// Looks at the name that this node was called by, for what it gives to everybody: until there is a password, a page
-    /// whose name was pointed here gets nothing.
+    /// In protected mode, rejects a request to a public route whose `Host` is not this node's, which may be DNS rebinding.
     ///
     /// # Errors
     /// `forbidden`; `unavailable` while the node is starting.
@@ -204,7 +215,7 @@ impl Auth {
         if self.is_protected_mode() { Err(misnamed.clone()) } else { Ok(()) }
     }
 
-    /// Who the request with this `Authorization` header acts for, which is answered from `basis`.
+    /// Authenticates a request by its `Authorization` header.
     ///
     /// # Errors
     /// `unauthorized`, `forbidden` (protected mode), `busy` (too many wrong passwords), `no_leader` where the cluster
@@ -220,14 +231,14 @@ impl Auth {
             let is_member = self.cluster.identity().membership.is_some();
             match &self.configured {
                 Some(_) if is_member && basis == Basis::Cluster => self.wait_until_set().await?,
-                // Before it is a member, or with nobody to ask, the node itself knows the password.
+                // Without a cluster or a leader, the configured password is checked directly.
                 Some(password) => {
                     self.cluster.catch_up_if_led().await;
                     if self.is_protected_mode() {
                         return self.verifier.verify_configured(authorization, password, origin.address);
                     }
                 }
-                // It may have been away when a password was set.
+                // This node may have been down when a password was set.
                 None if is_member && basis == Basis::ThisNode => self.cluster.catch_up_if_led().await,
                 None if is_member => {
                     let caught_up = self.cluster.catch_up_once(&Call::internal(Duration::from_secs(5))).await;
@@ -293,7 +304,7 @@ impl Auth {
         let users = state.users();
         if !users.contains_key(&name) && basis == Basis::Cluster {
             // The user may have just been created through another node.
-            self.has_learned_more(&users).await;
+            self.users_changed_after_catch_up(&users).await;
         }
         if self.state().is_some_and(|state| state.user(&name).is_some()) {
             match self.authenticate(&credentials, origin, basis).await {
@@ -325,9 +336,9 @@ impl Auth {
         }
     }
 
-    /// Catches up with the leader where there is one; whether this node has learned of other users by it than `known`.
-    async fn has_learned_more(&self, known: &Arc<BTreeMap<String, User>>) -> bool {
-        let call = Call::internal(LEARN);
+    /// Catches up with the leader, and returns whether the users now differ from `known`.
+    async fn users_changed_after_catch_up(&self, known: &Arc<BTreeMap<String, User>>) -> bool {
+        let call = Call::internal(CATCH_UP_TIMEOUT);
         self.cluster.ready_to_read(&call, Consistency::Linearizable, None).await.is_ok()
             && self.state().is_some_and(|state| !Arc::ptr_eq(&state.users(), known))
     }
@@ -337,9 +348,9 @@ impl Auth {
         let mut users = self.state().ok_or_else(starting)?.users();
         let checked = self.verifier.verify(name, password, users.get(name), origin.address).await;
         if let Err(e) = checked {
-            // It may be right, and new: then this node only has not heard of it. What costs a guess costs a guesser time.
+            // The password may have just been changed through another node. The attempt is counted in either case.
             let may_be_new = e.code() == ErrorCode::Unauthorized && basis == Basis::Cluster;
-            if !may_be_new || !self.has_learned_more(&users).await {
+            if !may_be_new || !self.users_changed_after_catch_up(&users).await {
                 return Err(e);
             }
             users = self.state().ok_or_else(starting)?.users();
@@ -357,9 +368,9 @@ impl Auth {
         let now = self.cluster.time_ms();
         let valid = token::check(&state, text, now)?;
         let mut users = state.users();
-        // It is of a newer user than this node has heard of.
+        // The token may be newer than this node's copy of its user.
         let is_behind = users.get(&valid.user).is_none_or(|user| user.rev < valid.user_rev);
-        if is_behind && basis == Basis::Cluster && self.has_learned_more(&users).await {
+        if is_behind && basis == Basis::Cluster && self.users_changed_after_catch_up(&users).await {
             users = self.state().map_or(users, |state| state.users());
         }
         let user = users.get(&valid.user).filter(|user| user.rev == valid.user_rev);
@@ -371,7 +382,7 @@ impl Auth {
             expires_ms,
         });
         let record = valid.record(now).filter(|record| record.feature_level() <= state.feature_level());
-        // Whoever uses a token must not lose it: a login that is not listed yet is listed by its next use.
+        // A login that could not be recorded is recorded at its next use.
         let limit = Duration::from_secs(10);
         let renewal = renewal.map(|op| (op, Call::internal(limit)));
         if let Some((op, call)) = renewal.or_else(|| record.map(|op| (op, logins::of_user(&valid.user, limit))))
@@ -394,7 +405,7 @@ impl Auth {
     pub async fn login(self: &Arc<Self>, name: &str, password: &str, origin: &Origin) -> Result<LoginAnswer> {
         self.check_mode_is_known()?;
         self.wait_until_set().await?;
-        self.cluster.wait_for_identity(BEING_SET).await;
+        self.cluster.wait_for_identity(SETUP_TIMEOUT).await;
         let principal = if self.is_protected_mode() {
             origin.check_owner().await?;
             let credentials = Credentials::Password { name: name.to_owned(), password: password.to_owned() };
@@ -409,7 +420,7 @@ impl Auth {
         let (token, record) = token::issue(&state, &principal.name, rev, now)?;
         if user.is_some() {
             self.logins.note(&principal.name)?;
-            self.keep_login(&state, &principal.name, record).await?;
+            self.record_login(&state, &principal.name, record).await?;
         }
         // In protected mode the password was not necessarily checked.
         if let Some(user) = user.filter(|user| user.rev == principal.rev && principal.name == name) {
@@ -422,10 +433,10 @@ impl Auth {
         })
     }
 
-    /// `POST /api/logout`: ends the token that the caller came with, on every node.
+    /// `POST /api/logout`: revokes the caller's token on every node.
     ///
     /// # Errors
-    /// `bad_request` where it was not by a token, and what the write says.
+    /// `bad_request` if the caller sent no token, and the errors of a write.
     pub async fn logout(&self, caller: &Principal, call: &Call) -> Result<()> {
         let Some(id) = caller.token.clone() else {
             return Err(Error::bad_request(
@@ -440,17 +451,17 @@ impl Auth {
         Ok(())
     }
 
-    /// The same for all tokens of the caller: the user is stored anew, as it is, which ends what was given before.
+    /// Revokes all tokens of the caller by storing the unchanged user at a new revision.
     ///
     /// # Errors
-    /// `conflict` in protected mode and below the feature level that knows this, and what the write says.
+    /// `conflict` in protected mode and below the required feature level, and the errors of a write.
     pub async fn logout_everywhere(&self, caller: &Principal, call: &Call) -> Result<()> {
         let state = self.cluster.state()?;
         let Some(user) = state.user(&caller.name) else {
             return Err(Error::conflict("there are no tokens to revoke until a password is set"));
         };
         self.ends.note(&caller.name)?;
-        // Only the right in the entry keeps a password that is changed at the same time from being taken back.
+        // Below this level `apply` does not check the user's revision, so this write could undo a concurrent password change.
         if state.feature_level() < crate::feature::RIGHTS {
             return Err(Error::conflict(
                 "the cluster's feature level does not support revoking all tokens: upgrade the cluster first",
@@ -465,11 +476,11 @@ impl Auth {
         Ok(())
     }
 
-    /// Sets a user's password; `old` is checked unless an administrator asks for someone else: whoever has found a
-    /// token must not get the account for it.
+    /// Sets a user's password. `old` is required unless an administrator changes another user's, so that a stolen token
+    /// cannot take over its account.
     ///
     /// # Errors
-    /// `unauthorized` for a wrong old password, `bad_request` for an unfit new one, and what the write says.
+    /// `unauthorized` for a wrong old password, `bad_request` for an invalid new one, and the errors of a write.
     pub async fn change_password(
         &self,
         caller: &Principal,
@@ -493,7 +504,7 @@ impl Auth {
         }
         let state = self.cluster.state()?;
         let (role, databases, rev) = match state.user(name) {
-            // Protected mode would never end.
+            // With any other role, protected mode would never end.
             Some(user) if protected && name == ADMIN => (Role::Admin, vec!["*".to_owned()], Some(user.rev)),
             Some(user) => (user.role, user.databases, Some(user.rev)),
             None if name == ADMIN => (Role::Admin, vec!["*".to_owned()], None),
@@ -501,12 +512,12 @@ impl Auth {
         };
         let password_hash = hash(new).await?;
         let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
-        // Who was changed or removed meanwhile stays so.
+        // Must not undo a concurrent change or deletion of the user.
         let expected = rev.filter(|_| state.feature_level() >= crate::feature::USERS);
         let op = Op::SetUser { user, only_if_no_admin: protected, expected };
         let done = self.cluster.write(call, &Command::new(op)).await?;
         done.outcome.into_result()?;
-        // Whoever asked this node next would be checked against what it knows.
+        // The next request to this node must see the new password.
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
         self.store_verifier(name, new, password_hash).await;
         Ok(())

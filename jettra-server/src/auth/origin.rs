@@ -1,4 +1,4 @@
-//! Where a request comes from, as far as it matters who it acts for.
+//! The source of a request, as far as authentication depends on it.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use super::protected_mode;
 use crate::error::{Error, Result};
 use crate::peers::far_end_is_trusted;
 
-/// Look-ups at once: each reads the table of all connections, and who comes often must not have a thread for each.
-static LOOKING: Semaphore = Semaphore::const_new(2);
+/// Limits concurrent lookups, each of which blocks a thread and may read the table of all connections.
+static OWNER_LOOKUPS: Semaphore = Semaphore::const_new(2);
 
-/// The other end of a connection. Whose process it is is looked up once, where it matters.
+/// The other end of a connection. Its owner is looked up once, on demand.
 #[derive(Debug)]
 pub struct FarEnd {
     far: SocketAddr,
@@ -23,7 +23,7 @@ pub struct FarEnd {
 }
 
 impl FarEnd {
-    /// The far end of the connection between `far` and `near`, which is ours.
+    /// `far` is the client's address and `near` this node's.
     pub fn new(far: SocketAddr, near: SocketAddr) -> Self {
         FarEnd { far, near, is_trusted: OnceCell::new() }
     }
@@ -32,8 +32,8 @@ impl FarEnd {
         let (far, near) = (self.far, self.near);
         let look = move || far_end_is_trusted(far, near);
         let looked = self.is_trusted.get_or_init(async || {
-            // It is never closed.
-            let _place = LOOKING.acquire().await.ok();
+            // The semaphore is never closed.
+            let _place = OWNER_LOOKUPS.acquire().await.ok();
             tokio::task::spawn_blocking(look).await.unwrap_or(false)
         });
         *looked.await
@@ -45,36 +45,36 @@ impl FarEnd {
 pub struct Origin {
     /// The address at the other end of the connection.
     pub address: IpAddr,
-    /// Whether it says that it was passed on.
-    is_passed_on: bool,
-    /// What is wrong with the name that this node was called by, where that was looked at.
+    /// Whether a header shows that a proxy forwarded the request.
+    is_forwarded: bool,
+    /// The error for a `Host` that is not this node's, if it was checked.
     misnamed: Option<Error>,
-    /// None for what this node does by itself.
+    /// `None` for the node's own actions.
     far: Option<Arc<FarEnd>>,
 }
 
 impl Origin {
-    /// The network that it comes from, for bounds on strangers.
+    /// The client's network, for limits on unauthenticated clients.
     pub fn network(&self) -> String {
         Network::of(self.address).to_string()
     }
 
     /// The origin of a request that came over a connection from `far`.
     pub fn of(far: &Arc<FarEnd>, headers: &HeaderMap) -> Self {
-        let is_passed_on = headers.keys().any(|name| names_an_address(name.as_str()));
-        Origin { address: far.far.ip().to_canonical(), is_passed_on, misnamed: None, far: Some(far.clone()) }
+        let is_forwarded = headers.keys().any(|name| is_proxy_header(name.as_str()));
+        Origin { address: far.far.ip().to_canonical(), is_forwarded, misnamed: None, far: Some(far.clone()) }
     }
 
     /// The origin of a connection whose protocol has no headers.
     pub fn direct(far: FarEnd) -> Self {
-        Origin { address: far.far.ip().to_canonical(), is_passed_on: false, misnamed: None, far: Some(Arc::new(far)) }
+        Origin { address: far.far.ip().to_canonical(), is_forwarded: false, misnamed: None, far: Some(Arc::new(far)) }
     }
 
-    /// The same where a proxy that is believed has written down for whom it asks: wrong passwords are that one's then.
+    /// Takes the client's address from `X-Forwarded-For` if the connection is from one of the trusted `proxies`.
     #[must_use]
     pub fn through(mut self, proxies: &[IpAddr], headers: &HeaderMap) -> Self {
         if proxies.contains(&self.address) {
-            // What came before the last one is the client's own word.
+            // Only the last entry is the proxy's. The client can forge the others.
             let told = headers.get_all("x-forwarded-for").iter().next_back().and_then(|told| told.to_str().ok());
             let last = told.and_then(|told| told.rsplit(',').next()?.trim().parse().ok());
             self.address = last.map_or(self.address, |ip: IpAddr| ip.to_canonical());
@@ -82,25 +82,25 @@ impl Origin {
         self
     }
 
-    /// The same of a request that called this node by a name that is not its own, if `misnamed` says so.
+    /// Records the result of the `Host` check.
     #[must_use]
     pub fn with_host(mut self, named: Result<()>) -> Self {
         self.misnamed = named.err();
         self
     }
 
-    /// What is wrong with the name that this node was called by.
+    /// The error of the `Host` check, if it failed.
     pub fn misnamed(&self) -> Option<&Error> {
         self.misnamed.as_ref()
     }
 
     /// The node itself.
     pub fn internal() -> Self {
-        Origin { address: IpAddr::from([127, 0, 0, 1]), is_passed_on: false, misnamed: None, far: None }
+        Origin { address: IpAddr::from([127, 0, 0, 1]), is_forwarded: false, misnamed: None, far: None }
     }
 
-    /// Makes sure that it is a process of the user that this node runs as, or of root, on this machine, that passes on
-    /// nobody else's request and calls this node by its name: only such a one may do something without credentials.
+    /// Checks that the request may act without credentials: it comes directly from a local process of the node's user or
+    /// root, and has a valid `Host`.
     ///
     /// # Errors
     /// `forbidden`.
@@ -110,14 +110,14 @@ impl Origin {
         }
         let is_owner = match &self.far {
             None => true,
-            Some(far) => !self.is_passed_on && self.address.is_loopback() && far.is_trusted().await,
+            Some(far) => !self.is_forwarded && self.address.is_loopback() && far.is_trusted().await,
         };
         if is_owner { Ok(()) } else { Err(protected_mode()) }
     }
 }
 
-/// Whether a header of this name says for whom a proxy asks, as there are many: whoever sends one is no client.
-fn names_an_address(name: &str) -> bool {
+/// Whether proxies use a header of this name to identify their client.
+fn is_proxy_header(name: &str) -> bool {
     name == "via"
         || name.contains("forwarded")
         || ["-ip", "-ipv6", "clientip", "socketip", "-addr", "-address"].iter().any(|end| name.ends_with(end))

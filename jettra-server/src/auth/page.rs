@@ -1,5 +1,5 @@
-//! What a browser says of the page that sends a request, and the name that a node is called by: a page elsewhere, or one
-//! whose name was pointed here (DNS rebinding), must not act as the user of this machine.
+//! Checks of browser headers and `Host`. A page of another site, or one whose name resolves to this node (DNS rebinding),
+//! must not act as the local user.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -9,7 +9,7 @@ use axum::http::header::{HOST, ORIGIN};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
-/// Refuses a request with two names for this node: who stands between may go by the other one.
+/// Rejects two `Host` headers, because a proxy may have used the other one.
 ///
 /// # Errors
 /// `bad_request`.
@@ -20,8 +20,8 @@ pub fn check_one_host(headers: &HeaderMap) -> Result<()> {
     Ok(())
 }
 
-/// Refuses what a page of another site sends: by `Origin`, which comes with everything but plain reads, and by
-/// `Sec-Fetch-Site`, since a browser that has asked for a password sends it along for other sites too.
+/// Rejects cross-site requests. `Origin` is absent from plain reads, to which a browser still adds cached credentials, so
+/// `Sec-Fetch-Site` is checked too.
 ///
 /// # Errors
 /// `forbidden`, naming the page.
@@ -39,8 +39,8 @@ pub fn check_page(headers: &HeaderMap, authority: Option<&str>) -> Result<()> {
     Err(Error::forbidden(format!("cross-origin requests from {} are not allowed", shown(origin))))
 }
 
-/// Refuses a request that reached this node under a name that is not its own. `local` is the connection's address here;
-/// `is_own` says of a lower-case name whether it is one of this node's beside loopback.
+/// Rejects a `Host` that is not this node's. `local` is this end of the connection, and `is_own` accepts the node's other
+/// names in lower case.
 ///
 /// # Errors
 /// `forbidden`, naming the header's value and the setting that allows it.

@@ -1,4 +1,4 @@
-//! Passwords: checking one costs about 50 ms by design, so what was right is remembered for minutes.
+//! Password hashing and verification. A check takes about 50 ms by design, so correct passwords are cached.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -19,33 +19,31 @@ use crate::sys::log_limiter::LogLimiter;
 use crate::sys::supervise::DropGuard;
 use crate::sys::window_counter::WindowCounter;
 
-/// How long a password that was right is right without another look.
-const REMEMBERED: Duration = Duration::from_secs(300);
-/// And how long it is not held up by wrong ones.
-const LATELY: Duration = Duration::from_secs(24 * 3600);
+/// How long a correct password is accepted without hashing it again.
+const CACHE_LIFETIME: Duration = Duration::from_secs(300);
+/// How long a correct password is exempt from the limits on wrong ones.
+const EXEMPTION_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// Entries for correct passwords: one for each password, and one for each network that it came from.
-const REMEMBERED_MOST: usize = 8192;
-/// How long anybody waits for a place.
-const PLACE: Duration = Duration::from_secs(5);
-/// Between two lines of the log about wrong passwords.
-const TOLD: Duration = Duration::from_secs(60);
+const MAX_CACHED: usize = 8192;
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Checks take 19 MiB and a core each, so there are three places: this one is everybody's,
-static EVERYBODYS: Semaphore = Semaphore::const_new(1);
-/// this one is kept for who comes from where no wrong ones came from,
-static KEPT: Semaphore = Semaphore::const_new(1);
-/// and this one for who was right lately.
-static KNOWN: Semaphore = Semaphore::const_new(1);
+/// A check takes 19 MiB and a core, so at most three run concurrently. Any check may use this permit.
+static SHARED_PERMIT: Semaphore = Semaphore::const_new(1);
+/// Reserved for networks that have sent few wrong passwords.
+static CLEAN_NETWORK_PERMIT: Semaphore = Semaphore::const_new(1);
+/// Reserved for passwords that were recently correct.
+static RECENTLY_CORRECT_PERMIT: Semaphore = Semaphore::const_new(1);
 
-/// Whose password is looked at: the later ones may have the places of those before them, too.
+/// A check may also use the permits of lower priorities.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Whose {
-    Anybodys,
+enum Priority {
+    Lowest,
     FromCleanNetwork,
-    RightLately,
+    RecentlyCorrect,
 }
 
-/// Refuses passwords that nobody should have.
+/// Checks the length of a new password.
 ///
 /// # Errors
 /// `bad_request`, naming `field`.
@@ -62,10 +60,10 @@ pub fn check_fitness(field: &str, password: &str) -> Result<()> {
 /// `busy` when too many are being hashed.
 pub async fn hash(password: &str) -> Result<String> {
     let password = password.to_owned();
-    let place = place(Whose::FromCleanNetwork).await?;
+    let permit = permit(Priority::FromCleanNetwork).await?;
     let hashed = tokio::task::spawn_blocking(move || {
-        // Kept until it is done, also where nobody waits for it any more.
-        let _place = place;
+        // Held until the hash is done, even if the caller is canceled.
+        let _permit = permit;
         Argon2::default().hash_password(password.as_bytes()).map(|h| h.to_string())
     });
     hashed
@@ -74,17 +72,17 @@ pub async fn hash(password: &str) -> Result<String> {
         .map_err(|e| Error::internal(format!("the password could not be hashed: {e}")))
 }
 
-async fn place(whose: Whose) -> Result<SemaphorePermit<'static>> {
+async fn permit(priority: Priority) -> Result<SemaphorePermit<'static>> {
     let taken = async {
         tokio::select! {
             biased;
-            place = EVERYBODYS.acquire() => place,
-            place = KEPT.acquire(), if whose >= Whose::FromCleanNetwork => place,
-            place = KNOWN.acquire(), if whose == Whose::RightLately => place,
+            permit = SHARED_PERMIT.acquire() => permit,
+            permit = CLEAN_NETWORK_PERMIT.acquire(), if priority >= Priority::FromCleanNetwork => permit,
+            permit = RECENTLY_CORRECT_PERMIT.acquire(), if priority == Priority::RecentlyCorrect => permit,
         }
     };
-    match tokio::time::timeout(PLACE, taken).await {
-        Ok(Ok(place)) => Ok(place),
+    match tokio::time::timeout(PERMIT_TIMEOUT, taken).await {
+        Ok(Ok(permit)) => Ok(permit),
         _ => {
             count("busy");
             Err(Error::busy("too many passwords are being checked: log in once and send the token"))
@@ -96,16 +94,16 @@ fn count(result: &'static str) {
     metrics::counter!("jettra_logins_total", "result" => result).increment(1);
 }
 
-/// What makes this password of this user, as it is now, this one. Never the password.
-type Keyed = [u8; 32];
+/// A keyed hash of the user, the password and the stored hash. The cache never holds a password.
+type CacheKey = [u8; 32];
 
 /// Checks passwords and counts wrong ones.
 pub struct Verifier {
     key: [u8; 32],
-    /// When each was right last.
-    right: Mutex<HashMap<Keyed, Instant>>,
-    /// The same password asked for many times at once is checked once.
-    turns: Mutex<HashMap<Keyed, Arc<tokio::sync::Mutex<()>>>>,
+    /// When each password was last correct.
+    right: Mutex<HashMap<CacheKey, Instant>>,
+    /// Makes concurrent checks of one password wait for the first.
+    turns: Mutex<HashMap<CacheKey, Arc<tokio::sync::Mutex<()>>>>,
     attempts: Attempts,
     /// For the doctor.
     wrong: Arc<WindowCounter>,
@@ -116,7 +114,7 @@ pub struct Verifier {
 }
 
 impl Verifier {
-    /// Counts in `wrong` what it refuses.
+    /// Counts rejected passwords in `wrong`.
     pub fn new(wrong: Arc<WindowCounter>) -> Self {
         Verifier {
             key: crate::sys::random::bytes(),
@@ -124,7 +122,7 @@ impl Verifier {
             turns: Mutex::default(),
             attempts: Attempts::default(),
             wrong,
-            told: LogLimiter::every(TOLD),
+            told: LogLimiter::every(LOG_INTERVAL),
             decoy: tokio::sync::OnceCell::new(),
         }
     }
@@ -135,19 +133,19 @@ impl Verifier {
     /// `unauthorized`, or `busy` where too many wrong ones came before.
     pub async fn verify(&self, name: &str, password: &str, user: Option<&User>, from: IpAddr) -> Result<()> {
         let keyed = self.keyed(name, password, user.map_or("", |user| &user.password_hash));
-        if self.was_right(&keyed, REMEMBERED) {
+        if self.was_right(&keyed, CACHE_LIFETIME) {
             return Ok(());
         }
         let turn = self.turns.lock().entry(keyed).or_default().clone();
-        // Also where the client goes meanwhile.
+        // Also runs if the client disconnects.
         let _last = DropGuard::new(|| {
             let mut turns = self.turns.lock();
             if turns.get(&keyed).is_some_and(|turn| Arc::strong_count(turn) <= 2) {
                 turns.remove(&keyed);
             }
         });
-        match tokio::time::timeout(PLACE, turn.lock()).await {
-            Ok(_mine) if self.was_right(&keyed, REMEMBERED) => Ok(()),
+        match tokio::time::timeout(PERMIT_TIMEOUT, turn.lock()).await {
+            Ok(_mine) if self.was_right(&keyed, CACHE_LIFETIME) => Ok(()),
             Ok(_mine) => self.check(&keyed, name, password, user, Network::of(from)).await,
             Err(_) => {
                 count("busy");
@@ -156,8 +154,15 @@ impl Verifier {
         }
     }
 
-    async fn check(&self, keyed: &Keyed, name: &str, password: &str, user: Option<&User>, from: Network) -> Result<()> {
-        let lately = self.was_right(keyed, LATELY);
+    async fn check(
+        &self,
+        keyed: &CacheKey,
+        name: &str,
+        password: &str,
+        user: Option<&User>,
+        from: Network,
+    ) -> Result<()> {
+        let lately = self.was_right(keyed, EXEMPTION_LIFETIME);
         if !lately {
             self.attempt(name, from)?;
         }
@@ -172,15 +177,15 @@ impl Verifier {
         };
         let given = password.to_owned();
         let matches = {
-            let whose = match lately {
-                true => Whose::RightLately,
-                false if self.attempts.is_suspect(from) => Whose::Anybodys,
-                false => Whose::FromCleanNetwork,
+            let priority = match lately {
+                true => Priority::RecentlyCorrect,
+                false if self.attempts.is_suspect(from) => Priority::Lowest,
+                false => Priority::FromCleanNetwork,
             };
-            let place = place(whose).await.inspect_err(|_| give_back())?;
+            let permit = permit(priority).await.inspect_err(|_| give_back())?;
             tokio::task::spawn_blocking(move || {
-                // Kept until it is done, also where nobody waits for it any more.
-                let _place = place;
+                // Held until the hash is done, even if the caller is canceled.
+                let _permit = permit;
                 let Ok(parsed) = PasswordHash::new(&stored) else { return false };
                 Argon2::default().verify_password(given.as_bytes(), &parsed).is_ok()
             })
@@ -195,8 +200,7 @@ impl Verifier {
         Ok(())
     }
 
-    /// Checks HTTP Basic against the password that this node was configured with, while it is no member
-    /// of a cluster that could know.
+    /// Checks HTTP Basic credentials against `AdminPassword`, before the cluster has stored it.
     ///
     /// # Errors
     /// `unauthorized`, or `busy` where too many wrong ones came before.
@@ -209,11 +213,11 @@ impl Verifier {
             }
         };
         let (keyed, from) = (self.keyed(&name, &given, ""), Network::of(from));
-        if self.was_right(&keyed, LATELY) {
+        if self.was_right(&keyed, EXEMPTION_LIFETIME) {
             return Ok(Principal::admin());
         }
         self.attempt(&name, from)?;
-        // Hashes of equal length: comparing them tells nothing of the password.
+        // Comparing hashes reveals neither the length nor a prefix of the password.
         if name == ADMIN && blake3::hash(given.as_bytes()) == blake3::hash(password.as_bytes()) {
             self.attempts.give_back(&name, from);
             self.remember(keyed);
@@ -237,7 +241,7 @@ impl Verifier {
         let from = Network::of(address);
         let keyed = self.keyed_by_network(name, stored_hash, from);
         let proved = check();
-        if proved.is_none() || !self.was_right(&keyed, LATELY) {
+        if proved.is_none() || !self.was_right(&keyed, EXEMPTION_LIFETIME) {
             self.attempt(name, from)?;
             if proved.is_some() {
                 self.attempts.give_back(name, from);
@@ -263,38 +267,38 @@ impl Verifier {
 
     fn note_wrong(&self, from: Network) {
         self.wrong.count();
-        // The name is not told: many a password is typed in its place.
+        // The name is not logged, because users often type their password there.
         self.told.tell(move |times| tracing::warn!(times, last_from = %from, "requests with wrong passwords"));
     }
 
-    fn was_right(&self, keyed: &Keyed, within: Duration) -> bool {
+    fn was_right(&self, keyed: &CacheKey, within: Duration) -> bool {
         self.right.lock().get(keyed).is_some_and(|at| at.elapsed() < within)
     }
 
-    fn remember(&self, keyed: Keyed) {
+    fn remember(&self, keyed: CacheKey) {
         let mut right = self.right.lock();
-        for within in [LATELY, REMEMBERED] {
-            if right.len() >= REMEMBERED_MOST {
+        for within in [EXEMPTION_LIFETIME, CACHE_LIFETIME] {
+            if right.len() >= MAX_CACHED {
                 right.retain(|_, at| at.elapsed() < within);
             }
         }
-        if right.len() < REMEMBERED_MOST {
+        if right.len() < MAX_CACHED {
             right.insert(keyed, Instant::now());
         }
     }
 
     /// The key depends on the stored hash and not on the user's revision, so a password stays remembered when the
     /// user's role, databases or tokens change.
-    fn keyed(&self, name: &str, password: &str, stored_hash: &str) -> Keyed {
+    fn keyed(&self, name: &str, password: &str, stored_hash: &str) -> CacheKey {
         self.digest(&[name, password, stored_hash])
     }
 
     /// The key for proofs, which do not reveal the password. It has four parts, so no password gives the same key.
-    fn keyed_by_network(&self, name: &str, stored_hash: &str, from: Network) -> Keyed {
+    fn keyed_by_network(&self, name: &str, stored_hash: &str, from: Network) -> CacheKey {
         self.digest(&["proof", name, stored_hash, &from.to_string()])
     }
 
-    fn digest(&self, parts: &[&str]) -> Keyed {
+    fn digest(&self, parts: &[&str]) -> CacheKey {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
         for part in parts {
             hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
@@ -338,7 +342,7 @@ mod tests {
         verifier.verify("ann", "battery staple", Some(&ann), here).await.unwrap();
         // It is looked at again after minutes, and then goes before the guesses.
         for at in verifier.right.lock().values_mut() {
-            *at -= REMEMBERED;
+            *at -= CACHE_LIFETIME;
         }
         verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
         // What was right once is a guess like others once the user has another password.

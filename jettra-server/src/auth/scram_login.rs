@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::scram::{self, Challenge, ClientFirst};
 use super::users::databases_of;
-use super::{ADMIN, Auth, LEARN, Origin, Principal};
+use super::{ADMIN, Auth, CATCH_UP_TIMEOUT, Origin, Principal};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::feature;
@@ -63,7 +63,7 @@ impl Auth {
         let first = ClientFirst::parse(message)?;
         self.wait_until_set().await?;
         // The password may just have been set through another node.
-        self.cluster.ready_to_read(&Call::internal(LEARN), Consistency::Linearizable, None).await.ok();
+        self.cluster.ready_to_read(&Call::internal(CATCH_UP_TIMEOUT), Consistency::Linearizable, None).await.ok();
         let mut found = self.stored_verifier(&first.user).await?;
         if found.is_none() && first.user == ADMIN && self.store_configured_verifier().await {
             found = self.stored_verifier(ADMIN).await?;
@@ -134,7 +134,7 @@ impl Auth {
         }
         let (auth, name, password) = (self.clone(), principal.name.clone(), password.to_owned());
         let stored = tokio::spawn(async move { auth.store_verifier(&name, &password, user.password_hash).await });
-        tokio::time::timeout(LEARN, stored).await.ok();
+        tokio::time::timeout(CATCH_UP_TIMEOUT, stored).await.ok();
     }
 
     /// Stores the verifier of a password whose Argon2 hash is `password_hash`, if the cluster wants one and has none. A failure
@@ -174,7 +174,7 @@ impl Auth {
         };
         let is_current = self.verifier.verify(ADMIN, password, Some(&user), Origin::internal().address).await.is_ok();
         if is_current {
-            tokio::time::timeout(LEARN, self.enable_verifiers()).await.ok();
+            tokio::time::timeout(CATCH_UP_TIMEOUT, self.enable_verifiers()).await.ok();
             self.store_verifier(ADMIN, password, user.password_hash).await;
         }
         is_current

@@ -1,8 +1,7 @@
-//! Tokens: signed by a key that all nodes share, so that every node takes them at once.
+//! Login tokens. All nodes share the signing key, so each accepts a new token immediately.
 //!
-//! `base64url({"id","user","rev","issued"}).base64url(mac)`. A token lives 15 minutes; use in its
-//! second half renews it by a replicated record, for 12 hours in all. A change of the user's password ends it, and so
-//! does logging out, by another such record.
+//! A token is `base64url({"id","user","rev","issued"}).base64url(mac)`. It is valid for 15 minutes. A use in the second half
+//! renews it through a replicated record, for up to 12 hours in total. A logout or any change of the user revokes it.
 
 use std::collections::HashMap;
 
@@ -15,8 +14,8 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::{Op, State};
 
-/// The clocks of the node that issued a token and of the one that looks at it may differ by so much, in milliseconds.
-const CLOCKS_MS: u64 = 60 * 1000;
+/// The tolerated difference between the clocks of the issuing and the verifying node.
+const MAX_CLOCK_SKEW_MS: u64 = 60 * 1000;
 
 #[derive(Serialize, Deserialize)]
 struct Content {
@@ -26,7 +25,7 @@ struct Content {
     issued: u64,
 }
 
-/// A token whose signature and age are good.
+/// A token that is correctly signed, and neither expired nor revoked by a logout.
 pub struct Valid {
     /// Its own id.
     pub id: String,
@@ -34,24 +33,24 @@ pub struct Valid {
     pub user: String,
     /// The user's revision at that time.
     pub user_rev: u64,
-    /// Whether the cluster knows of the login, and lists it.
+    /// Whether the login's record is in this node's state.
     pub listed: bool,
     issued: u64,
     ends: u64,
 }
 
-/// The record of a login is on its way for so long, in milliseconds.
-const ON_ITS_WAY_MS: u64 = 5_000;
+/// How long the record of a new login may take to reach this node.
+const RECORD_DELAY_MS: u64 = 5_000;
 
 impl Valid {
-    /// The record of the login, where there should be one by now and is none: it was made while nobody could write one,
-    /// or by a version that wrote none.
+    /// The command that records this login, if the record is overdue: there was no leader, or an earlier version issued the
+    /// token.
     pub fn record(&self, now: u64) -> Option<Op> {
-        let is_due = !self.listed && self.issued.saturating_add(ON_ITS_WAY_MS) < now;
+        let is_due = !self.listed && self.issued.saturating_add(RECORD_DELAY_MS) < now;
         is_due.then(|| record(&self.id, &self.user, self.user_rev, self.issued))
     }
 
-    /// Until when it should be renewed, if it is in the second half of its life and may live on.
+    /// The new expiry, if a renewal is due and allowed.
     pub fn renewal(&self, now: u64) -> Option<u64> {
         let until = (now + limits::TOKEN_MS).min(self.issued.saturating_add(limits::TOKEN_LONGEST_MS));
         Some(until).filter(|until| self.ends < now + limits::TOKEN_MS / 2 && *until > self.ends)
@@ -65,7 +64,7 @@ fn mac(state: &State, content: &[u8]) -> Result<[u8; 32]> {
     Ok(blake3::keyed_hash(&key, content).into())
 }
 
-/// A token for `user`, and the record of it.
+/// Issues a token for `user`, and returns it with the command that records the login.
 ///
 /// # Errors
 /// `unavailable` before the cluster has a key.
@@ -81,10 +80,9 @@ fn record(id: &str, user: &str, user_rev: u64, issued_ms: u64) -> Op {
     Op::TokenIssue { id: id.to_owned(), user: user.to_owned(), user_rev, issued_ms, expires_ms }
 }
 
-/// Until when it must be remembered that a token was ended at `now`: as long as its last renewal may have reached, with
-/// what clocks may be apart.
+/// Until when a revocation at `now` must be stored: the latest possible expiry, plus clock skew.
 pub fn remembered_until(now: u64) -> u64 {
-    now + limits::TOKEN_MS + 2 * CLOCKS_MS
+    now + limits::TOKEN_MS + 2 * MAX_CLOCK_SKEW_MS
 }
 
 /// Checks a token's signature and age.
@@ -102,7 +100,7 @@ pub fn check(state: &State, token: &str, now: u64) -> Result<Valid> {
     let content: Content = serde_json::from_slice(&content).map_err(|_| wrong())?;
     let known = state.token(&content.id).map_err(|e| Error::internal(e.to_string()))?;
     let (renewed, ended) = known.as_ref().map_or((0, false), |token| (token.expires_ms, token.ended));
-    if content.issued > now.saturating_add(CLOCKS_MS) {
+    if content.issued > now.saturating_add(MAX_CLOCK_SKEW_MS) {
         return Err(Error::unauthorized(
             "the token's issue time is in the future on this node: synchronize the nodes' clocks, and log in again",
         ));

@@ -1,4 +1,4 @@
-//! Users: made, changed, removed.
+//! Creates, changes and deletes users.
 
 use super::{ADMIN, Auth, Principal, Role, hash, password};
 use crate::cluster::Call;
@@ -8,19 +8,18 @@ use crate::error::{Error, Result};
 use crate::state::{Command, NewUser, Op, RequestKey, User};
 
 /// Databases that one user may be given by name.
-const MOST: usize = 1_000;
-/// Characters of the longest name.
-const LONGEST: usize = 128;
-/// Its bytes: what is kept for repeats of a user's requests has no more room for it.
-const LONGEST_BYTES: usize = 256;
+const MAX_DATABASES: usize = 1_000;
+const MAX_NAME_CHARS: usize = 128;
+/// The name is part of the key under which a user's idempotent requests are stored.
+const MAX_NAME_BYTES: usize = 256;
 
-/// Who asks, and what tells that from a repeat of it.
-type Asked<'a> = (&'a Call, Option<RequestKey>);
+/// A call and its idempotency key.
+type KeyedCall<'a> = (&'a Call, Option<RequestKey>);
 
-/// What changes of a user; what is not said stays.
+/// Changes to a user. Absent fields keep their value.
 #[derive(Debug, Default)]
 pub struct UserChange {
-    /// What the user may do.
+    /// The name of the role.
     pub role: Option<String>,
     /// The databases that the user may use.
     pub databases: Option<Vec<String>>,
@@ -36,12 +35,12 @@ impl UserChange {
     /// # Errors
     /// `bad_request` for an invalid name, password or role, and the errors of an invalid list of databases.
     pub fn check_new(&self, name: &str) -> Result<Role> {
-        let is_fine = (1..=LONGEST).contains(&name.chars().count())
-            && name.len() <= LONGEST_BYTES
+        let is_fine = (1..=MAX_NAME_CHARS).contains(&name.chars().count())
+            && name.len() <= MAX_NAME_BYTES
             && !name.contains(|c: char| c.is_control() || c == ':');
         if !is_fine || name.starts_with('_') {
             return Err(Error::bad_request(format!(
-                "username: {} is invalid: use 1 to {LONGEST} characters and at most {LONGEST_BYTES} bytes, without \
+                "username: {} is invalid: use 1 to {MAX_NAME_CHARS} characters and at most {MAX_NAME_BYTES} bytes, without \
                  a colon or a leading _",
                 shown(name)
             )));
@@ -60,8 +59,10 @@ fn role_of(text: &str) -> Result<Role> {
 }
 
 fn check_databases(databases: &[String]) -> Result<()> {
-    if databases.len() > MOST {
-        return Err(Error::too_large(format!("allowed_dbs can list at most {MOST} databases; use \"*\" for all")));
+    if databases.len() > MAX_DATABASES {
+        return Err(Error::too_large(format!(
+            "allowed_dbs can list at most {MAX_DATABASES} databases; use \"*\" for all"
+        )));
     }
     databases.iter().filter(|name| *name != "*").try_for_each(|name| DatabaseName::parse(name).map(drop))
 }
@@ -70,8 +71,8 @@ impl Auth {
     /// Makes a user.
     ///
     /// # Errors
-    /// `bad_request` for a role, name or password that is none; `conflict` where there is such a user.
-    pub async fn create_user(&self, asked: Asked<'_>, name: &str, change: UserChange) -> Result<()> {
+    /// `bad_request` for an invalid role, name or password; `conflict` if the user exists.
+    pub async fn create_user(&self, asked: KeyedCall<'_>, name: &str, change: UserChange) -> Result<()> {
         let role = change.check_new(name)?;
         let (secret, databases) = (change.password.unwrap_or_default(), change.databases.unwrap_or_default());
         if name == ADMIN && role != Role::Admin && self.is_protected_mode() {
@@ -88,11 +89,11 @@ impl Auth {
         Ok(())
     }
 
-    /// Changes a user. Tokens and streams of before end.
+    /// Changes a user, which revokes their tokens and ends their streams.
     ///
     /// # Errors
-    /// As [`Auth::create_user`]; `not_found`; `conflict` for the last administrator, and where somebody else was quicker.
-    pub async fn change_user(&self, asked: Asked<'_>, name: &str, change: UserChange) -> Result<()> {
+    /// As [`Auth::create_user`]; `not_found`; `conflict` for the last administrator or a concurrent change.
+    pub async fn change_user(&self, asked: KeyedCall<'_>, name: &str, change: UserChange) -> Result<()> {
         let User { role, password_hash, databases, rev, .. } = self.known(name)?;
         let role = change.role.as_deref().map_or(Ok(role), role_of)?;
         let databases = change.databases.unwrap_or(databases);
@@ -117,7 +118,7 @@ impl Auth {
     ///
     /// # Errors
     /// `not_found`; `conflict` for the last administrator.
-    pub async fn delete_user(&self, asked: Asked<'_>, name: &str) -> Result<()> {
+    pub async fn delete_user(&self, asked: KeyedCall<'_>, name: &str) -> Result<()> {
         self.known(name)?;
         self.run(asked, Op::DeleteUser { name: name.to_owned() }).await
     }
@@ -127,17 +128,17 @@ impl Auth {
         user.ok_or_else(|| Error::not_found(format!("there is no user {}; GET /api/users lists them", shown(name))))
     }
 
-    pub(super) async fn run(&self, (call, request): Asked<'_>, op: Op) -> Result<()> {
+    pub(super) async fn run(&self, (call, request): KeyedCall<'_>, op: Op) -> Result<()> {
         let done = self.cluster.write(call, &Command { request, op }).await?;
         done.outcome.into_result()?;
-        // Whoever asks this node next is checked against what it knows.
+        // The next request to this node must see the change.
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
         Ok(())
     }
 }
 
 impl Principal {
-    /// Refuses a database that is not for this user, whether it is there or not.
+    /// Checks access to a database, whether or not it exists.
     ///
     /// # Errors
     /// `forbidden`.
@@ -152,13 +153,13 @@ impl Principal {
         )))
     }
 
-    /// Whether a database is for this user.
+    /// Whether this user may access a database.
     pub fn sees(&self, db: &str) -> bool {
         self.databases.as_ref().is_none_or(|databases| databases.iter().any(|own| own == db))
     }
 }
 
-/// The databases to which a user is held; `None`: all.
+/// The databases that a user may access; `None` means all.
 pub(super) fn databases_of(user: &User) -> Option<Vec<String>> {
     let is_all = user.role == Role::Admin || user.databases.iter().any(|name| name == "*");
     (!is_all).then(|| user.databases.clone())

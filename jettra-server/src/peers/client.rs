@@ -1,4 +1,4 @@
-//! The calls to one other node, in its session.
+//! Authenticated calls to one other node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use tokio::io::{ReadHalf, WriteHalf};
 
 use super::directory::Peer;
 use super::slot::Session;
-use super::unauthenticated::{HANDSHAKE, STRANGER_BYTES, read_bounded};
+use super::unauthenticated::{HANDSHAKE, MAX_UNAUTHENTICATED_BYTES, read_bounded};
 use super::{LINE, Line, NodeInfo, PEER_HEADER, PeerError, Receiver, SEALED, Sender, StreamKey};
 use crate::error::{Cause, Error, Refusal};
 
-/// Bytes that a proved node may answer.
-const ANSWER_BYTES: usize = crate::limits::FORWARDED;
+/// The maximum size of a response from an authenticated node.
+const MAX_RESPONSE_BYTES: usize = crate::limits::FORWARDED;
 
-/// A line that this node has opened.
+/// A message stream that this node has opened.
 pub type OwnLine = Line<ReadHalf<Upgraded>, WriteHalf<Upgraded>>;
 
 impl Peer {
@@ -29,14 +29,14 @@ impl Peer {
     pub async fn call(&self, path: &str, body: Bytes, limit: Duration) -> Result<Bytes, PeerError> {
         let again = tokio::time::timeout(limit, async {
             match self.call_once(path, &body).await {
-                // It was restarted and knows our session no more; nothing was done.
+                // The peer has restarted and lost the session. It did not execute the call, so a retry is safe.
                 Err(PeerError::NotLetIn(e)) if is_unknown_session(&e) => self.call_once(path, &body).await,
                 other => other,
             }
         });
         let answer = again.await.unwrap_or_else(|_| Err(self.silent(limit)));
         if let Err(PeerError::Unreachable { .. } | PeerError::NotLetIn(_) | PeerError::Unproved(_)) = &answer {
-            // A member that is not where it moved to may be back where it is registered.
+            // A member that is unreachable at its new URL may be back at its registered one.
             self.peers.forget_move(self.target.raft_id, &self.target.url);
         }
         answer
@@ -64,7 +64,8 @@ impl Peer {
         self.send(&session, sequence, path, sealed.into()).await
     }
 
-    /// Opens a stream to `path`. `body` is given the head sealed as a call, and the key of the chunks behind it.
+    /// Calls `path` with a streamed request. `body` builds it from the encrypted `head` and the key for the chunks that
+    /// follow.
     ///
     /// # Errors
     /// See [`PeerError`].
@@ -80,7 +81,7 @@ impl Peer {
         self.send(&session, sequence, path, body).await
     }
 
-    /// Calls `path` for an answer that is a stream of chunks, and gives the key that they are sealed with.
+    /// Calls `path`, and returns the streamed response and the key of its chunks.
     ///
     /// # Errors
     /// See [`PeerError`].
@@ -93,13 +94,13 @@ impl Peer {
         if response.status().as_u16() == 200 {
             return Ok((response, session.key.stream(sequence)));
         }
-        // Whatever it was, the next try opens a session of its own.
+        // After any failure, the next attempt opens a new session.
         self.slot.forget(&session);
-        let understood = self.understand(&session, sequence, response, STRANGER_BYTES).await;
-        Err(understood.err().unwrap_or_else(|| self.no_answer("the response is not a stream".into())))
+        let decoded = self.decode_response(&session, sequence, response, MAX_UNAUTHENTICATED_BYTES).await;
+        Err(decoded.err().unwrap_or_else(|| self.no_answer("the response is not a stream".into())))
     }
 
-    /// Opens a connection of its own to `path`, for messages in both directions.
+    /// Opens a dedicated connection to `path`, for messages in both directions.
     ///
     /// # Errors
     /// See [`PeerError`].
@@ -107,7 +108,7 @@ impl Peer {
         let head = serde_json::to_vec(head).map_err(|e| self.no_answer(e.to_string()))?;
         let opened = tokio::time::timeout(HANDSHAKE, async {
             match self.connect_once(path, &head).await {
-                // It was restarted and knows our session no more.
+                // The peer has restarted and lost the session.
                 Err(PeerError::NotLetIn(e)) if is_unknown_session(&e) => self.connect_once(path, &head).await,
                 other => other,
             }
@@ -122,27 +123,27 @@ impl Peer {
         let request = self.request(&session, sequence, path).header("connection", "upgrade").header("upgrade", LINE);
         let response = request.body(sealed).send().await.map_err(|e| self.transport(&e))?;
         if response.status().as_u16() != 101 {
-            let understood = self.understand(&session, sequence, response, STRANGER_BYTES).await;
-            if let Err(PeerError::NotLetIn(e)) = &understood
+            let decoded = self.decode_response(&session, sequence, response, MAX_UNAUTHENTICATED_BYTES).await;
+            if let Err(PeerError::NotLetIn(e)) = &decoded
                 && is_unknown_session(e)
             {
                 self.slot.forget(&session);
             }
-            return Err(understood.err().unwrap_or_else(|| self.no_answer("the connection was not upgraded".into())));
+            return Err(decoded.err().unwrap_or_else(|| self.no_answer("the connection was not upgraded".into())));
         }
         let (read, write) = tokio::io::split(response.upgrade().await.map_err(|e| self.transport(&e))?);
         Ok(Line {
             sender: Sender::new(write, session.key.stream(sequence)),
-            receiver: Receiver::new(read, session.key.answers(sequence), &[], STRANGER_BYTES),
+            receiver: Receiver::new(read, session.key.answers(sequence), &[], MAX_UNAUTHENTICATED_BYTES),
         })
     }
 
-    /// A connection to the node broke.
+    /// The error for a broken connection to this peer.
     pub fn broken(&self, e: &std::io::Error) -> PeerError {
         self.no_answer(e.to_string())
     }
 
-    /// The node did not answer in time.
+    /// The error for a call that timed out after `limit`.
     pub fn silent(&self, limit: Duration) -> PeerError {
         self.no_answer(format!("timed out after {} ms", limit.as_millis()))
     }
@@ -155,13 +156,13 @@ impl Peer {
         body: reqwest::Body,
     ) -> Result<Bytes, PeerError> {
         let response = self.post(session, sequence, path, body).await?;
-        let understood = self.understand(session, sequence, response, ANSWER_BYTES).await;
-        if let Err(PeerError::NotLetIn(e)) = &understood
+        let decoded = self.decode_response(session, sequence, response, MAX_RESPONSE_BYTES).await;
+        if let Err(PeerError::NotLetIn(e)) = &decoded
             && is_unknown_session(e)
         {
             self.slot.forget(session);
         }
-        understood
+        decoded
     }
 
     async fn post(
@@ -180,8 +181,9 @@ impl Peer {
         request.header(PEER_HEADER, format!("{};{sequence}", session.name))
     }
 
-    /// What was answered: only what is sealed is believed, but for a refusal to let the call in, which begins nothing.
-    async fn understand(
+    /// Decrypts a response. An unencrypted one is accepted only if it rejects the caller or is `busy`: both mean that nothing
+    /// was executed.
+    async fn decode_response(
         &self,
         session: &Session,
         sequence: u64,
@@ -212,13 +214,13 @@ impl Peer {
             return Err(self.no_answer(format!("unauthenticated error: {error}")));
         }
         if is_sealed {
-            self.hear_removal(&error);
+            self.note_removal(&error);
         }
         Err(if was_let_in { PeerError::Refused(error) } else { PeerError::NotLetIn(error) })
     }
 
-    /// Notes that this node was removed where the answer says so. A member may also say that it was removed itself.
-    fn hear_removal(&self, error: &Error) {
+    /// Records the removal that `error` reports, if it concerns this node and not the peer.
+    fn note_removal(&self, error: &Error) {
         if let Some((index, raft_id)) = error.removal()
             && raft_id == self.peers.caller().raft_id
         {
@@ -226,7 +228,8 @@ impl Peer {
         }
     }
 
-    /// Asks the node who it is, with proof of the secret where it has one.
+    /// Performs a new handshake and returns the peer's identity. A peer without a secret must be a local process of the same
+    /// user.
     ///
     /// # Errors
     /// See [`PeerError`].

@@ -1,18 +1,16 @@
-//! What the other members' clocks say, as far as it was told.
+//! Estimates of the other members' wall clocks.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// What was told counts for so long: clocks drift by some milliseconds a minute at most, and each is told every two
-/// seconds.
-const COUNTS: Duration = Duration::from_secs(600);
-/// Clocks that are kept; far more than a cluster has members.
-const KEPT: usize = 256;
+/// Clocks drift by a few milliseconds a minute at most, so a sample stays useful for a long time.
+const SAMPLE_LIFETIME: Duration = Duration::from_secs(600);
+const MAX_CLOCKS: usize = 256;
 
-/// Clocks by Raft id. Each is kept with the moment at which it was told, of a clock that nobody sets: so a step of this
-/// node's own clock shows at once.
+/// The last sample of each clock, by Raft id. Samples advance with monotonic time, so a step of this node's wall clock shows
+/// immediately.
 #[derive(Debug, Default)]
 pub struct Clocks(Mutex<BTreeMap<u64, (u64, Instant)>>);
 
@@ -20,15 +18,15 @@ impl Clocks {
     /// At `then` the clock of member `raft_id` was at `ms`, milliseconds since 1970.
     pub fn note(&self, raft_id: u64, ms: u64, then: Instant) {
         let mut told = self.0.lock();
-        if raft_id != 0 && ms != 0 && (told.len() < KEPT || told.contains_key(&raft_id)) {
+        if raft_id != 0 && ms != 0 && (told.len() < MAX_CLOCKS || told.contains_key(&raft_id)) {
             told.insert(raft_id, (ms, then));
         }
     }
 
-    /// What each clock says now, by Raft id.
+    /// The estimated time on each member, by Raft id.
     pub fn now(&self) -> BTreeMap<u64, u64> {
         let mut told = self.0.lock();
-        told.retain(|_, (_, then)| then.elapsed() < COUNTS);
+        told.retain(|_, (_, then)| then.elapsed() < SAMPLE_LIFETIME);
         let on = |then: &Instant| u64::try_from(then.elapsed().as_millis()).unwrap_or(u64::MAX);
         told.iter().map(|(id, (ms, then))| (*id, ms.saturating_add(on(then)))).collect()
     }
@@ -46,7 +44,7 @@ mod tests {
         clocks.note(0, 1_000, then);
         let now = clocks.now();
         assert!(now.len() == 1 && (6_000..7_000).contains(&now[&2]), "{now:?}");
-        if let Some(long_ago) = Instant::now().checked_sub(COUNTS) {
+        if let Some(long_ago) = Instant::now().checked_sub(SAMPLE_LIFETIME) {
             clocks.note(2, 1_000, long_ago);
             assert!(clocks.now().is_empty());
         }

@@ -1,4 +1,4 @@
-//! The other nodes: where each is, and the client of each.
+//! The addresses of the other nodes, and a client for each.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use super::round_trips::RoundTrips;
 use super::secret::Secrets;
 use super::slot::Slot;
 
-/// Who is called.
+/// The destination of a call.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Target {
     /// Scheme, host and port.
@@ -23,7 +23,7 @@ pub struct Target {
     pub raft_id: u64,
 }
 
-/// Who calls.
+/// The identity that this node presents.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Caller {
     pub(super) secrets: Option<Secrets>,
@@ -31,18 +31,18 @@ pub(super) struct Caller {
     pub(super) raft_id: u64,
 }
 
-/// Clients of the other nodes, made on first use.
+/// Clients of the other nodes, created on first use.
 pub struct Peers {
     http: RwLock<Http>,
     caller: RwLock<Caller>,
-    /// The index at which a member said, under its session's key, that this node was removed.
+    /// The log index by which this node was removed, according to an authenticated member.
     removed: Mutex<Option<u64>>,
     table: Mutex<HashMap<Target, Arc<Peer>>>,
     /// Where members are, by Raft id.
     addresses: RwLock<HashMap<u64, Address>>,
-    /// When each was last heard.
+    /// The last contact with each member.
     pub hearing: Hearing,
-    /// What the clock of each says.
+    /// Each member's wall clock.
     pub clocks: Clocks,
     /// The round-trip time to each.
     pub(crate) round_trips: RoundTrips,
@@ -61,30 +61,29 @@ impl Peer {
         Peer { peers, target, slot: Arc::default() }
     }
 
-    /// Whom this client calls.
+    /// The node that this client calls.
     pub fn target(&self) -> &Target {
         &self.target
     }
 }
 
-/// Where a member is.
 #[derive(Debug)]
 struct Address {
-    /// Where its document says that it is.
+    /// The URL in its member document.
     registered: String,
-    /// Where it proved to be since, if it has moved.
+    /// Another URL at which it has authenticated since.
     proved: Option<String>,
 }
 
-/// What others are called with.
+/// The HTTP client and its TLS configuration.
 #[derive(Clone)]
 pub(super) struct Http {
     pub(super) client: reqwest::Client,
     pub(super) tls: Arc<ClientConfig>,
 }
 
-/// Targets remembered; far more than a cluster has members.
-const TABLE: usize = 256;
+/// At this size the cache of clients is cleared.
+const MAX_CLIENTS: usize = 256;
 
 impl Peers {
     /// A set of clients without cluster or secret yet, which calls by `https` with `tls`.
@@ -119,7 +118,7 @@ impl Peers {
         Ok(Http { client, tls })
     }
 
-    /// Calls with other certificates from now on; connections that are open stay.
+    /// Uses `tls` for new connections. Open connections are not affected.
     pub fn set_tls(&self, tls: Arc<ClientConfig>) {
         match Self::http_with(tls) {
             Ok(http) => *self.http.write() = http,
@@ -136,18 +135,17 @@ impl Peers {
         self.http.read().clone()
     }
 
-    /// What others are called with by `https`.
+    /// The TLS configuration for calls to other nodes.
     pub fn tls(&self) -> Arc<ClientConfig> {
         self.http.read().tls.clone()
     }
 
-    /// Sets who this node is; sessions open until then are left.
+    /// Sets the identity that this node presents, and discards the cached clients with their sessions.
     pub fn set_caller(&self, secrets: Option<Secrets>, cluster: &str, raft_id: u64) {
         *self.caller.write() = Caller { secrets, cluster: cluster.to_owned(), raft_id };
         self.table.lock().clear();
     }
 
-    /// Who this node is.
     pub(super) fn caller(&self) -> Caller {
         self.caller.read().clone()
     }
@@ -162,7 +160,7 @@ impl Peers {
         *self.removed.lock() = Some(index);
     }
 
-    /// Where the member `raft_id` is, as far as is known here, if that is not `url`.
+    /// The best known URL of member `raft_id`, if it differs from `url`.
     pub fn moved_from(&self, raft_id: u64, url: &str) -> Option<String> {
         let addresses = self.addresses.read();
         let address = addresses.get(&raft_id)?;
@@ -170,12 +168,12 @@ impl Peers {
         (now != url).then(|| now.clone())
     }
 
-    /// Where the member `raft_id` proved to be, if that is not where it is registered.
+    /// The URL at which member `raft_id` has authenticated, if it differs from the registered one.
     pub fn moved_to(&self, raft_id: u64) -> Option<String> {
         self.addresses.read().get(&raft_id)?.proved.clone()
     }
 
-    /// Notes where the members are registered; what a member proved before it was registered elsewhere is forgotten.
+    /// Replaces the registered URLs. A new registration supersedes a noted move.
     pub fn note_registered(&self, members: impl Iterator<Item = (u64, String)>) {
         let mut addresses = self.addresses.write();
         let mut before = std::mem::take(&mut *addresses);
@@ -188,22 +186,22 @@ impl Peers {
             .collect();
     }
 
-    /// Notes that the member `raft_id` was dialled at `url` and proved who it is. Nothing is noted of strangers.
+    /// Notes that member `raft_id` is reachable at `url`. Unknown ids are ignored.
     pub fn note_moved(&self, raft_id: u64, url: &str) {
         if let Some(address) = self.addresses.write().get_mut(&raft_id) {
             address.proved = Some(url.to_owned()).filter(|url| *url != address.registered);
         }
     }
 
-    /// Forgets that the member `raft_id` proved to be at `url`: it does not answer there. A later move of it stays known.
+    /// Forgets a move to `url`, where the member no longer responds. A later move to another URL is kept.
     pub fn forget_move(&self, raft_id: u64, url: &str) {
         if let Some(address) = self.addresses.write().get_mut(&raft_id) {
             address.proved.take_if(|proved| proved == url);
         }
     }
 
-    /// The client of the member `raft_id`, which is registered at `url`. One that has moved proves where it is some seconds before it is
-    /// registered there, and long before a node that is behind knows of that.
+    /// The client of member `raft_id`, which is registered at `url`. A noted move takes precedence, because the new
+    /// registration reaches this node only through the log.
     pub fn member(self: &Arc<Self>, raft_id: u64, url: &str) -> Arc<Peer> {
         self.get(&Target { url: self.moved_to(raft_id).unwrap_or_else(|| url.to_owned()), raft_id })
     }
@@ -214,7 +212,7 @@ impl Peers {
         if let Some(peer) = table.get(target) {
             return peer.clone();
         }
-        if table.len() >= TABLE {
+        if table.len() >= MAX_CLIENTS {
             table.clear();
         }
         let peer = Arc::new(Peer::new(self.clone(), target.clone()));

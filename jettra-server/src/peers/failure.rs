@@ -5,12 +5,12 @@ use crate::error::{Error, Refusal};
 /// Why a call to another node failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum PeerError {
-    /// Nothing was sent: nobody listens there, or no route.
+    /// The connection failed, so nothing was sent.
     #[error("{url} cannot be reached: {why}")]
     Unreachable {
         /// The node's URL.
         url: String,
-        /// What the network said.
+        /// The network error.
         why: String,
     },
     /// The call may or may not have arrived.
@@ -18,16 +18,16 @@ pub enum PeerError {
     NoAnswer {
         /// The node's URL.
         url: String,
-        /// What the network said.
+        /// The network error.
         why: String,
     },
-    /// The call was let in and answered with this error: it is about what was asked.
+    /// The peer accepted the caller, and the operation failed with this error.
     #[error("{0}")]
     Refused(Error),
-    /// The call was not let in: it is about who calls whom, and nothing was begun.
+    /// The peer rejected the caller and executed nothing.
     #[error("{0}")]
     NotLetIn(Error),
-    /// The node could not be told apart from an impostor. Nothing was begun.
+    /// The peer failed to authenticate. Nothing was executed.
     #[error("{0}")]
     Unproved(String),
 }
@@ -39,7 +39,7 @@ impl PeerError {
         matches!(error.refusal(), Some(Refusal::OtherCluster | Refusal::BadProof))
     }
 
-    /// What somebody outside may be told: nothing of what nodes say to each other about who they are.
+    /// The message for clients, without details of the authentication between nodes.
     pub fn outside(&self) -> String {
         match self {
             PeerError::NotLetIn(_) | PeerError::Unproved(_) => {
@@ -51,7 +51,6 @@ impl PeerError {
     }
 }
 
-/// A call's outcome in the terms of the public errors.
 impl From<PeerError> for Error {
     fn from(e: PeerError) -> Self {
         match e {

@@ -15,12 +15,12 @@ use super::unauthenticated::{HANDSHAKE, checked_nonce};
 use super::{IdentityAnswer, IdentityRequest, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest};
 use crate::error::{Error, Refusal};
 
-/// Between two tries at a node that has too many strangers to hear us at once.
-const AGAIN: Duration = Duration::from_millis(50);
+/// The pause before retrying a handshake that the peer has rate-limited.
+const BUSY_RETRY: Duration = Duration::from_millis(50);
 
 impl Peer {
-    /// The session, opened where there is none. A task of its own opens it: a call that has little time must not break
-    /// off what the next one needs as well.
+    /// Returns the session, opening it if necessary. A separate task opens it, so that one call's timeout does not cancel a
+    /// handshake that others wait for.
     pub(super) async fn session(&self) -> Result<Arc<Session>, PeerError> {
         let opening = {
             let mut state = self.slot.state.lock();
@@ -34,7 +34,7 @@ impl Peer {
                     let task = tokio::spawn(async move { node.open().await });
                     let slot = self.slot.clone();
                     let ended = move |e: tokio::task::JoinError| {
-                        // It has not let the next one try.
+                        // The task has panicked before clearing this, which would block all later attempts.
                         slot.state.lock().opening = None;
                         PeerError::NoAnswer { url, why: e.to_string() }
                     };
@@ -49,32 +49,32 @@ impl Peer {
 
     async fn open(&self) -> Result<Arc<Session>, PeerError> {
         let began = Instant::now();
-        let shaken = tokio::time::timeout(HANDSHAKE, self.handshake()).await;
-        let shaken = shaken.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())));
-        if let Ok((Some(_), node)) = &shaken {
-            // It read its clock in the second half.
+        let outcome = tokio::time::timeout(HANDSHAKE, self.handshake()).await;
+        let outcome = outcome.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())));
+        if let Ok((Some(_), node)) = &outcome {
+            // The peer read its clock about halfway through the second round trip.
             self.peers.clocks.note(self.target.raft_id, node.clock_ms, began + began.elapsed() * 3 / 4);
         }
-        self.note_other(&shaken);
+        self.note_other(&outcome);
         let mut state = self.slot.state.lock();
         state.opening = None;
-        let (session, _) = shaken?;
+        let (session, _) = outcome?;
         state.session = session.clone();
         session.ok_or_else(|| {
             PeerError::Unproved(format!("{} has no cluster secret: it is waiting to be registered", self.target.url))
         })
     }
 
-    /// Notes who answers where a member is called, if it is not the member.
-    fn note_other(&self, shaken: &Result<(Option<Arc<Session>>, NodeInfo), PeerError>) {
-        let other = match shaken {
+    /// Records which kind of node responds at a member's URL, if it is not that member.
+    fn note_other(&self, outcome: &Result<(Option<Arc<Session>>, NodeInfo), PeerError>) {
+        let other = match outcome {
             Ok((None, _)) => Other::Empty,
             Err(e) if e.is_from_other_cluster() => Other::Foreign,
             Err(PeerError::NotLetIn(e)) => match e.refusal() {
                 Some(Refusal::Waiting) => Other::Empty,
                 Some(Refusal::OtherTarget) => Other::Else,
                 Some(Refusal::OtherRpcVersion) => return self.peers.hearing.note_incompatible(self.target.raft_id),
-                // Since it was called last it got a certificate. Only there it can prove who it is.
+                // The peer has turned TLS on, so it must be called by https.
                 Some(Refusal::TlsRequired) => {
                     if let Some(host) = self.target.url.strip_prefix("http://") {
                         self.peers.note_moved(self.target.raft_id, &format!("https://{host}"));
@@ -89,13 +89,14 @@ impl Peer {
         self.peers.hearing.note_other(self.target.raft_id, other);
     }
 
-    /// Whether a node answers that has a cluster secret.
+    /// Whether the peer responds and has a cluster secret.
     pub async fn has_secret(&self) -> bool {
         let request = IdentityRequest { nonce: Nonce::random().as_str().to_owned() };
         self.ask::<IdentityAnswer>("/raft/rpc/identity", &request).await.is_ok_and(|identity| identity.secret)
     }
 
-    /// Opens a session with a node that has a secret, and asks one that has none, and is ours, who it is.
+    /// Returns a new session and the peer's identity. A local process of the same user that has no secret gives only its
+    /// identity.
     pub(super) async fn handshake(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
         let caller = self.peers.caller();
         let nonce = Nonce::random();
@@ -105,7 +106,7 @@ impl Peer {
         let Some(secrets) = caller.secrets else {
             return Err(PeerError::Unproved("this node has no cluster secret yet".into()));
         };
-        // A node that starts may have its secret from one moment to the next; what it said of its nonce stays true.
+        // A starting peer may acquire its secret between two calls. Its nonce stays valid then.
         if !identity.secret
             && let Some(mut process) = OwnProcess::greet(&self.target.url, self.peers.tls()).await?
         {
@@ -125,11 +126,11 @@ impl Peer {
         self.session_of(&secrets, &request, &answer)
     }
 
-    /// Where strangers crowd in, again: nothing is begun by a call that is turned away.
+    /// Retries while the peer rate-limits proofs. The caller sets the timeout.
     async fn ask_to_prove(&self, request: &ProveRequest) -> Result<ProveAnswer, PeerError> {
         loop {
             match self.ask("/raft/rpc/prove", request).await {
-                Err(PeerError::Refused(e)) if e.code() == ErrorCode::Busy => tokio::time::sleep(AGAIN).await,
+                Err(PeerError::Refused(e)) if e.code() == ErrorCode::Busy => tokio::time::sleep(BUSY_RETRY).await,
                 answered => return answered,
             }
         }

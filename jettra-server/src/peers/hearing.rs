@@ -1,26 +1,26 @@
-//! When this node last heard each member: by a call of it, by an answer to a call, or by the word of a leader.
+//! The failure detector's input: the last call or response from each member.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// The members that are known, by Raft id; of others nothing is noted.
+/// The last contact with each known member, by Raft id. Other ids are ignored.
 #[derive(Debug, Default)]
-pub struct Hearing(Mutex<HashMap<u64, Ear>>);
+pub struct Hearing(Mutex<HashMap<u64, MemberContact>>);
 
 #[derive(Debug, Clone, Copy)]
-struct Ear {
+struct MemberContact {
     /// When this node learned that there is such a member.
     known: Instant,
     heard: Option<Instant>,
-    /// Who answered in its place when it was called last, and when.
+    /// The node that last responded at its URL instead, and when.
     other: Option<(Other, Instant)>,
     /// When it last responded with another RPC version.
     incompatible: Option<Instant>,
 }
 
-/// Who answers at a member's URL, where it is not the member.
+/// The kind of node that responds at a member's URL instead of that member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Other {
     /// A node that belongs to no cluster.
@@ -31,8 +31,8 @@ pub enum Other {
     Else,
 }
 
-/// How long it counts who answered in a member's place; it is called more often.
-const COUNTS: Duration = Duration::from_secs(10);
+/// Longer than the interval between calls to a member.
+const OBSERVATION_LIFETIME: Duration = Duration::from_secs(10);
 
 impl Other {
     /// For the end of a sentence about the member.
@@ -46,56 +46,65 @@ impl Other {
 }
 
 impl Hearing {
-    /// These are the members; what was heard of others is forgotten.
+    /// Sets the known members, and forgets all others.
     pub fn know(&self, members: &[u64]) {
-        let mut ears = self.0.lock();
-        ears.retain(|id, _| members.contains(id));
+        let mut contacts = self.0.lock();
+        contacts.retain(|id, _| members.contains(id));
         for id in members {
-            ears.entry(*id).or_insert(Ear { known: Instant::now(), heard: None, other: None, incompatible: None });
+            contacts.entry(*id).or_insert(MemberContact {
+                known: Instant::now(),
+                heard: None,
+                other: None,
+                incompatible: None,
+            });
         }
     }
 
-    /// The member `raft_id` is heard now.
+    /// Records a contact with member `raft_id`.
     pub fn note(&self, raft_id: u64) {
-        if let Some(ear) = self.0.lock().get_mut(&raft_id) {
-            (ear.heard, ear.other, ear.incompatible) = (Some(Instant::now()), None, None);
+        if let Some(contact) = self.0.lock().get_mut(&raft_id) {
+            (contact.heard, contact.other, contact.incompatible) = (Some(Instant::now()), None, None);
         }
     }
 
-    /// Another node answers where the member `raft_id` is called.
+    /// Records that another node responded at the URL of member `raft_id`.
     pub fn note_other(&self, raft_id: u64, other: Other) {
-        if let Some(ear) = self.0.lock().get_mut(&raft_id) {
-            ear.other = Some((other, Instant::now()));
+        if let Some(contact) = self.0.lock().get_mut(&raft_id) {
+            contact.other = Some((other, Instant::now()));
         }
     }
 
-    /// Who answers where the member `raft_id` is called, if another one does.
+    /// The node that recently responded instead of member `raft_id`.
     pub fn other(&self, raft_id: u64) -> Option<Other> {
         let (other, at) = self.0.lock().get(&raft_id)?.other?;
-        (at.elapsed() < COUNTS).then_some(other)
+        (at.elapsed() < OBSERVATION_LIFETIME).then_some(other)
     }
 
     /// Records that the member `raft_id` responded with another RPC version.
     pub fn note_incompatible(&self, raft_id: u64) {
-        if let Some(ear) = self.0.lock().get_mut(&raft_id) {
-            ear.incompatible = Some(Instant::now());
+        if let Some(contact) = self.0.lock().get_mut(&raft_id) {
+            contact.incompatible = Some(Instant::now());
         }
     }
 
     /// Whether the member `raft_id` recently responded with another RPC version.
     pub fn is_incompatible(&self, raft_id: u64) -> bool {
-        self.0.lock().get(&raft_id).and_then(|ear| ear.incompatible).is_some_and(|at| at.elapsed() < COUNTS)
+        self.0
+            .lock()
+            .get(&raft_id)
+            .and_then(|contact| contact.incompatible)
+            .is_some_and(|at| at.elapsed() < OBSERVATION_LIFETIME)
     }
 
-    /// The time since a member was heard.
+    /// The time since the last contact with a member.
     pub fn silence(&self, raft_id: u64) -> Option<Duration> {
         self.0.lock().get(&raft_id)?.heard.map(|at| at.elapsed())
     }
 
-    /// The same; of one that was never heard, the time since it is known.
+    /// Like [`Hearing::silence`]; without any contact, the time since the member became known.
     pub fn silence_or_known(&self, raft_id: u64) -> Duration {
-        let ears = self.0.lock();
-        ears.get(&raft_id).map_or(Duration::ZERO, |ear| ear.heard.unwrap_or(ear.known).elapsed())
+        let contacts = self.0.lock();
+        contacts.get(&raft_id).map_or(Duration::ZERO, |contact| contact.heard.unwrap_or(contact.known).elapsed())
     }
 }
 

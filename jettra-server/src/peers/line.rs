@@ -1,4 +1,4 @@
-//! A connection of its own between two nodes: sealed messages in both directions, each as long as it says.
+//! A dedicated connection between two nodes, with encrypted, length-prefixed messages in both directions.
 //!
 //! `length u32 | sealed message`
 
@@ -11,15 +11,15 @@ use super::StreamKey;
 use super::seal::SEAL;
 
 /// Bytes of the length before a message.
-const HEAD: usize = 4;
+const LENGTH_BYTES: usize = 4;
 /// Bytes written between two reports of progress.
 const PROGRESS_BYTES: usize = 256 << 10;
 
-/// Both ends of a line on this node.
+/// This node's two halves of a connection.
 pub struct Line<R, W> {
-    /// What is said to the other node.
+    /// The outgoing half.
     pub sender: Sender<W>,
-    /// What it says.
+    /// The incoming half.
     pub receiver: Receiver<R>,
 }
 
@@ -32,7 +32,7 @@ pub struct Sender<W> {
 }
 
 impl<W: AsyncWrite + Unpin> Sender<W> {
-    /// Seals what is written to `io` with `key`.
+    /// A sender that encrypts with `key`.
     pub fn new(io: W, key: StreamKey) -> Self {
         Sender { io, key, position: 0, message: Vec::new() }
     }
@@ -40,7 +40,7 @@ impl<W: AsyncWrite + Unpin> Sender<W> {
     /// Sends the message that `write` makes.
     ///
     /// # Errors
-    /// Those of `write` and of the connection, which is of no use then.
+    /// Errors of `write` and of the connection, which is unusable afterwards.
     pub async fn send(&mut self, write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> io::Result<()> {
         self.send_with_progress(write, || {}).await
     }
@@ -52,19 +52,20 @@ impl<W: AsyncWrite + Unpin> Sender<W> {
         progress: impl Fn(),
     ) -> io::Result<()> {
         self.message.clear();
-        self.message.extend_from_slice(&[0; HEAD]);
+        self.message.extend_from_slice(&[0; LENGTH_BYTES]);
         write(&mut self.message)?;
-        self.key.seal_behind(HEAD, self.position, &mut self.message);
+        self.key.seal_behind(LENGTH_BYTES, self.position, &mut self.message);
         self.position += 1;
-        let length = u32::try_from(self.message.len() - HEAD).map_err(|_| io::Error::other("a message is too long"))?;
-        self.message[..HEAD].copy_from_slice(&length.to_be_bytes());
+        let length =
+            u32::try_from(self.message.len() - LENGTH_BYTES).map_err(|_| io::Error::other("a message is too long"))?;
+        self.message[..LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
         for chunk in self.message.chunks(PROGRESS_BYTES) {
             self.io.write_all(chunk).await?;
             progress();
         }
-        // TLS may have kept a part.
+        // TLS may have buffered a part.
         self.io.flush().await?;
-        // One large message must not take its room for ever.
+        // Releases the memory of a large message.
         self.message.shrink_to(1 << 20);
         Ok(())
     }
@@ -76,34 +77,34 @@ pub struct Receiver<R> {
     key: StreamKey,
     position: u64,
     buffer: BytesMut,
-    most: usize,
+    max_bytes: usize,
 }
 
 impl<R: AsyncRead + Unpin> Receiver<R> {
-    /// Opens with `key` what is read from `io`, after what was `read` already. No message has more than `most` bytes.
-    pub fn new(io: R, key: StreamKey, read: &[u8], most: usize) -> Self {
-        Receiver { io, key, position: 0, buffer: BytesMut::from(read), most }
+    /// A receiver that decrypts with `key`. `read` holds bytes already taken from `io`, and `max_bytes` limits each message.
+    pub fn new(io: R, key: StreamKey, read: &[u8], max_bytes: usize) -> Self {
+        Receiver { io, key, position: 0, buffer: BytesMut::from(read), max_bytes }
     }
 
-    /// The next message; nothing where the other node has ended the line. It may be given up and asked for again.
+    /// The next message, or `None` if the peer has closed the connection. Cancel-safe.
     ///
     /// # Errors
-    /// Those of the connection; a message that is too long, or whose seal is broken.
+    /// Connection errors; a message that is too long or fails authentication.
     pub async fn next(&mut self) -> io::Result<Option<Bytes>> {
         loop {
-            if let Some(head) = self.buffer.first_chunk::<HEAD>() {
+            if let Some(head) = self.buffer.first_chunk::<LENGTH_BYTES>() {
                 let length = u32::from_be_bytes(*head) as usize;
-                if length > self.most + SEAL {
+                if length > self.max_bytes + SEAL {
                     return Err(io::Error::other(format!("a message of {length} bytes exceeds the limit")));
                 }
-                if self.buffer.len() >= HEAD + length {
-                    self.buffer.advance(HEAD);
+                if self.buffer.len() >= LENGTH_BYTES + length {
+                    self.buffer.advance(LENGTH_BYTES);
                     let sealed = self.buffer.split_to(length);
                     let opened = self.key.open_in(self.position, sealed);
                     self.position += 1;
                     return opened.map(Some).ok_or_else(|| io::Error::other("a message failed authentication"));
                 }
-                self.buffer.reserve(HEAD + length - self.buffer.len());
+                self.buffer.reserve(LENGTH_BYTES + length - self.buffer.len());
             } else {
                 self.buffer.reserve(16 << 10);
             }

@@ -1,10 +1,9 @@
-//! Calls between nodes: who may make them, how each proves it, and the client that makes them.
+//! Authenticated and encrypted transport between nodes.
 //!
-//! A node that calls another opens a *session*. Both show that they know the cluster secret by an HMAC-SHA256 over both
-//! nonces, both ids, the cluster and the URL that was dialled; the called node's covers all that it tells of itself as
-//! well. So the secret never travels, and who stands between the two is not taken for either. From the same inputs both
-//! derive the session's keys: every later call and answer is sealed with AES-256-GCM, over its path or status and its
-//! sequence number, and a sequence number counts once.
+//! A node that calls another opens a *session*. Each side proves knowledge of the cluster secret with an HMAC-SHA256 over
+//! both nonces, both Raft ids, the cluster id and the dialled URL. The called node's proof also covers its [`NodeInfo`]. Both
+//! derive the session keys from the same inputs. Every later message is *sealed*: encrypted with AES-256-GCM, and bound to
+//! its sequence number and its path or status.
 //!
 //! ```text
 //! A → B  identity {nonce}                                          → {rpcVersion, version, nonce, secret}
@@ -12,18 +11,23 @@
 //! A → B  append … sealed, with `x-jettra-peer: session;sequence`   → sealed
 //! ```
 //!
-//! The called node keeps nothing before the proof: its nonce tells it what it has to know.
+//! # Invariants
 //!
-//! - [`Peers`], [`Peer`]: the calling side; `handshake`: how it opens a session; `slot`: where it keeps the session
-//! - `unauthenticated`: calls without a session
-//! - `own_process`: the way to a node that has no secret yet, over which it is given one
-//! - [`Sessions`]: the called side; [`Pace`]: how fast strangers may try
-//! - [`Handshake`], [`Key`]: the proofs, and what seals the calls
-//! - [`Line`]: sealed messages in both directions, on a connection of its own
-//! - `round_trips`: how far away each member is
-//! - `clocks`: what the members' clocks say
-//! - [`Hearing`]: when each member was last heard, in either direction
-//! - `socket_owner`: whose process is at the other end
+//! - A configured secret is never sent. A generated one goes only to a local process of the same user that has none.
+//! - A sequence number is used once per key, and accepted once within a sliding window.
+//! - The called node stores nothing before a valid proof, because its nonce is a timestamp with a MAC.
+//! - Of the transport errors, only [`PeerError::NoAnswer`] leaves open whether a call was executed.
+//!
+//! There is no forward secrecy without TLS, and every holder of the secret can act as any member. The primitives are HMAC
+//! (RFC 2104, crate `hmac`) and GCM (NIST SP 800-38D, crate `aws-lc-rs`).
+//!
+//! # Layout
+//!
+//! - [`Peers`], [`Peer`]: the calling side; `handshake`, `slot`: opening and caching its session
+//! - [`Sessions`]: the called side; [`Pace`]: the rate limit on proofs
+//! - [`Handshake`], [`Key`]: proofs and encryption; [`Line`]: a message stream on a dedicated connection
+//! - `unauthenticated`, `own_process`: calls without a session; `socket_owner`: the owner of a local connection
+//! - [`Hearing`], `round_trips`, `clocks`: each member's last contact, distance and wall clock
 
 mod client;
 mod clocks;
@@ -62,25 +66,25 @@ use serde_json::value::RawValue;
 
 use crate::error::{Cause, Error};
 
-/// The header that names session and sequence number of a call; an answer that has it is sealed.
+/// The header with a call's session and sequence number. In a response it marks an encrypted body.
 pub const PEER_HEADER: &str = "x-jettra-peer";
 
-/// What a connection becomes that carries messages of its own in both directions.
+/// The `Upgrade` protocol of a [`Line`].
 pub const LINE: &str = "jettra-line";
 
-/// What an answer's header says.
+/// The value of [`PEER_HEADER`] in a response.
 pub const SEALED: &str = "sealed";
 
 /// Version of the calls between nodes. Nodes of different versions refuse each other.
 pub const RPC_VERSION: u32 = 4;
 
-/// The error of a call that is not let in for `reason`, counted.
+/// Marks `error` as a rejection of the caller for `reason`, and counts it.
 pub fn not_let_in(reason: &'static str, error: Error) -> Error {
     metrics::counter!("jettra_rpc_refused_total", "reason" => reason).increment(1);
     error.because(Cause::PeerRefused, reason)
 }
 
-/// What a node tells of itself after the proof.
+/// A node's description of itself, sent after the proof.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeInfo {
@@ -92,10 +96,10 @@ pub struct NodeInfo {
     pub name: String,
     /// The incarnation of its data directory.
     pub incarnation: String,
-    /// Made at each start: tells a node from another one that runs on a copy of its data directory.
+    /// Random for each process. It distinguishes nodes that run on copies of one data directory.
     #[serde(default)]
     pub instance: String,
-    /// The URL at which it says that it is reached.
+    /// Its `AdvertiseUrl`.
     pub url: String,
     /// The cluster it belongs to; absent while it waits to be registered.
     pub cluster_id: Option<String>,
@@ -106,7 +110,7 @@ pub struct NodeInfo {
     /// The highest feature level that it supports.
     #[serde(default = "first_level")]
     pub feature_level: u64,
-    /// Its clock, in milliseconds since 1970; 0 where it does not tell.
+    /// Its clock, in milliseconds since 1970; 0 if it was not sent.
     #[serde(default)]
     pub clock_ms: u64,
 }
@@ -115,14 +119,14 @@ fn first_level() -> u64 {
     1
 }
 
-/// `identity`: asked before anything is proved.
+/// The request of `identity`, the unauthenticated first step.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct IdentityRequest {
     /// The caller's nonce, hex.
     pub nonce: String,
 }
 
-/// What a stranger is told.
+/// The response to `identity`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct IdentityAnswer {
@@ -143,21 +147,21 @@ pub struct IdentityAnswer {
 pub struct ProveRequest {
     /// The caller's nonce, hex.
     pub caller: String,
-    /// The nonce that the node answered to it.
+    /// The called node's nonce.
     pub called: String,
     /// The caller's cluster; empty while it belongs to none.
     pub cluster: String,
     /// The caller's Raft id; 0 while it has none.
     pub from: u64,
-    /// The Raft id that the caller takes the node for; 0 when it does not know.
+    /// The expected Raft id of the called node; 0 if unknown.
     pub to: u64,
     /// The URL that the caller dialled.
     pub url: String,
-    /// An HMAC, hex, under each of the secrets that count at the caller; none towards a node that has no secret.
+    /// One HMAC in hex for each of the caller's secrets; empty if the called node has no secret.
     pub proofs: Vec<String>,
 }
 
-/// The node's own proof, and who it is.
+/// The called node's proof and identity.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ProveAnswer {
     /// The HMAC, hex, under the secret that the caller proved; empty while the node has none.
@@ -165,6 +169,6 @@ pub struct ProveAnswer {
     /// The log index by which the caller was removed from the cluster: there is no session then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed: Option<u64>,
-    /// Who it is: a [`NodeInfo`], as the proof covers it.
+    /// A [`NodeInfo`], in the exact bytes that the proof covers.
     pub node: Box<RawValue>,
 }

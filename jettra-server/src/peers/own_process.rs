@@ -1,6 +1,5 @@
-//! The way to a node that has no secret yet, over which it may be given one: a single fresh connection to a process of
-//! the same user. Whose process is at its far end is looked up for that connection, right before something is sent that
-//! only a process of this user may see.
+//! A connection to a local node that has no secret yet and may be given one. The owner of this very connection is checked
+//! immediately before each confidential message.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,13 +19,11 @@ use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
 
 use super::proof::Nonce;
-use super::unauthenticated::{HANDSHAKE, checked_nonce, strangers_answer};
+use super::unauthenticated::{HANDSHAKE, checked_nonce, parse_unauthenticated};
 use super::{IdentityAnswer, IdentityRequest, NodeInfo, PeerError, ProveAnswer, ProveRequest, far_end_is_ours};
 
-/// How long connecting may take.
-const CONNECT: Duration = Duration::from_secs(1);
-/// Bytes that it may answer.
-const ANSWER_BYTES: usize = 4 << 10;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_RESPONSE_BYTES: usize = 4 << 10;
 
 /// A connection to a process of this user that runs a node without a secret.
 pub struct OwnProcess {
@@ -38,10 +35,10 @@ pub struct OwnProcess {
 }
 
 impl OwnProcess {
-    /// Connects to the node at `url` and hears that it has no secret; `None` where it has one by now.
+    /// Connects to the node at `url`. Returns `None` if it has a secret.
     ///
     /// # Errors
-    /// Nobody is there, or no node, or not a process of this user.
+    /// No node responds at a loopback address of `url`.
     pub async fn greet(url: &str, tls: Arc<ClientConfig>) -> Result<Option<Self>, PeerError> {
         let (process, identity) = Self::open(url, tls).await?;
         Ok((!identity.secret).then_some(process))
@@ -66,21 +63,21 @@ impl OwnProcess {
         let (sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|e| unreachable(e.to_string()))?;
-        // It ends with its sender, or with the other side; whoever calls notices.
+        // The task ends when either side closes. The next call reports any error.
         tokio::spawn(connection);
         let host = parsed[url::Position::BeforeHost..url::Position::AfterPort].to_owned();
         let mut process = OwnProcess { url: url.to_owned(), host, near, far, sender };
         let asked = IdentityRequest { nonce: Nonce::random().as_str().to_owned() };
-        // Nothing is told by this, and once it is answered the connection has an owner.
+        // This call reveals nothing. Its response proves that the connection was accepted and so has an owner.
         let identity: IdentityAnswer = process.ask("/raft/rpc/identity", &asked, HANDSHAKE).await?;
         checked_nonce(url, &identity)?;
         Ok((process, identity))
     }
 
-    /// Who the node is.
+    /// Requests the node's identity.
     ///
     /// # Errors
-    /// It is not a process of this user, or what it says.
+    /// As [`OwnProcess::tell`].
     pub async fn who(&mut self, cluster: &str, from: u64, to: u64) -> Result<NodeInfo, PeerError> {
         let request = ProveRequest {
             caller: String::new(),
@@ -96,10 +93,10 @@ impl OwnProcess {
             .map_err(|e| PeerError::Unproved(format!("{} sent invalid node information: {e}", self.url)))
     }
 
-    /// Sends what only a process of this user may see, once it is certain that one is at the far end.
+    /// Sends a confidential request, after checking that a process of this user owns the other end.
     ///
     /// # Errors
-    /// It is not a process of this user, or what it says.
+    /// The check or the call fails.
     pub async fn tell<T: DeserializeOwned>(
         &mut self,
         path: &str,
@@ -128,29 +125,30 @@ impl OwnProcess {
         let answered = async {
             let response = sender.send_request(request).await.map_err(|e| e.to_string())?;
             let status = response.status().as_u16();
-            let whole = Limited::new(response.into_body(), ANSWER_BYTES).collect().await.map_err(|e| e.to_string())?;
+            let whole =
+                Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await.map_err(|e| e.to_string())?;
             Ok::<(u16, Bytes), String>((status, whole.to_bytes()))
         };
         let answered = tokio::time::timeout(limit, answered).await;
         let answered = answered.unwrap_or_else(|_| Err(format!("timed out after {} s", limit.as_secs())));
         let (status, answer) = answered.map_err(no_answer)?;
-        strangers_answer(&self.url, status, &answer)
+        parse_unauthenticated(&self.url, status, &answer)
     }
 }
 
-/// Connects to the first loopback address of the URL's host that answers: no other one can be looked up.
+/// Connects to the first reachable loopback address of the URL's host. The owner of any other connection is unknown.
 async fn connect(url: &url::Url) -> Result<TcpStream, PeerError> {
     let unreachable = |why: &str| PeerError::Unreachable { url: url.to_string(), why: why.to_owned() };
     let (Some(host), Some(port)) = (url.host_str(), url.port_or_known_default()) else {
         return Err(unreachable("the URL has no host or port"));
     };
     let host = host.trim_matches(['[', ']']);
-    let addresses = tokio::time::timeout(CONNECT, tokio::net::lookup_host((host, port))).await;
+    let addresses = tokio::time::timeout(CONNECT_TIMEOUT, tokio::net::lookup_host((host, port))).await;
     let addresses = addresses.map_err(|_| unreachable("the host name lookup timed out"))?;
     let addresses = addresses.map_err(|e| unreachable(&e.to_string()))?;
     let mut failed = needs_secret(url.as_str());
     for address in addresses.filter(|address| address.ip().to_canonical().is_loopback()) {
-        match tokio::time::timeout(CONNECT, TcpStream::connect(address)).await {
+        match tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(e)) => failed = unreachable(&e.to_string()),
             Err(_) => failed = unreachable("timed out after 1 s"),

@@ -1,28 +1,27 @@
-//! How fast something may be tried that costs nothing to try.
+//! A rate limiter for unauthenticated calls.
 
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// So many at once, then one in a while, in the order in which they came (a leaky bucket). Who would have to wait too
-/// long is sent away, so that few wait.
+/// A leaky bucket: a burst, then one call per interval in order of arrival. A call that would wait too long is rejected.
 #[derive(Debug)]
 pub struct Pace {
     began: Instant,
-    every: Duration,
-    at_once: Duration,
-    longest: Duration,
-    /// When all that was taken so far has been paid for, since the beginning.
-    paid: Mutex<Duration>,
+    interval: Duration,
+    burst: Duration,
+    max_wait: Duration,
+    /// When the bucket will be empty, measured from `began`.
+    drained_at: Mutex<Duration>,
 }
 
 impl Pace {
-    /// `at_once`, then one in each `every`; nobody waits for more than `longest`.
-    pub fn new(at_once: u32, every: Duration, longest: Duration) -> Self {
-        Pace { began: Instant::now(), every, at_once: every * at_once, longest, paid: Mutex::default() }
+    /// Allows `burst` calls, then one per `interval`, with a wait of at most `max_wait`.
+    pub fn new(burst: u32, interval: Duration, max_wait: Duration) -> Self {
+        Pace { began: Instant::now(), interval, burst: interval * burst, max_wait, drained_at: Mutex::default() }
     }
 
-    /// Waits for its turn; false where that would take too long.
+    /// Waits for a permit. Returns false immediately if the wait would be too long.
     pub async fn take(&self) -> bool {
         let Some(wait) = self.reserve(self.began.elapsed()) else { return false };
         if !wait.is_zero() {
@@ -31,20 +30,20 @@ impl Pace {
         true
     }
 
-    /// What was taken does not count.
+    /// Refunds one permit.
     pub fn give_back(&self) {
-        let mut paid = self.paid.lock();
-        *paid = paid.saturating_sub(self.every);
+        let mut drained_at = self.drained_at.lock();
+        *drained_at = drained_at.saturating_sub(self.interval);
     }
 
     fn reserve(&self, now: Duration) -> Option<Duration> {
-        let mut paid = self.paid.lock();
-        let at = (*paid).max(now);
-        let wait = at.saturating_sub(now + self.at_once);
-        if wait > self.longest {
+        let mut drained_at = self.drained_at.lock();
+        let at = (*drained_at).max(now);
+        let wait = at.saturating_sub(now + self.burst);
+        if wait > self.max_wait {
             return None;
         }
-        *paid = at + self.every;
+        *drained_at = at + self.interval;
         Some(wait)
     }
 }

@@ -6,28 +6,28 @@ use subtle::ConstantTimeEq;
 
 use super::{Key, ProveRequest, Secret};
 
-/// Random bytes as hex; each side gives one a session.
+/// Random bytes in hex. Each side contributes one to a session.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Nonce(String);
 
 impl Nonce {
-    /// A fresh one.
+    /// A random nonce.
     pub fn random() -> Self {
         Nonce(crate::sys::random::hex::<16>())
     }
 
-    /// One that came over the wire: hex digits, 16 to 64 of them.
+    /// Accepts 16 to 64 hex digits.
     pub fn parse(text: &str) -> Option<Self> {
         let fits = (16..=64).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_hexdigit());
         fits.then(|| Nonce(text.to_owned()))
     }
 
-    /// One of 64 hex digits that we have made.
+    /// Wraps hex digits that this node has generated.
     pub(super) fn from_hex(text: String) -> Self {
         Nonce(text)
     }
 
-    /// As it stands on the wire.
+    /// The hex digits.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -42,7 +42,7 @@ pub struct Handshake<'a> {
     pub called: &'a str,
     /// The caller's Raft id.
     pub from: u64,
-    /// The Raft id that the caller takes the node for.
+    /// The expected Raft id of the called node.
     pub to: u64,
     /// The cluster's id.
     pub cluster: &'a str,
@@ -51,7 +51,7 @@ pub struct Handshake<'a> {
 }
 
 impl<'a> Handshake<'a> {
-    /// What `request` is a part of.
+    /// The handshake that `request` belongs to.
     pub fn of(request: &'a ProveRequest) -> Self {
         let ProveRequest { caller, called, cluster, from, to, url, .. } = request;
         Handshake { caller, called, from: *from, to: *to, cluster, url }
@@ -71,12 +71,12 @@ impl<'a> Handshake<'a> {
         mac.finalize().into_bytes().into()
     }
 
-    /// What the caller shows.
+    /// The caller's proof.
     pub fn caller_proof(&self, secret: &Secret) -> String {
         crate::sys::random::to_hex(&self.hmac(secret, "jettra caller", &[]))
     }
 
-    /// What the called node shows; it covers what it says of itself, and that the caller was removed.
+    /// The called node's proof. It also covers that node's identity, and the caller's removal if there is one.
     pub fn called_proof(&self, secret: &Secret, node: &str, removed: Option<u64>) -> String {
         let removed = removed.map_or_else(Vec::new, |index| index.to_be_bytes().to_vec());
         crate::sys::random::to_hex(&self.hmac(secret, "jettra called", &[node.as_bytes(), &removed]))
@@ -88,7 +88,7 @@ impl<'a> Handshake<'a> {
     }
 }
 
-/// Whether two proofs are the same, in time that does not depend on where they differ.
+/// Compares two proofs in constant time.
 pub fn same(a: &str, b: &str) -> bool {
     a.as_bytes().ct_eq(b.as_bytes()).into()
 }

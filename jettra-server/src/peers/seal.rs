@@ -1,11 +1,11 @@
-//! What seals the calls of a session: nobody between the two nodes reads or changes them.
+//! Authenticated encryption of a session's messages. To *seal* is to encrypt, and to *open* is to verify and decrypt.
 
 use std::sync::Arc;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use bytes::{Bytes, BytesMut};
 
-/// Bytes that a seal adds.
+/// The size of the authentication tag.
 pub const SEAL: usize = 16;
 
 /// The key of one session. A sequence number belongs to one call, so no nonce is used twice under a key.
@@ -15,12 +15,12 @@ pub struct Key(Arc<Keys>);
 struct Keys {
     calls: LessSafeKey,
     answers: LessSafeKey,
-    /// From which each stream gets a key of its own.
+    /// The key from which each stream's key is derived.
     streams: [u8; 32],
 }
 
 impl Key {
-    /// The key whose parts `derive` makes, each for its purpose.
+    /// Creates the keys by calling `derive` with the purpose of each.
     pub(super) fn new(derive: impl Fn(&str) -> [u8; 32]) -> Self {
         Key(Arc::new(Keys {
             calls: aes(&derive("jettra calls")),
@@ -29,32 +29,32 @@ impl Key {
         }))
     }
 
-    /// A call's body, sealed.
+    /// Encrypts a request.
     pub fn seal_call(&self, path: &str, sequence: u64, body: &[u8]) -> Bytes {
         seal(&self.0.calls, sequence, path.as_bytes(), body)
     }
 
-    /// A call's body, if it is sealed as that call.
+    /// Decrypts a request; `None` unless it was encrypted for this path and sequence number.
     pub fn open_call(&self, path: &str, sequence: u64, sealed: Bytes) -> Option<Bytes> {
         open(&self.0.calls, sequence, path.as_bytes(), sealed)
     }
 
-    /// The answer to that call, sealed.
+    /// Encrypts the response to call `sequence`.
     pub fn seal_answer(&self, status: u16, sequence: u64, body: &[u8]) -> Bytes {
         seal(&self.0.answers, sequence, &status.to_be_bytes(), body)
     }
 
-    /// The answer to that call, if it is sealed as such.
+    /// Decrypts a response; `None` unless it was encrypted for this status and sequence number.
     pub fn open_answer(&self, status: u16, sequence: u64, sealed: Bytes) -> Option<Bytes> {
         open(&self.0.answers, sequence, &status.to_be_bytes(), sealed)
     }
 
-    /// The key of the stream that belongs to that call.
+    /// The key for the chunks of call `sequence`. Only one side may encrypt with it.
     pub fn stream(&self, sequence: u64) -> StreamKey {
         self.stream_of(sequence, b"")
     }
 
-    /// The key of the stream of answers to it.
+    /// The key for the opposite direction of a two-way stream.
     pub fn answers(&self, sequence: u64) -> StreamKey {
         self.stream_of(sequence, b"answers")
     }
@@ -70,17 +70,17 @@ impl Key {
 pub struct StreamKey(LessSafeKey);
 
 impl StreamKey {
-    /// A chunk, sealed.
+    /// Encrypts the chunk at `position`.
     pub fn seal(&self, position: u64, chunk: &[u8]) -> Bytes {
         seal(&self.0, position, b"chunk", chunk)
     }
 
-    /// A chunk, if it is sealed as the one at this position.
+    /// Decrypts a chunk; `None` unless it was encrypted for `position`.
     pub fn open(&self, position: u64, sealed: Bytes) -> Option<Bytes> {
         open(&self.0, position, b"chunk", sealed)
     }
 
-    /// Seals what stands in `message` from `start` on as the chunk at this position.
+    /// Encrypts `message[start..]` in place as the chunk at `position`.
     pub fn seal_behind(&self, start: usize, position: u64, message: &mut Vec<u8>) {
         // It fails beyond 64 GiB only, and no message comes near that.
         #[allow(clippy::expect_used)]
@@ -89,7 +89,7 @@ impl StreamKey {
         message.extend_from_slice(tag.expect("a message of less than 64 GiB").as_ref());
     }
 
-    /// A chunk that nobody else holds, if it is sealed as the one at this position.
+    /// Like [`StreamKey::open`], in place.
     pub fn open_in(&self, position: u64, mut sealed: BytesMut) -> Option<Bytes> {
         let length = self.0.open_in_place(nonce(position), Aad::from(b"chunk"), &mut sealed).ok()?.len();
         sealed.truncate(length);
@@ -119,7 +119,7 @@ fn seal(key: &LessSafeKey, number: u64, about: &[u8], body: &[u8]) -> Bytes {
 }
 
 fn open(key: &LessSafeKey, number: u64, about: &[u8], sealed: Bytes) -> Option<Bytes> {
-    // In place where nobody else holds it.
+    // Avoids a copy if the buffer is not shared.
     let mut bytes = sealed.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
     let length = key.open_in_place(nonce(number), Aad::from(about), &mut bytes).ok()?.len();
     bytes.truncate(length);

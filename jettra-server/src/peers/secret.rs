@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
-/// What every node of a cluster knows and nobody else.
+/// The secret that authenticates the nodes of a cluster to each other.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
@@ -16,23 +16,23 @@ impl fmt::Debug for Secret {
 }
 
 impl Secret {
-    /// A fresh one of 256 bits.
+    /// A random secret of 256 bits.
     pub fn random() -> Self {
         Secret(crate::sys::random::hex::<32>())
     }
 
-    /// One that was configured or handed over; not empty.
+    /// Trims `text`; `None` if it is then empty.
     pub fn new(text: &str) -> Option<Self> {
         let text = text.trim();
         (!text.is_empty()).then(|| Secret(text.to_owned()))
     }
 
-    /// The bytes that prove it.
+    /// The HMAC key.
     pub fn bytes(&self) -> &[u8] {
         self.0.as_bytes()
     }
 
-    /// The text, for handing it over.
+    /// The text, for sending to a joining node.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -56,17 +56,17 @@ impl Secret {
     }
 }
 
-/// The secrets that count at a node: one, and for the time in which it is changed the one before as well.
+/// The secrets that a node accepts: one, or two during a rotation.
 #[derive(Debug, Clone)]
 pub struct Secrets {
     /// The cluster's secret.
     pub now: Secret,
-    /// The one before, while not every node knows the new one.
+    /// The previous secret, until every node has the new one.
     pub before: Option<Secret>,
 }
 
 impl Secrets {
-    /// Each of them, the newest first.
+    /// The secrets, newest first.
     pub fn iter(&self) -> impl Iterator<Item = &Secret> {
         std::iter::once(&self.now).chain(&self.before)
     }

@@ -1,4 +1,4 @@
-//! The called side of sessions: which are open, and which calls have been seen.
+//! The called side: open sessions and replay protection.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -14,21 +14,21 @@ use crate::sys::log_limiter::LogLimiter;
 
 /// How long a handshake may take.
 const HANDSHAKE: Duration = Duration::from_secs(10);
-/// Sessions that may be open at once; beyond, the one unused for longest goes.
-const OPEN: usize = 1024;
+/// At this number, the least recently used session is closed.
+const MAX_SESSIONS: usize = 1024;
 /// Handshakes that may succeed within [`HANDSHAKE`]; more than all members together ever make.
-const PROVED: usize = 4096;
+const MAX_RECENT_HANDSHAKES: usize = 4096;
 /// Addresses remembered from which the secret was proved.
-const KNOWN: usize = 1024;
-/// How far behind the newest a call may arrive.
+const MAX_KNOWN_ADDRESSES: usize = 1024;
+/// How far a call's sequence number may lag the highest one seen.
 const WINDOW: u64 = 4096;
 
-/// Why a call is not let in.
+/// Why a call is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refused {
     /// No such session: the caller opens a new one.
     UnknownSession,
-    /// The body is not sealed as this call.
+    /// The body fails authentication.
     BadSeal,
     /// The call was seen before.
     Replayed,
@@ -54,7 +54,7 @@ impl Refused {
 struct Session {
     key: Key,
     from: u64,
-    seen: Seen,
+    seen: ReplayWindow,
     used: Instant,
 }
 
@@ -62,21 +62,21 @@ struct Session {
 pub struct Sessions {
     nonces: Nonces,
     tables: Mutex<Tables>,
-    /// How fast the secret may be tried from where it was proved before, and from elsewhere.
+    /// Separate rate limits for addresses that have proved the secret before, and for all others.
     members: Pace,
     strangers: Pace,
-    /// Calls that were not let in.
+    /// Limits the log lines about rejected calls.
     pub refused: LogLimiter,
-    /// Proofs of another secret.
+    /// Limits the log lines about wrong proofs.
     pub guessed: LogLimiter,
 }
 
 #[derive(Default)]
 struct Tables {
     open: HashMap<String, Session>,
-    /// Handshakes that have succeeded: each does so once.
+    /// Recent successful handshakes, which must not be replayed.
     proved: HashMap<String, Instant>,
-    /// From where, and when last.
+    /// The time of the last valid proof from each address.
     known: HashMap<IpAddr, Instant>,
 }
 
@@ -93,7 +93,7 @@ pub struct Admitted {
 
 impl Default for Sessions {
     fn default() -> Self {
-        // Real members prove it once a session, and what is right is given back: so this is about wrong proofs alone.
+        // A valid proof is refunded, so this limits only wrong ones.
         let pace = || Pace::new(50, Duration::from_millis(20), Duration::from_millis(1500));
         Sessions {
             nonces: Nonces::new(),
@@ -107,17 +107,17 @@ impl Default for Sessions {
 }
 
 impl Sessions {
-    /// Our nonce for a handshake that begins with the caller's. Nothing is kept.
+    /// This node's nonce for a handshake with the caller's nonce. Nothing is stored.
     pub fn nonce(&self, caller: &Nonce) -> Nonce {
         self.nonces.make(caller.as_str())
     }
 
-    /// Whether our nonce in `request` is one that we have made for the caller's, not long ago.
+    /// Whether this node recently issued the nonce in `request` for that caller's nonce.
     pub fn is_under_way(&self, request: &ProveRequest) -> bool {
         self.nonces.is_ours(&request.caller, &request.called)
     }
 
-    /// How fast proofs that come from `address` may be tried: who proved the secret there before has a lane of his own.
+    /// The rate limit for proofs from `address`.
     pub fn lane(&self, address: IpAddr) -> &Pace {
         let is_known = self.tables.lock().known.contains_key(&address.to_canonical());
         if is_known { &self.members } else { &self.strangers }
@@ -131,7 +131,7 @@ impl Sessions {
         let handshake = Handshake::of(request);
         let proves = |secret: &&Secret| {
             let right = handshake.caller_proof(secret);
-            // Two count at a node at most.
+            // A node has at most two secrets.
             request.proofs.iter().take(2).any(|proof| same(&right, proof))
         };
         secrets.iter().find(proves).ok_or(Refused::BadProof)
@@ -146,14 +146,14 @@ impl Sessions {
         let now = Instant::now();
         let mut tables = self.tables.lock();
         tables.proved.retain(|_, at| at.elapsed() < HANDSHAKE);
-        if tables.proved.contains_key(&request.called) || tables.proved.len() >= PROVED {
+        if tables.proved.contains_key(&request.called) || tables.proved.len() >= MAX_RECENT_HANDSHAKES {
             return Err(Refused::Replayed);
         }
         tables.proved.insert(request.called.clone(), now);
-        make_room(&mut tables.open, OPEN, |session| session.used);
-        make_room(&mut tables.known, KNOWN, |at| *at);
+        evict_oldest(&mut tables.open, MAX_SESSIONS, |session| session.used);
+        evict_oldest(&mut tables.known, MAX_KNOWN_ADDRESSES, |at| *at);
         tables.known.insert(address.to_canonical(), now);
-        let session = Session { key, from: request.from, seen: Seen::default(), used: now };
+        let session = Session { key, from: request.from, seen: ReplayWindow::default(), used: now };
         tables.open.insert(request.called.clone(), session);
         Ok(())
     }
@@ -163,11 +163,11 @@ impl Sessions {
         self.tables.lock().open.contains_key(name_in(header))
     }
 
-    /// Lets a call in that is sealed as the one to `path` under its number, which is new; gives its body. Where the body
-    /// is a stream, `sealed` is its head, and the chunks are checked one by one.
+    /// Authenticates a call to `path`, rejects a replay, and returns the decrypted body. For a stream, `sealed` is the
+    /// header, and the caller verifies each chunk.
     ///
     /// # Errors
-    /// Why it is not let in.
+    /// The reason for the rejection.
     pub fn admit(&self, header: &str, path: &str, sealed: Bytes) -> Result<(Admitted, Bytes), Refused> {
         let (name, sequence) = header.split_once(';').ok_or(Refused::UnknownSession)?;
         let sequence: u64 = sequence.parse().map_err(|_| Refused::BadSeal)?;
@@ -197,8 +197,7 @@ fn name_in(header: &str) -> &str {
     header.split(';').next().unwrap_or_default()
 }
 
-/// Lets the oldest go where there are `limit`.
-fn make_room<K: Clone + Eq + std::hash::Hash, V>(
+fn evict_oldest<K: Clone + Eq + std::hash::Hash, V>(
     table: &mut HashMap<K, V>,
     limit: usize,
     used: impl Fn(&V) -> Instant,
@@ -243,14 +242,14 @@ impl Nonces {
     }
 }
 
-/// Which sequence numbers have been seen: all up to `WINDOW` behind the newest count as seen.
+/// The sequence numbers seen so far. Those more than [`WINDOW`] below the highest count as seen.
 #[derive(Default)]
-struct Seen {
+struct ReplayWindow {
     newest: u64,
     bits: Vec<u64>,
 }
 
-impl Seen {
+impl ReplayWindow {
     fn first_time(&mut self, sequence: u64) -> bool {
         const WORDS: u64 = WINDOW / 64;
         if self.bits.is_empty() {
@@ -283,7 +282,7 @@ mod tests {
 
     #[test]
     fn a_sequence_number_counts_once_whatever_the_order() {
-        let mut seen = Seen::default();
+        let mut seen = ReplayWindow::default();
         assert!(seen.first_time(2));
         assert!(seen.first_time(1));
         assert!(!seen.first_time(2));

@@ -29,7 +29,7 @@ impl Session {
 
 type Opening = Shared<BoxFuture<'static, Result<Arc<Session>, PeerError>>>;
 
-/// The session with one other node, or that one is being opened.
+/// The session with one other node, or the handshake in progress.
 #[derive(Default)]
 pub(super) struct Slot {
     pub(super) state: Mutex<State>,
@@ -50,7 +50,7 @@ impl Slot {
         self.state.lock().session.is_some()
     }
 
-    /// Lets `session` go, if it is still the one.
+    /// Discards `session`, unless it was already replaced.
     pub(super) fn forget(&self, session: &Arc<Session>) {
         let mut state = self.state.lock();
         if state.session.as_ref().is_some_and(|now| Arc::ptr_eq(now, session)) {

@@ -1,12 +1,10 @@
-//! Whose process is at the other end of a loopback connection?
+//! Identifies the process at the other end of a loopback connection.
 //!
-//! A cluster that was given no secret makes one, and hands it only to nodes that the same user runs on the same machine.
-//! Linux tells a socket's owner when it is asked for that very connection (`socket_table`), and else in `/proc/net/tcp` and
-//! `tcp6`; where neither works the answer is no.
+//! A generated secret goes only to nodes that the same user runs on the same machine. The owner of a socket comes from
+//! `socket_table`, or else from `/proc/net/tcp` and `tcp6`. If neither works, the secret is not shared.
 //!
-//! Two users need a second look. A machine's own forwarders (of containers, of ssh) run as root; and inside a user
-//! namespace all foreign users show as one, the overflow user. So where this process runs as one of these, the process at
-//! the other end must also be found, and be the same program.
+//! Two user ids prove too little. Port forwarders often run as root, and in a user namespace all foreign users appear as the
+//! overflow user. If this process runs as either, the other process must also run the same program.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
@@ -16,10 +14,10 @@ use super::socket_table;
 
 const ESTABLISHED: &str = "01";
 /// States in which a process may still hold its end: it has shut down its sending half, or the other end has.
-const HELD: [&str; 4] = [ESTABLISHED, "04", "05", "08"];
+const OPEN_STATES: [&str; 4] = [ESTABLISHED, "04", "05", "08"];
 const LISTEN: &str = "0A";
 const ROOT: u32 = 0;
-/// The overflow user where the system does not say another one.
+/// The default of `kernel.overflowuid`.
 const OVERFLOW: u32 = 65534;
 
 /// Whether the far end of the loopback connection between `far` and `near` belongs to this process's user; for root and
@@ -29,24 +27,23 @@ pub fn far_end_is_ours(far: SocketAddr, near: SocketAddr) -> bool {
     Some(owner.uid) == own_uid() && (!is_shared(owner.uid) || is_this_program(owner.inode))
 }
 
-/// The user whose process is at the far end of the loopback connection between `far` and `near`, where it can be told.
-/// Blocks.
+/// The user that owns the `far` end of a loopback connection, if known. Blocks.
 pub fn far_end_uid(far: SocketAddr, near: SocketAddr) -> Option<u32> {
-    owner(far, near, &HELD).map(|owner| owner.uid)
+    owner(far, near, &OPEN_STATES).map(|owner| owner.uid)
 }
 
-/// Whether the far end of the loopback connection between `far` and `near` is a process of this process's user or of
-/// root's, who may do what that user may. Where the system tells nobody's sockets, it is taken for one. Blocks.
+/// Whether this process's user or root owns the `far` end of a loopback connection. If the system reveals no owners at all,
+/// every local process is trusted. Blocks.
 pub fn far_end_is_trusted(far: SocketAddr, near: SocketAddr) -> bool {
     match far_end_uid(far, near) {
         Some(uid) => uid == ROOT || (Some(uid) == own_uid() && !is_overflow(uid)),
-        None => !tells_owners(),
+        None => !can_identify_owners(),
     }
 }
 
-/// Whether the system tells whose sockets are whose: tried once, on a connection of our own. Blocks.
-fn tells_owners() -> bool {
-    static TELLS: OnceLock<bool> = OnceLock::new();
+/// Tests once, on a connection to this process, whether the system reveals the owners of sockets. Blocks.
+fn can_identify_owners() -> bool {
+    static IS_SUPPORTED: OnceLock<bool> = OnceLock::new();
     let try_it = || -> std::io::Result<bool> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let stream = TcpStream::connect(listener.local_addr()?)?;
@@ -54,7 +51,7 @@ fn tells_owners() -> bool {
         let uid = far_end_uid(far, stream.peer_addr()?);
         Ok(uid.is_some() && uid == own_uid())
     };
-    *TELLS.get_or_init(|| {
+    *IS_SUPPORTED.get_or_init(|| {
         let tells = try_it().unwrap_or(false);
         if !tells {
             tracing::warn!(
@@ -66,19 +63,19 @@ fn tells_owners() -> bool {
     })
 }
 
-/// Whether a user's name on a socket does not say whose process it is.
+/// Whether unrelated processes may appear under `uid`.
 fn is_shared(uid: u32) -> bool {
     uid == ROOT || is_overflow(uid)
 }
 
-/// Whether it is what every foreign user is called inside a user namespace.
+/// Whether `uid` stands for all foreign users in a user namespace.
 fn is_overflow(uid: u32) -> bool {
     let overflow = std::fs::read_to_string("/proc/sys/kernel/overflowuid").ok();
     let overflow = overflow.and_then(|text| text.trim().parse().ok());
     uid == OVERFLOW || Some(uid) == overflow
 }
 
-/// Where anybody listens on `port`, each with the user's id. Empty where the system does not tell. Blocks.
+/// The address and user id of each listener on `port`; empty if the system does not reveal them. Blocks.
 pub fn listeners_at(port: u16) -> Vec<(SocketAddr, u32)> {
     let listener = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().take(8).collect();
@@ -104,7 +101,7 @@ struct Owner {
     inode: u64,
 }
 
-/// Who owns the socket at `far`, in one of `states`, of the connection between these two addresses, compared whole.
+/// The owner of the socket at `far` that is connected to `near`, if it is in one of `states`.
 fn owner(far: SocketAddr, near: SocketAddr, states: &[&str]) -> Option<Owner> {
     let (far, near) = (canonical(far), canonical(near));
     if !far.ip().is_loopback() || !near.ip().is_loopback() {
@@ -116,7 +113,7 @@ fn owner(far: SocketAddr, near: SocketAddr, states: &[&str]) -> Option<Owner> {
     }
     ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().find_map(|table| {
         let text = std::fs::read_to_string(table).ok()?;
-        // A socket that nobody has accepted yet, or has let go of, is shown without an inode and as root's.
+        // A socket that is not accepted yet, or already closed, appears as root's and has no inode.
         text.lines().skip(1).find_map(|line| owner_in(line, far, near, states)).filter(|owner| owner.inode != 0)
     })
 }
@@ -165,7 +162,7 @@ fn is_this_program(inode: u64) -> bool {
     holders.peek().is_some() && holders.all(|process| program(&process).as_ref() == Some(&own))
 }
 
-/// The file name of what a process runs; that of a newer version of the same program is the same.
+/// The file name of a process's executable, which an upgrade does not change.
 fn program(process: &Path) -> Option<String> {
     let path = std::fs::read_link(process.join("exe")).ok()?;
     let name = path.file_name()?.to_str()?;
@@ -186,7 +183,7 @@ mod tests {
         assert!(far_end_is_ours(far, near));
         assert!(far_end_is_ours(near, far), "and from the other side");
         assert_eq!(far_end_uid(far, near), own_uid());
-        assert!(far_end_is_trusted(near, far) && tells_owners());
+        assert!(far_end_is_trusted(near, far) && can_identify_owners());
         // The whole address counts, and not only the port.
         let other = SocketAddr::new("127.0.0.2".parse().unwrap(), far.port());
         assert!(!far_end_is_ours(other, near) && !far_end_is_ours(near, other));

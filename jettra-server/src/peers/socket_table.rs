@@ -1,7 +1,6 @@
-//! One socket in the kernel's table, asked for by its two addresses (`sock_diag(7)`).
+//! Looks up one socket by its two addresses, with `sock_diag(7)`.
 //!
-//! The same stands in `/proc/net/tcp`, but that has to be read whole, which takes longer the more connections there are:
-//! several hundred that came at once took a quarter of a node's processor for seconds.
+//! `/proc/net/tcp` has the same data, but reading it takes time in proportion to the number of connections.
 
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsRawFd as _;
@@ -20,7 +19,6 @@ const ABSENT: i32 = -2;
 /// Bytes of a request: `nlmsghdr` and `inet_diag_req_v2`.
 const LENGTH: u32 = 16 + 56;
 
-/// What the kernel says of a socket.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Entry {
     /// The state of its connection, as in `/proc/net/tcp`.
@@ -32,13 +30,13 @@ pub(super) struct Entry {
 /// The socket at `near` of the connection between `near` and `far`; `Ok(None)` where there is none.
 ///
 /// # Errors
-/// Where the kernel does not answer such questions.
+/// The kernel does not support the query.
 pub(super) fn find(near: SocketAddr, far: SocketAddr) -> Result<Option<Entry>, ()> {
     let ask = || -> nix::Result<Vec<u8>> {
         let flags = SockFlag::SOCK_CLOEXEC;
         let socket = socket(AddressFamily::Netlink, SockType::Datagram, flags, SockProtocol::NetlinkSockDiag)?;
         sendto(socket.as_raw_fd(), &request(near, far), &NetlinkAddr::new(0, 0), MsgFlags::empty())?;
-        // The kernel has answered before it returns from that.
+        // The response is ready when `sendto` returns.
         let mut answer = vec![0; 1024];
         let length = recv(socket.as_raw_fd(), &mut answer, MsgFlags::MSG_DONTWAIT)?;
         answer.truncate(length);
@@ -52,7 +50,7 @@ fn request(near: SocketAddr, far: SocketAddr) -> Vec<u8> {
     out.extend(LENGTH.to_ne_bytes());
     out.extend(BY_FAMILY.to_ne_bytes());
     out.extend(REQUEST.to_ne_bytes());
-    // The request's number and whose it is: there is one, and the kernel knows.
+    // The sequence number and the port id, which a single request does not need.
     out.extend([0; 8]);
     let family = if near.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
     out.extend([family as u8, TCP, 0, 0]);

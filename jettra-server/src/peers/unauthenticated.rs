@@ -12,13 +12,13 @@ use super::proof::Nonce;
 use super::{IdentityAnswer, PeerError, RPC_VERSION};
 use crate::error::{Cause, Error, Refusal};
 
-/// How long a node has to say who it is.
+/// The timeout of a handshake.
 pub(super) const HANDSHAKE: Duration = Duration::from_secs(2);
-/// Bytes that a stranger may answer.
-pub(super) const STRANGER_BYTES: usize = 4 << 10;
+/// The maximum size of an unauthenticated response.
+pub(super) const MAX_UNAUTHENTICATED_BYTES: usize = 4 << 10;
 
 impl Peer {
-    /// A call without a session: to strangers, and to nodes that have no secret yet. Whatever is answered proves nothing.
+    /// Calls `path` without a session. The response is not authenticated.
     ///
     /// # Errors
     /// See [`PeerError`].
@@ -31,8 +31,8 @@ impl Peer {
             false => self.transport(&e),
         })?;
         let status = response.status().as_u16();
-        let answer = read_bounded(response, STRANGER_BYTES).await.map_err(|e| self.no_answer(e))?;
-        strangers_answer(&self.target.url, status, &answer)
+        let answer = read_bounded(response, MAX_UNAUTHENTICATED_BYTES).await.map_err(|e| self.no_answer(e))?;
+        parse_unauthenticated(&self.target.url, status, &answer)
     }
 
     pub(super) fn transport(&self, e: &reqwest::Error) -> PeerError {
@@ -52,8 +52,12 @@ impl Peer {
     }
 }
 
-/// What a node answered at `url` that has not proved anything.
-pub(super) fn strangers_answer<T: DeserializeOwned>(url: &str, status: u16, answer: &[u8]) -> Result<T, PeerError> {
+/// Parses an unauthenticated response from `url`.
+pub(super) fn parse_unauthenticated<T: DeserializeOwned>(
+    url: &str,
+    status: u16,
+    answer: &[u8],
+) -> Result<T, PeerError> {
     if status != 200 {
         return Err(match serde_json::from_slice::<ErrorBody>(answer).map(Error::from) {
             Ok(error) if error.has_cause(Cause::PeerRefused) => PeerError::NotLetIn(error),
@@ -78,7 +82,7 @@ pub(super) async fn read_bounded(mut response: reqwest::Response, limit: usize) 
     Ok(whole.freeze())
 }
 
-/// The nonce of a node whose calls are of this version.
+/// Checks the peer's RPC version, and returns its nonce.
 pub(super) fn checked_nonce(url: &str, identity: &IdentityAnswer) -> Result<Nonce, PeerError> {
     if identity.rpc_version != RPC_VERSION {
         let error = Error::conflict(format!(

@@ -17,8 +17,8 @@ use crate::peers::Line;
 /// A heartbeat that openraft has not answered within this time is probably waiting for an fsync.
 const HEARTBEAT_WAIT: Duration = Duration::from_millis(10);
 
-/// Answers what `leader` sends over `line`, until either end has ended it. `may_go_on` is asked for each request whether it
-/// still counts. Where the leader has ended it, that may be the end of its process: see `succession`.
+/// Serves the requests of `leader` until the connection closes or `may_go_on` returns false. If the connection breaks, the
+/// leader may have exited: see `succession`.
 pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
     consensus: Arc<Consensus>,
     mut line: Line<R, W>,
@@ -34,7 +34,7 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
             if !consensus.contact().heard(leader) {
                 return Ok(());
             }
-            // Raft has stopped: whoever opens the next connection is told why.
+            // Raft has stopped. The leader learns the reason when it reconnects.
             let Some(answer) = append(&consensus, request).await else { return Ok(()) };
             line.sender.send(|out| Ok(serde_json::to_writer(out, &answer)?)).await?;
         }

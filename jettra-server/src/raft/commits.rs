@@ -1,9 +1,9 @@
-//! How many commands were committed, and how long each took: counted since the last look.
+//! A histogram of commit latencies, which is reset when it is read.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-/// Steps within each doubling: a figure is off by 5 % at most.
+/// Buckets per doubling, for an error of at most 5 %.
 const STEPS: f64 = 8.0;
 /// From a microsecond to two minutes.
 const BUCKETS: usize = 27 * 8;
@@ -12,12 +12,12 @@ const BUCKETS: usize = 27 * 8;
 #[derive(Debug)]
 pub struct Commits([AtomicU32; BUCKETS]);
 
-/// What came since the last look.
+/// The commits since the last call of [`Commits::take`].
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Taken {
+pub struct CommitSummary {
     /// Commands.
     pub count: u64,
-    /// The times that half of them, and 99 of 100, did not exceed; none where there were no commands.
+    /// The median and the 99th percentile, if there were commands.
     pub p50_p99: Option<(Duration, Duration)>,
 }
 
@@ -36,7 +36,7 @@ impl Commits {
     }
 
     /// What was counted since the last call.
-    pub fn take(&self) -> Taken {
+    pub fn take(&self) -> CommitSummary {
         let counts: Vec<u64> = self.0.iter().map(|n| n.swap(0, Ordering::Relaxed).into()).collect();
         let count = counts.iter().sum();
         let at = |share: f64| {
@@ -50,7 +50,7 @@ impl Commits {
             Some(Duration::from_secs_f64(middle.exp2() / 1e6))
         };
         let p50_p99 = if count == 0 { None } else { at(0.5).zip(at(0.99)) };
-        Taken { count, p50_p99 }
+        CommitSummary { count, p50_p99 }
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn percentiles_are_near_and_a_look_empties_it() {
         let commits = Commits::default();
-        assert_eq!(commits.take(), Taken { count: 0, p50_p99: None });
+        assert_eq!(commits.take(), CommitSummary { count: 0, p50_p99: None });
         for ms in 1..=1000 {
             commits.record(Duration::from_millis(ms));
         }

@@ -1,5 +1,5 @@
-//! What a node has heard of leaders, and of those who would be: it says afterwards why the node was elected itself, and
-//! whether nobody else can be.
+//! This node's contact with leaders and candidates. It protects read leases, explains elections, and shows whether only this
+//! node can win.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -9,23 +9,23 @@ use parking_lot::Mutex;
 use super::log::{Member, Vote};
 use crate::sys::supervise::DropGuard;
 
-/// A leader that was asked to hand over is believed to be the reason of an election for so long.
-const HANDED_OVER: Duration = Duration::from_secs(5);
+/// An election this soon after a transfer request is attributed to that request.
+const TRANSFER_WINDOW: Duration = Duration::from_secs(5);
 
 /// A failed snapshot is reported for this long, which is longer than the pause between two attempts.
 const SNAPSHOT_ERROR_AGE: Duration = Duration::from_secs(20);
 
-/// Whom this node has heard as a leader, and when.
+/// The last contact with a leader, and the snapshots being received.
 #[derive(Debug, Default)]
 pub struct Contact {
-    /// Who sent the last append or heartbeat.
+    /// The sender of the last append or heartbeat.
     heard: Mutex<Option<(u64, Instant)>>,
-    /// Who asked this node last to take over.
+    /// The leader that last asked this node to take over.
     handed: Mutex<Option<(u64, Instant)>>,
-    /// Since no leader was heard: when somebody first and last wanted to be elected whose log ends before ours.
+    /// The first and the last pre-vote from a candidate with an older log, since the last contact with a leader.
     behind: Mutex<Option<(Instant, Instant)>>,
-    /// Leaders that are not heard at the moment, once for each who wants that: see [`Contact::give_up`].
-    given_up: Mutex<Vec<u64>>,
+    /// Leaders whose appends are rejected, once per [`IgnoreGuard`].
+    ignored: Mutex<Vec<u64>>,
     /// Those whose snapshots are being received, the latest last.
     senders: Mutex<Vec<Sender>>,
     /// The number of snapshots that have started to arrive.
@@ -34,18 +34,18 @@ pub struct Contact {
     snapshot_error: Mutex<Option<(String, Instant)>>,
 }
 
-/// A leader that sends a snapshot: by which vote it leads, its Raft id, and what the snapshot says of it.
+/// The vote, Raft id and member record of a leader that sends a snapshot.
 type Sender = (Vote, u64, Member);
 
-/// As long as there is this, a leader is not heard.
+/// Rejects a leader's appends until it is dropped.
 #[derive(Debug)]
-pub(super) struct GivenUp<'c>(&'c Contact, u64);
+pub(super) struct IgnoreGuard<'c>(&'c Contact, u64);
 
-impl Drop for GivenUp<'_> {
+impl Drop for IgnoreGuard<'_> {
     fn drop(&mut self) {
-        let mut given_up = self.0.given_up.lock();
-        if let Some(place) = given_up.iter().position(|leader| *leader == self.1) {
-            given_up.swap_remove(place);
+        let mut ignored = self.0.ignored.lock();
+        if let Some(place) = ignored.iter().position(|leader| *leader == self.1) {
+            ignored.swap_remove(place);
         }
     }
 }
@@ -62,10 +62,10 @@ pub enum Cause {
 }
 
 impl Contact {
-    /// The leader `raft_id` was heard; false where it must not be: see [`Contact::give_up`].
+    /// Records an append from leader `raft_id`. Returns false if it must be rejected: see [`Contact::give_up`].
     pub(super) fn heard(&self, raft_id: u64) -> bool {
-        let given_up = self.given_up.lock();
-        if given_up.contains(&raft_id) {
+        let ignored = self.ignored.lock();
+        if ignored.contains(&raft_id) {
             return false;
         }
         *self.heard.lock() = Some((raft_id, Instant::now()));
@@ -73,15 +73,16 @@ impl Contact {
         true
     }
 
-    /// Hears `leader` no more, for as long as the answer is kept, if it has been silent for `long`.
-    pub(super) fn give_up(&self, leader: u64, long: Duration) -> Option<GivenUp<'_>> {
-        let mut given_up = self.given_up.lock();
+    /// If `leader` has been silent for `long`, rejects its appends until the guard is dropped, so that it cannot renew its
+    /// lease.
+    pub(super) fn give_up(&self, leader: u64, long: Duration) -> Option<IgnoreGuard<'_>> {
+        let mut ignored = self.ignored.lock();
         self.silence_of(leader).filter(|silence| *silence >= long)?;
-        given_up.push(leader);
-        Some(GivenUp(self, leader))
+        ignored.push(leader);
+        Some(IgnoreGuard(self, leader))
     }
 
-    /// A snapshot is being received, for as long as the answer is kept.
+    /// Registers the sender of a snapshot until the guard is dropped.
     pub(super) fn receives_from(&self, sender: Sender) -> impl Drop {
         self.senders.lock().push(sender.clone());
         DropGuard::new(move || {
@@ -123,15 +124,14 @@ impl Contact {
         *self.handed.lock() = Some((raft_id, Instant::now()));
     }
 
-    /// Somebody wants to be elected whose log ends before ours.
+    /// Records a pre-vote that was denied because the candidate's log is older.
     pub(super) fn refused_one_behind(&self) {
         let now = Instant::now();
         let mut behind = self.behind.lock();
         *behind = Some((behind.map_or(now, |(first, _)| first), now));
     }
 
-    /// Whether those who stand for election have gone on for `long` with logs that end before ours, and nobody with one
-    /// as long as ours was elected: then only this node can be.
+    /// Whether candidates with older logs have campaigned for `long` without any leader emerging.
     pub(super) fn is_only_choice(&self, long: Duration) -> bool {
         self.behind.lock().is_some_and(|(first, last)| first.elapsed() >= long && last.elapsed() < long)
     }
@@ -139,7 +139,7 @@ impl Contact {
     /// Why this node leads, asked when it has just been elected.
     pub fn cause(&self) -> Cause {
         match (*self.handed.lock(), *self.heard.lock()) {
-            (Some((from, at)), _) if at.elapsed() < HANDED_OVER => Cause::HandedOver(from),
+            (Some((from, at)), _) if at.elapsed() < TRANSFER_WINDOW => Cause::HandedOver(from),
             (_, Some((from, at))) => Cause::Silent(from, at.elapsed()),
             _ => Cause::NoneHeard,
         }
@@ -150,7 +150,7 @@ impl Contact {
         self.heard.lock().map(|(_, at)| at.elapsed())
     }
 
-    /// The time since `leader` was heard as one; none where another was heard since, or nobody was.
+    /// The time since the last append, if `leader` sent it.
     pub fn silence_of(&self, leader: u64) -> Option<Duration> {
         self.heard.lock().filter(|(id, _)| *id == leader).map(|(_, at)| at.elapsed())
     }

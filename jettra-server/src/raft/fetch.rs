@@ -1,6 +1,6 @@
-//! A whole state from another member, for a node that has its log but not its state.
+//! Obtains a state for a node that still has its log: from another member, or by replaying that log.
 //!
-//! The records travel as in a snapshot. What the state stands at is one of them, so there is no head.
+//! The stream is that of a snapshot without its header. The applied position is one of the records.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +17,7 @@ use crate::peers::StreamKey;
 use crate::state::{Halt, Importer, Pin, State};
 use crate::sys::fatal::{FatalError, Kind};
 
-/// A side that does nothing for so long is given up.
-const IDLE: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Bytes of entries that [`rebuild`] applies in one batch.
 const REPLAY_BYTES: usize = 1 << 20;
@@ -33,7 +32,7 @@ pub fn stream(
     tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Handle::current();
         let send = |bytes: Bytes| {
-            let idle = async { tokio::time::timeout(IDLE, sender.send(bytes)).await };
+            let idle = async { tokio::time::timeout(IDLE_TIMEOUT, sender.send(bytes)).await };
             matches!(runtime.block_on(idle), Ok(Ok(())))
         };
         if let Err(e) = snapshot::write(&state, &pin, &key, send) {
@@ -46,11 +45,11 @@ pub fn stream(
     })
 }
 
-/// Receives a state whole beside the one in use, and puts it in use if it stands at `at_least` or behind it.
+/// Receives a state into a new store, verifies it, and installs it if it has applied at least `min_index`.
 ///
 /// # Errors
 /// A stream that breaks off or is damaged, a state that is too old, I/O errors: the state in use is untouched then.
-pub async fn receive<S, E>(store: Arc<StateStore>, mut body: S, key: StreamKey, at_least: u64) -> Result<(), String>
+pub async fn receive<S, E>(store: Arc<StateStore>, mut body: S, key: StreamKey, min_index: u64) -> Result<(), String>
 where
     S: Stream<Item = Result<Bytes, E>> + Unpin,
     E: std::fmt::Display,
@@ -73,7 +72,7 @@ where
         Ok((fresh, State::open(store).map_err(|e| e.to_string())?))
     });
     loop {
-        let piece = tokio::time::timeout(IDLE, body.next())
+        let piece = tokio::time::timeout(IDLE_TIMEOUT, body.next())
             .await
             .map_err(|_| "the state transfer stalled for 30 s".to_owned())?;
         let Some(piece) = piece else { break };
@@ -83,9 +82,9 @@ where
     }
     drop(pieces);
     let (fresh, state) = import.await.map_err(|e| e.to_string())??;
-    if state.applied().index.is_none_or(|index| index < at_least) {
+    if state.applied().index.is_none_or(|index| index < min_index) {
         let at = state.applied().index.map_or_else(|| "the beginning".to_owned(), |index| format!("index {index}"));
-        return Err(format!("its state is at {at}, but this node's log requires at least index {at_least}"));
+        return Err(format!("its state is at {at}, but this node's log requires at least index {min_index}"));
     }
     let swapped = tokio::task::spawn_blocking(move || store.swap(fresh, state)).await;
     swapped.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
@@ -126,11 +125,10 @@ pub async fn adopt_term(log: &LogStore, state: &State, raft_id: u64) -> std::io:
     Ok(())
 }
 
-/// Fits the log to a state that came from another member, and takes the note of that away; refuses any other state that
-/// does not go with the log.
+/// Adjusts the log to an installed state, and removes `ARRIVED`. Any other state must already match the log.
 ///
 /// # Errors
-/// I/O errors; a state that stands where the log has nothing, or something else.
+/// I/O errors; the log lacks the state's last entry or has a different one.
 pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), FatalError> {
     let unread = |e: std::io::Error| FatalError::io("cannot reconcile the log with the state", &e);
     let state = store.state();
@@ -153,8 +151,7 @@ pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fa
     settled.map_err(|e| FatalError::io("cannot remove the marker of the fetched state", &e))
 }
 
-/// Why a state that has applied `at` does not go with a log that was purged up to and ends at these, and has `there` at
-/// the state's index.
+/// Describes the mismatch, if any, between a state that has applied `at` and a log whose entry at that index is `there`.
 pub(super) fn contradiction(
     at: LogId,
     purged: Option<LogId>,
@@ -171,10 +168,10 @@ pub(super) fn contradiction(
     Some(format!("the state has applied {}, but the log has {} at that index", show(at), show(other)))
 }
 
-/// Lets go of what the log holds in the place of entries that the state has applied otherwise, or has gone beyond.
+/// Resets the log to continue after the state, unless it contains the state's last entry.
 ///
-/// What the state has applied is committed. So where the log has another entry at the same index, or ends before it,
-/// everything behind what it knows to be committed is either in the state or was given up by the cluster.
+/// That entry is committed. If the log has a different one at its index or ends earlier, each of the log's uncommitted
+/// entries is either included in the state or can never be committed.
 ///
 /// # Errors
 /// I/O errors.

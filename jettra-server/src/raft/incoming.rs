@@ -1,4 +1,4 @@
-//! The called side of Raft's calls: checked, then handed to openraft.
+//! Validates Raft's incoming calls and passes them to openraft.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -27,8 +27,7 @@ use crate::state::{Importer, State};
 /// Refuses a call that is not between members of this cluster, before openraft sees it.
 ///
 /// # Errors
-/// `conflict` for who is not meant or not who it says, `unavailable` for who was removed. Each is counted, and says that
-/// the call was not let in.
+/// `conflict` for a wrong cluster, target or sender, and `unavailable` for a removed sender.
 pub fn check<T>(consensus: &Consensus, call: &Envelope<T>, proved: u64) -> Result<()> {
     let refuse = |reason: &'static str, message: String| Err(not_let_in(reason, Error::conflict(message)));
     if call.cluster != consensus.cluster() {
@@ -52,15 +51,15 @@ pub fn check<T>(consensus: &Consensus, call: &Envelope<T>, proved: u64) -> Resul
     }
 }
 
-/// The index by which member `raft_id` was removed, if it was: a Raft id is the revision of a registration, so who is not
-/// there though that is applied, is no member any more.
+/// An index by which member `raft_id` was removed, if it was. A Raft id is the revision of a registration, so an id that is
+/// applied but absent was removed.
 pub fn removed(consensus: &Consensus, raft_id: u64) -> Option<u64> {
     let applied = consensus.applied_index();
     let is_gone = raft_id != 0 && applied >= raft_id && !consensus.state().has_member(raft_id);
     is_gone.then_some(applied)
 }
 
-/// What a removed member is told, so that it can tell its clients.
+/// The error for a call from a removed member.
 pub fn was_removed(raft_id: u64, index: u64) -> Error {
     let message = format!("raft id {raft_id} was removed from the cluster at or before index {index}");
     not_let_in("removed", Error::unavailable(message)).with_removal(index, raft_id)
@@ -83,8 +82,8 @@ fn stopped(e: impl std::fmt::Display) -> Error {
     Error::unavailable(format!("Raft has stopped on this node: {e}"))
 }
 
-/// Takes a connection over which a leader sends entries and heartbeats, once it is open. `body` is what was called, and `proved` the Raft
-/// id that the caller has proved; `hears` is told of each request.
+/// Serves a replication stream once `line` opens. `proved` is the caller's authenticated Raft id, and `hears` is called for
+/// each request.
 ///
 /// # Errors
 /// As [`check`].
@@ -160,7 +159,7 @@ pub async fn call(consensus: &Consensus, name: &str, body: &Bytes, proved: u64) 
     }
 }
 
-/// The answer to who wants to be elected while the leader is heard. No error: who asks would wait for another answer.
+/// Denies a vote while the leader's lease may hold. An error instead would leave the candidate waiting.
 fn refusal(consensus: &Consensus) -> Result<VoteResponse<TypeConfig>> {
     let vote = consensus
         .log()
@@ -169,7 +168,7 @@ fn refusal(consensus: &Consensus) -> Result<VoteResponse<TypeConfig>> {
     Ok(VoteResponse { vote, vote_granted: false, last_log_id: consensus.log().ends().1 })
 }
 
-/// A restarted node may have promised the leader's lease before: it waits one election time-out.
+/// A restarted node has forgotten any lease that it granted, so it does not vote for one election timeout.
 fn may_vote(consensus: &Consensus, request: &VoteRequest<TypeConfig>) -> Result<()> {
     if consensus.is_quiet() && !request.leadership_transfer {
         return Err(Error::unavailable("this node has just started and cannot vote yet"));
@@ -177,8 +176,7 @@ fn may_vote(consensus: &Consensus, request: &VoteRequest<TypeConfig>) -> Result<
     Ok(())
 }
 
-/// Receives a snapshot: a fresh store is filled beside the one in use, then openraft installs it.
-/// `admit` opens the head as a call.
+/// Receives a snapshot into a new store, which openraft then installs. `admit` authenticates and decrypts the header.
 ///
 /// # Errors
 /// `bad_request` for a stream that breaks off or is damaged; the state in use is untouched then.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-/// The longest lease, whatever a node's timings: while they are being raised, others may still promise no more.
-const LONGEST: Duration = Duration::from_millis(100);
+/// Independent of the configuration, because other nodes may have shorter timings during a rolling change.
+const MAX_LEASE: Duration = Duration::from_millis(100);
 
-/// How long a leader serves reads by lease after it sent what a majority has answered.
+/// How long a leader may serve lease reads after sending a request that a majority has acknowledged.
 pub(super) fn lease(heartbeat: Duration, election_min: Duration) -> Duration {
-    (2 * heartbeat).min(election_min).min(LONGEST)
+    (2 * heartbeat).min(election_min).min(MAX_LEASE)
 }
 
 #[cfg(test)]

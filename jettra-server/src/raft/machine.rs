@@ -1,9 +1,8 @@
 //! openraft's state machine over [`crate::state`].
 //!
-//! `apply` works in memory and waits for nothing; what a crash takes back the log gives again. A durable point waits until
-//! the local log is on disk through what it writes, so that the state on disk never outruns the log.
-//! A snapshot costs nothing until a peer needs one: building one is a durable point, reading one
-//! pins a view.
+//! `apply` writes to memory, and the log replays whatever a crash loses. A checkpoint (a *durable point* in names) first
+//! waits for the local log, so the state on disk never runs ahead of it. Building a snapshot is only a checkpoint, and
+//! sending one pins a view.
 
 use std::io;
 use std::panic::AssertUnwindSafe;
@@ -28,41 +27,39 @@ use crate::sys::supervise::panic_text;
 const BATCH_BYTES: usize = 1 << 20;
 /// Entries applied in one batch.
 const BATCH_ENTRIES: usize = 1024;
-/// Bytes of entries that are applied at once, on the thread that got them.
-const HERE_BYTES: usize = 64 << 10;
+/// Batches up to this size are applied on the async thread.
+const MAX_INLINE_BYTES: usize = 64 << 10;
 /// Steps, about two milliseconds, after which the remaining entries move to a thread that may block. A short command can
 /// be expensive, for example a patch of a large document under a schema.
-const HERE_STEPS: u64 = UNMETERED_STEPS - 1;
+const MAX_INLINE_STEPS: u64 = UNMETERED_STEPS - 1;
 
 /// Entries that [`Bug::ApplyTwice`] applies once more.
-const AGAIN: u64 = 16;
+const REAPPLIED_ENTRIES: u64 = 16;
 
-/// A snapshot in the hand.
+/// The content of a snapshot.
 pub enum SnapshotData {
-    /// A durable point: nothing to send.
+    /// A checkpoint, which has no data to send.
     DurablePoint,
-    /// A view that a peer is sent.
+    /// A pinned view to send to a peer.
     View(Box<(State, Pin)>),
-    /// A state that was received whole and waits to be put in use.
+    /// A complete received state that is not installed yet.
     Received {
-        /// The state. It goes first: what is still open in a directory may write there.
+        /// Declared first, so that it closes before `fresh` removes its directory.
         state: State,
-        /// Where it lies.
+        /// Its directory.
         fresh: Fresh,
     },
 }
 
-/// A snapshot as openraft hands it around.
 pub(super) type SnapshotOf = openraft::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
-/// How far Raft's start is. Only meanwhile openraft takes the current snapshot for what the log may be purged up to; later it asks
-/// for one to send it.
+/// The phase of Raft's start. While starting, openraft treats the current snapshot as the limit for purging the log. Later it
+/// requests one only to send it.
 #[derive(Clone)]
 pub enum Start {
-    /// With an empty state.
+    /// Starting with an empty state.
     Empty,
-    /// With a state that stood here, which is durable and what openraft is told of. What it replays meanwhile is made durable behind
-    /// it, or each start would wait for the disk.
+    /// Starting from this checkpoint. Replayed entries are checkpointed later, so that the start does not wait for the disk.
     At(SnapshotMeta),
     /// It has started.
     Over,
@@ -81,11 +78,11 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// A state machine over `store`; `applied` is told the index of the last entry applied.
+    /// A state machine over `store`, which publishes its applied index to `applied`.
     pub fn new(store: Arc<StateStore>, log: Option<LogStore>, applied: watch::Sender<u64>) -> Self {
         let opened = store.state().applied();
-        // What cannot be read is an error of `applied_state`.
-        let at_start = stands_at(&opened.position, opened.membership.as_deref())
+        // `applied_state` reports any decoding error.
+        let at_start = decode_position(&opened.position, opened.membership.as_deref())
             .ok()
             .filter(|_| opened.index.is_some())
             .map(|(last_log_id, last_membership)| SnapshotMeta { last_log_id, last_membership });
@@ -100,7 +97,7 @@ impl Machine {
             #[cfg(test)]
             dies: false,
         };
-        machine.tell_applied();
+        machine.publish_applied();
         machine
     }
 
@@ -114,7 +111,7 @@ impl Machine {
         self.dies = true;
     }
 
-    fn tell_applied(&self) {
+    fn publish_applied(&self) {
         if let Some(index) = self.store.state().applied().index {
             self.applied.send_replace(index);
         }
@@ -126,17 +123,17 @@ impl Machine {
         let started = std::time::Instant::now();
         let state = self.store.state();
         // A few writes are applied in less time than it takes another thread to wake.
-        let is_here = bytes <= HERE_BYTES && !state.is_busy();
+        let is_inline = bytes <= MAX_INLINE_BYTES && !state.is_busy();
         let work = Work {
             state,
             batch,
-            is_here,
+            is_inline,
             #[cfg(test)]
             dies: self.dies,
         };
         let mut next = Some(work);
         while let Some(work) = next {
-            let applied = if work.is_here {
+            let applied = if work.is_inline {
                 std::panic::catch_unwind(AssertUnwindSafe(|| work.run()))
                     .map_err(|panic| format!("apply panicked: {}", panic_text(&*panic)))
             } else {
@@ -155,28 +152,29 @@ impl Machine {
 struct Work {
     state: State,
     batch: Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>,
-    /// Whether others wait for the thread that does this.
-    is_here: bool,
+    /// Whether this runs on an async thread and must not block.
+    is_inline: bool,
     #[cfg(test)]
     dies: bool,
 }
 
 impl Work {
-    /// Applies them, answers who waits, and deletes what was superseded where that is due; the rest goes each second.
-    /// Returns the entries that remain, for a thread that may block.
+    /// Applies entries, sends their results, and reclaims superseded keys if that is due. Returns the remaining entries, for
+    /// a thread that may block.
     fn run(mut self) -> Result<Option<Work>, Halt> {
         #[cfg(test)]
         assert!(!self.dies, "a bug");
-        let outcomes = apply_within(&self.state, &self.batch, if self.is_here { HERE_STEPS } else { u64::MAX })?;
+        let outcomes =
+            apply_within(&self.state, &self.batch, if self.is_inline { MAX_INLINE_STEPS } else { u64::MAX })?;
         for ((_, responder), outcome) in self.batch.drain(..outcomes.len()).zip(outcomes) {
             if let Some(responder) = responder {
                 responder.send(outcome);
             }
         }
         if !self.batch.is_empty() {
-            return Ok(Some(Work { is_here: false, ..self }));
+            return Ok(Some(Work { is_inline: false, ..self }));
         }
-        if self.state.owes() && !(self.is_here && self.state.is_busy()) {
+        if self.state.owes() && !(self.is_inline && self.state.is_busy()) {
             self.state.reclaim_owed()?;
         }
         Ok(None)
@@ -240,7 +238,7 @@ fn apply_within(
         .collect())
 }
 
-/// Copies a view into a fresh store of `store`, as a snapshot that travelled nowhere.
+/// Copies a local view into a new store.
 fn copy(state: &State, pin: &Pin, store: &StateStore) -> Result<(Fresh, State), Halt> {
     let fresh = store.fresh()?;
     let mut importer = Importer::new(fresh.store()?)?;
@@ -291,8 +289,8 @@ pub(super) fn log_id(position: &[u8]) -> io::Result<Option<LogId>> {
     Ok(Some(LogId::new_term_index(word(0..8)?, word(8..16)?)))
 }
 
-/// The log id and the membership that a state stands at.
-fn stands_at(position: &[u8], membership: Option<&[u8]>) -> io::Result<(Option<LogId>, StoredMembership)> {
+/// Decodes a state's last log id and membership.
+fn decode_position(position: &[u8], membership: Option<&[u8]>) -> io::Result<(Option<LogId>, StoredMembership)> {
     let membership = match membership {
         Some(raw) if !raw.is_empty() => serde_json::from_slice(raw)?,
         _ => StoredMembership::default(),
@@ -301,11 +299,11 @@ fn stands_at(position: &[u8], membership: Option<&[u8]>) -> io::Result<(Option<L
 }
 
 fn meta_of_pin(pin: &Pin) -> io::Result<SnapshotMeta> {
-    let (last_log_id, last_membership) = stands_at(pin.position(), pin.membership().map(|m| &m[..]))?;
+    let (last_log_id, last_membership) = decode_position(pin.position(), pin.membership().map(|m| &m[..]))?;
     Ok(SnapshotMeta { last_log_id, last_membership })
 }
 
-/// Makes a durable point when openraft wants a snapshot.
+/// Writes a checkpoint when openraft requests a snapshot.
 pub struct Builder {
     store: Arc<StateStore>,
     state: State,
@@ -335,12 +333,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         let applied = self.store.state().applied();
-        let (stands, membership) = stands_at(&applied.position, applied.membership.as_deref())?;
+        let (stands, membership) = decode_position(&applied.position, applied.membership.as_deref())?;
         if planted::has(Bug::ApplyTwice)
             && let (Some(log), Some(stands)) = (&self.log, stands)
         {
             // What is purged cannot be applied again.
-            let index = stands.index.saturating_sub(AGAIN).max(log.bounds().0);
+            let index = stands.index.saturating_sub(REAPPLIED_ENTRIES).max(log.bounds().0);
             return Ok((log.id_at(index).await?.or(Some(stands)), membership));
         }
         Ok((stands, membership))
@@ -367,7 +365,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     async fn get_snapshot_builder(&mut self) -> Builder {
         let state = self.store.state();
         let applied = state.applied();
-        let meta = stands_at(&applied.position, applied.membership.as_deref())
+        let meta = decode_position(&applied.position, applied.membership.as_deref())
             .map(|(last_log_id, last_membership)| SnapshotMeta { last_log_id, last_membership });
         Builder { store: self.store.clone(), state, meta }
     }
@@ -385,7 +383,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         };
         let installed = tokio::task::spawn_blocking(install).await.map_err(io::Error::other)?;
         installed.map_err(|halt| self.store.ending(halt))?;
-        self.tell_applied();
+        self.publish_applied();
         Ok(())
     }
 
@@ -402,8 +400,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
         }
         let pinned = tokio::task::spawn_blocking(move || {
             let pin = state.pin();
-            // What is sent is committed, and need not be in this store: nothing is applied meanwhile, and a durable point may
-            // have to wait for a long merge.
+            // A snapshot for a peer is committed and need not be durable here. A checkpoint could wait for a long compaction,
+            // and would block apply meanwhile.
             if bounds_log {
                 state.durable_point()?;
             }

@@ -1,20 +1,34 @@
-//! Consensus: openraft's glue. Nothing of openraft is named outside this module.
+//! Raft consensus: the log, the state machine and the network that openraft runs on. No other module names openraft.
 //!
-//! - `log`: the log on disk, over the crate `raft-log`, and what entries are made of
-//! - `types`, `log_storage`: what openraft is told about our cluster, and its traits over the log
-//! - `store`, `machine`: the state on disk and openraft's state machine over it
-//! - `snapshot`, `wire`, `network`: what travels between nodes, and at which `pace`
-//! - `append_stream`, `appends`: the leader's and the follower's end of a replication stream; `batch_limit`: request sizes
-//! - `snapshot_sender`, `followers`: sending a snapshot; the replication state of each follower
-//! - `candidates`: tie-breaking between candidates
-//! - [`incoming`]: the called side of it
-//! - [`fetch`]: a whole state from another member
-//! - `fuzzed`: what reads bytes from outside, for `fuzz/`
-//! - [`offline`]: log and state of a data directory without a node
-//! - `commits`: how many there were, and how long they took
-//! - `consensus`: what the rest of the node sees
-//! - `contact`: why this node was elected
-//! - `succession`: what follows when a leader's process has ended; `lease`: the duration of the read lease
+//! The rest of the node uses [`Consensus`]. The leader appends a proposed command to its log and replicates it. Once a
+//! majority has it on disk, every node applies it to [`crate::state`]. A linearizable read obtains the commit index from a
+//! leader that a majority has confirmed, and waits until that index is applied.
+//!
+//! # Invariants
+//!
+//! - A vote or an entry is acknowledged only after its fsync. A failed write of the log stops the node.
+//! - The state on disk never runs ahead of the log on disk, except for a received state, which `state/ARRIVED` marks.
+//! - The log is never purged past the last checkpoint.
+//! - A new state is complete, verified and durable before `state/CURRENT` names it.
+//! - The state can be replaced, but the log and the vote cannot: a node that loses them needs a new Raft id.
+//! - A node does not vote while a lease that it granted may hold, even after a restart, unless that leader transfers
+//!   leadership.
+//!
+//! The algorithm is that of Ongaro's dissertation, *Consensus: Bridging Theory and Practice* (2014), with pre-vote, joint
+//! consensus, read indexes and leadership transfer. `openraft::docs` describes the library's variant and its storage
+//! contract, which `suite` tests.
+//!
+//! # Layout
+//!
+//! - `consensus`: the interface for the rest of the node; `commits`: commit statistics
+//! - `log`, `log_storage`, `types`: the log on disk, and openraft's traits and types for it
+//! - `store`, `machine`: the state on disk, and openraft's state machine over it
+//! - `network`, [`incoming`], `wire`: outgoing calls, incoming calls and their encoding
+//! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
+//! - `snapshot`, `snapshot_sender`, `pace`: the format, sender and throttle of snapshots
+//! - [`fetch`]: replaces a corrupt or lost state
+//! - `contact`, `candidates`, `succession`, `lease`: leader contact, tie-breaking, fast failover and read leases
+//! - [`offline`]: the log and the state of a stopped node; `fuzzed`: the parsers that `fuzz/` tests
 
 mod append_stream;
 mod appends;

@@ -1,4 +1,4 @@
-//! A data directory's log and state without a node: entries applied, and a new log begun behind them.
+//! Replays and restarts the log of a stopped node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -42,8 +42,8 @@ pub fn replay(state: &State, dir: &Path) -> Result<u64, String> {
     Ok(count)
 }
 
-/// Why the state does not go with the log in `dir`; `None` where it does. To a state that came from
-/// another member the log is fitted at the next start.
+/// Describes the mismatch, if any, between the state and the log in `dir`. For an installed snapshot, the next start resolves
+/// it.
 ///
 /// # Errors
 /// I/O errors.
@@ -54,9 +54,9 @@ pub fn contradiction(state: &State, dir: &Path) -> Result<Option<String>, String
     Ok(super::fetch::contradiction(at, purged, last, there))
 }
 
-/// What a new cluster begins with.
+/// The identity and first position of a new cluster.
 pub struct Beginning {
-    /// The first position, at which there is no entry any more: all that was before it is in the state.
+    /// The position of its state. The first log entry follows it.
     pub at: Position,
     /// The cluster's id.
     pub cluster_id: String,

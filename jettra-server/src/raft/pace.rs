@@ -1,7 +1,7 @@
-//! How fast a snapshot is sent: as fast as it goes while nobody writes, else in a small share of the time.
+//! Throttles a snapshot transfer while clients write.
 //!
-//! What comes behind the snapshot in the log waits for its receiver meanwhile, up to a bound; the fuller
-//! that is, the less the sender rests.
+//! The log after the snapshot is retained for its receiver, up to a limit. The closer it is to that limit, the less the
+//! sender pauses.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
@@ -10,27 +10,27 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-/// While clients write, a sender works for one part in so many of the time.
-const SHARE: u32 = 8;
-/// While clients write, at most so many bytes a second are sent to one node.
+/// While clients write, a sender works for `1 / DUTY_DIVISOR` of the time.
+const DUTY_DIVISOR: u32 = 8;
+/// While clients write, the maximum bytes per second to one node.
 const BUSY_BYTES: u64 = 12 << 20;
-/// So long after the last write the sender still holds back.
+/// Throttling ends this long after the last write.
 const QUIET_AFTER: Duration = Duration::from_millis(250);
-/// The longest rest: the receiver gives up a stream that stands still.
-const LONGEST: Duration = Duration::from_millis(250);
+/// The receiver aborts a stream that stalls.
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
-/// How long a receiver has for what came behind its snapshot, at least; else as long as that took.
-const CATCHES_UP: Duration = Duration::from_secs(5);
+/// After a transfer, the log is retained for as long as the transfer took, and at least this long.
+const MIN_CATCH_UP: Duration = Duration::from_secs(5);
 
 /// The snapshots that this node is sending.
 #[derive(Debug, Default)]
 pub struct Sending {
-    under_way: AtomicUsize,
-    /// How full the log that is held for them is, in thousandths of what it may hold.
+    in_progress: AtomicUsize,
+    /// The size of the retained log, in thousandths of its limit.
     held: AtomicU32,
-    /// Bytes that were sent of the one that came furthest since the log is held.
+    /// Bytes sent by the largest transfer since retention began.
     sent: AtomicU64,
-    /// Until when the receivers of those that have ended may catch up.
+    /// The end of the retention for finished transfers.
     until: Mutex<Option<Instant>>,
 }
 
@@ -40,22 +40,22 @@ impl Sending {
         if !self.holds_log() {
             self.sent.store(0, Ordering::Relaxed);
         }
-        self.under_way.fetch_add(1, Ordering::Relaxed);
+        self.in_progress.fetch_add(1, Ordering::Relaxed);
         Guard { sending: Arc::clone(self), began: Instant::now(), sent: AtomicU64::new(0) }
     }
 
-    /// Whether what comes behind one in the log is held for its receiver: while it is sent, and until that has had the time to
-    /// take it. Else it would need the next one at once, and so on.
+    /// Whether the log is retained for a receiver, which would otherwise need another snapshot as soon as it has installed
+    /// one.
     pub fn holds_log(&self) -> bool {
-        self.under_way.load(Ordering::Relaxed) > 0 || self.until.lock().is_some_and(|until| Instant::now() < until)
+        self.in_progress.load(Ordering::Relaxed) > 0 || self.until.lock().is_some_and(|until| Instant::now() < until)
     }
 
-    /// Bytes that were sent of the largest one for which the log is held.
+    /// Bytes sent by the largest transfer since retention began.
     pub fn sent(&self) -> u64 {
         self.sent.load(Ordering::Relaxed)
     }
 
-    /// Tells how full the log is that is held for the receivers, in thousandths of what it may hold.
+    /// Sets the size of the retained log, in thousandths of its limit.
     pub fn set_held(&self, thousandths: u64) {
         self.held.store(u32::try_from(thousandths).unwrap_or(u32::MAX).min(1000), Ordering::Relaxed);
     }
@@ -69,7 +69,7 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// So many more bytes of it are on their way.
+    /// Counts sent bytes.
     pub fn add(&self, bytes: usize) {
         let sent = self.sent.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64;
         self.sending.sent.fetch_max(sent, Ordering::Relaxed);
@@ -79,8 +79,8 @@ impl Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         let mut until = self.sending.until.lock();
-        *until = until.max(Some(Instant::now() + self.began.elapsed().max(CATCHES_UP)));
-        self.sending.under_way.fetch_sub(1, Ordering::Relaxed);
+        *until = until.max(Some(Instant::now() + self.began.elapsed().max(MIN_CATCH_UP)));
+        self.sending.in_progress.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -94,7 +94,7 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// The pace of a sender beside the writes that `applied` tells of.
+    /// A throttle that detects writes through `applied`.
     pub fn new(sending: Arc<Sending>, applied: watch::Receiver<u64>) -> Self {
         let seen = *applied.borrow();
         Pace { sending, applied, seen, written: None }
@@ -111,9 +111,9 @@ impl Pace {
             return Duration::ZERO;
         }
         let for_bytes = Duration::from_nanos(bytes as u64 * 1_000_000_000 / BUSY_BYTES);
-        let rest = (worked * (SHARE - 1)).max(for_bytes.saturating_sub(worked));
+        let rest = (worked * (DUTY_DIVISOR - 1)).max(for_bytes.saturating_sub(worked));
         let left = 1000 - self.sending.held.load(Ordering::Relaxed);
-        (rest * left / 1000).min(LONGEST)
+        (rest * left / 1000).min(MAX_PAUSE)
     }
 }
 
@@ -130,13 +130,13 @@ mod tests {
         assert_eq!(pace.rest(work, bytes, now), Duration::ZERO);
         writes.send_replace(8);
         let rest = pace.rest(work, bytes, now);
-        assert!(rest >= work * (SHARE - 1) && rest <= LONGEST, "{rest:?}");
+        assert!(rest >= work * (DUTY_DIVISOR - 1) && rest <= MAX_PAUSE, "{rest:?}");
         sending.set_held(900);
         assert!(pace.rest(work, bytes, now) <= rest / 9);
         sending.set_held(2_000);
         assert_eq!(pace.rest(work, bytes, now), Duration::ZERO);
         sending.set_held(0);
-        assert_eq!(pace.rest(Duration::from_secs(9), bytes, now), LONGEST);
+        assert_eq!(pace.rest(Duration::from_secs(9), bytes, now), MAX_PAUSE);
         assert_eq!(pace.rest(work, bytes, now + QUIET_AFTER), Duration::ZERO);
     }
 

@@ -34,7 +34,7 @@ pub struct Head {
     pub version: u32,
     /// The leader's vote.
     pub vote: Vote,
-    /// Where the state stands.
+    /// The state's last log id and membership.
     pub meta: SnapshotMeta,
     /// The size of the state on the sender's disk. Version 0.1 neither sends nor reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -76,7 +76,7 @@ impl Head {
     }
 }
 
-/// The head as it stands in the stream.
+/// Prefixes the header with its length.
 pub fn frame_head(head: &[u8]) -> Bytes {
     let mut out = BytesMut::with_capacity(4 + head.len());
     out.put_u32(head.len() as u32);
@@ -87,7 +87,7 @@ pub fn frame_head(head: &[u8]) -> Bytes {
 /// Writes the records of a pinned view in chunks to `send`, which returns whether to go on. Blocks.
 ///
 /// # Errors
-/// What reading the state says.
+/// The state cannot be read.
 pub fn write(state: &State, pin: &Pin, key: &StreamKey, mut send: impl FnMut(Bytes) -> bool) -> Result<(), Halt> {
     let (mut records, mut position) = (RecordWriter::default(), 0);
     let mut emit = |chunk: &[u8]| {
@@ -112,17 +112,16 @@ pub fn write(state: &State, pin: &Pin, key: &StreamKey, mut send: impl FnMut(Byt
     Ok(())
 }
 
-/// Bytes that stay free on the disk for the log and the state in use, whatever arrives.
+/// Disk space that a transfer leaves free for the log and the current state.
 const KEPT_FREE: u64 = 64 << 20;
-/// Bytes that arrive between two looks at the disk.
-const LOOK: usize = 8 << 20;
+/// Bytes received between two checks of the free space.
+const SPACE_CHECK_BYTES: usize = 8 << 20;
 
-/// Reads a stream piece by piece, whatever its pieces are.
+/// Parses a stream that arrives in pieces of any size.
 pub struct Reader {
     /// Where the records go.
     dir: PathBuf,
-    /// Bytes of them since the last look at the disk.
-    unseen: usize,
+    unchecked_bytes: usize,
     buffer: BytesMut,
     position: u64,
     records: RecordReader,
@@ -134,7 +133,7 @@ impl Reader {
     pub fn new(dir: &Path) -> Reader {
         Reader {
             dir: dir.to_owned(),
-            unseen: LOOK,
+            unchecked_bytes: SPACE_CHECK_BYTES,
             buffer: BytesMut::new(),
             position: 0,
             records: RecordReader::new(MAX_RECORD_BYTES),
@@ -142,13 +141,13 @@ impl Reader {
         }
     }
 
-    /// Ends what would fill the disk: the node would stop, with the state that it has.
-    fn leave_room(&mut self, bytes: usize) -> Result<(), String> {
-        self.unseen += bytes;
-        if self.unseen < LOOK {
+    /// Aborts a transfer that would fill the disk and so stop the node.
+    fn check_free_space(&mut self, bytes: usize) -> Result<(), String> {
+        self.unchecked_bytes += bytes;
+        if self.unchecked_bytes < SPACE_CHECK_BYTES {
             return Ok(());
         }
-        self.unseen = 0;
+        self.unchecked_bytes = 0;
         match disk_space(&self.dir) {
             Some((_, free)) if free < KEPT_FREE => Err(format!(
                 "the disk that holds {} has {free} bytes free, too little for a second copy of the documents: free \
@@ -183,7 +182,7 @@ impl Reader {
     /// Hands the records of all whole chunks to `importer`. Blocks.
     ///
     /// # Errors
-    /// A broken seal, a wrong length, records behind the end, or what the importer says.
+    /// A chunk fails authentication, has a wrong length or follows the end marker; the importer fails.
     pub fn import(&mut self, key: &StreamKey, importer: &mut Importer) -> Result<(), String> {
         while let Some(len) = self.peek_len() {
             if self.ended {
@@ -202,7 +201,7 @@ impl Reader {
                 return Err(format!("chunk {} failed authentication", self.position));
             };
             self.position += 1;
-            self.leave_room(len)?;
+            self.check_free_space(len)?;
             if len == 0 {
                 self.ended = true;
                 self.records.finish((&records[..]).get_u64())?;
@@ -216,7 +215,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Whether the end mark has come and nothing behind it.
+    /// Whether the stream has ended exactly at its end marker.
     pub fn is_complete(&self) -> bool {
         self.ended && self.buffer.is_empty()
     }

@@ -1,10 +1,10 @@
-//! Where the state lies on disk: one store in use, swapped as a whole by an installed snapshot.
+//! The state's directory. One store is current, and installing a snapshot replaces it atomically.
 //!
 //! ```text
-//! state/CURRENT    the number of the store in use, replaced at the end of an installation
-//! state/7/         an store
-//! state/ARRIVED    the number of an store that came from another member, and the index it stands at: the log has to be
-//!                  fitted to it
+//! state/CURRENT    the number of the current store
+//! state/7/         a store
+//! state/ARRIVED    the number and applied index of an installed store that may be ahead of the log
+//! state/damaged    the corruption that was found in the current store
 //! ```
 
 use std::io;
@@ -22,30 +22,30 @@ use crate::storage::{self, EngineKind, Options, StorageError, Store};
 use crate::sys::checksummed;
 use crate::sys::fatal::FatalError;
 
-/// The state in use, and where the next one may grow.
+/// Owns the current state, and creates and installs its successors.
 pub struct StateStore {
     dir: PathBuf,
     /// With the engine of the store in use, which every later store of the directory gets too.
     options: Options,
     current: RwLock<(u64, State)>,
-    /// The index at which a state from another member stands that the log was not fitted to yet.
+    /// The applied index of an installed state that the log may not cover yet.
     arrived: Mutex<Option<u64>>,
     /// One import at a time.
     importing: Arc<Semaphore>,
-    /// The last number given to one, which is never given again.
+    /// The highest store number used by this process.
     last: AtomicU64,
-    /// Told that the state fills the memory for what is not on disk yet; whether that was told since the last durable point.
+    /// Signals that the write buffer is nearly full, once per checkpoint.
     filling: Notify,
-    is_told: AtomicBool,
-    /// The log that gives the state its entries, once it is known.
+    is_notified: AtomicBool,
+    /// The log that checkpoints wait for.
     log: OnceLock<LogStore>,
-    /// What has ended the state machine, if anything.
+    /// The first fatal error of the state.
     fault: OnceLock<FatalError>,
-    /// Told of it.
+    /// Notified when `fault` is set.
     failed: Notify,
 }
 
-/// An store that fills up beside the one in use. What is not put in use is removed.
+/// A new store beside the current one. Dropping it removes it, unless it was installed.
 pub struct Fresh {
     generation: u64,
     path: PathBuf,
@@ -53,10 +53,8 @@ pub struct Fresh {
     _turn: OwnedSemaphorePermit,
 }
 
-/// The name of the note that a state came from another member.
 const ARRIVED: &str = "ARRIVED";
 
-/// The file in a state's directory that says what of it is damaged.
 const DAMAGED: &str = "damaged";
 
 /// Keeps the state in `dir` from being opened by a node, until it is repaired.
@@ -67,7 +65,7 @@ pub fn mark_damaged(dir: &Path, what: &str) -> io::Result<()> {
     crate::sys::files::write(&dir.join(DAMAGED), what.as_bytes())
 }
 
-/// Takes that back: all of it was read, and is whole.
+/// Removes the corruption marker, after the state was verified or replaced.
 ///
 /// # Errors
 /// I/O errors.
@@ -99,7 +97,7 @@ impl StateStore {
         Ok(store)
     }
 
-    /// Opens the state in `dir` for a look: nothing beside it is removed, and none is made where there is none. Blocks.
+    /// Opens the state in `dir` for inspection, even if it is marked as corrupt. It creates and removes no store. Blocks.
     ///
     /// # Errors
     /// As [`StateStore::open`].
@@ -157,7 +155,7 @@ impl StateStore {
             importing: Arc::new(Semaphore::new(1)),
             last: AtomicU64::new(generation),
             filling: Notify::new(),
-            is_told: AtomicBool::new(false),
+            is_notified: AtomicBool::new(false),
             log: OnceLock::new(),
             fault: OnceLock::new(),
             failed: Notify::new(),
@@ -169,8 +167,8 @@ impl StateStore {
         self.current.read().1.clone()
     }
 
-    /// From now on the state on disk never runs ahead of `log` on disk: entries are applied as soon as a majority has them,
-    /// which need not be this node yet.
+    /// Makes every checkpoint wait until `log` is durable. An entry is applied once a majority has it, which need not include
+    /// this node.
     pub fn follow(&self, log: &LogStore) {
         let log = self.log.get_or_init(|| log.clone());
         follow(&self.state(), log);
@@ -182,18 +180,18 @@ impl StateStore {
     /// I/O errors.
     pub fn durable_point(&self, state: &State) -> Result<Option<u64>, Halt> {
         let reached = state.durable_point();
-        self.is_told.store(false, Ordering::Relaxed);
+        self.is_notified.store(false, Ordering::Relaxed);
         reached
     }
 
-    /// Looks whether it is time for a durable point, and tells who waits for that, once.
+    /// Requests a checkpoint if the write buffer is nearly full.
     pub(super) fn look_at(&self, state: &State) {
-        if state.is_filling() && !self.is_told.swap(true, Ordering::Relaxed) {
+        if state.is_filling() && !self.is_notified.swap(true, Ordering::Relaxed) {
             self.filling.notify_one();
         }
     }
 
-    /// Waits until it is time for a durable point; for one who waits.
+    /// Waits until the write buffer needs a checkpoint. It wakes only one waiter.
     pub async fn filling(&self) {
         self.filling.notified().await;
     }
@@ -215,22 +213,22 @@ impl StateStore {
         Ok(Fresh { generation, path, store: Some(Arc::new(store)), _turn: turn })
     }
 
-    /// Puts `state`, which lies whole and durable in `fresh`, in use for good. Blocks.
+    /// Durably makes `state` current. It must be complete and durable in `fresh`. Blocks.
     ///
     /// # Errors
-    /// I/O errors; the old state stays in use then.
+    /// I/O errors. This process then keeps the old state, and the next start may find either.
     pub fn swap(&self, mut fresh: Fresh, state: State) -> Result<(), Halt> {
         let generation = fresh.generation;
-        // So that the old state has nothing left to write when its last user lets go of it.
+        // The old store must have nothing left to write when it is dropped.
         self.state().durable_point()?;
-        // The log does not know of it yet: whoever opens the two after a crash must know why they do not fit.
+        // After a crash, the marker explains why the state is ahead of the log.
         let index = state.applied().index.unwrap_or(0);
-        // Held until all agree: a note of before must not be taken for this one.
+        // Held until the switch, so that `settle` does not remove the new marker for the previous one.
         let mut arrived = self.arrived.lock();
         let note = self.dir.join(ARRIVED);
         crate::sys::files::write(&note, checksummed::line(&format!("{generation} {index}")).as_bytes())
             .map_err(|e| halt(&note, &e))?;
-        // It may be the one that counts from here on, even where this fails: the next start removes the other one.
+        // Even a failed write of `CURRENT` may take effect, so the new store must not be removed.
         fresh.path = PathBuf::new();
         point_to(&self.dir, generation)?;
         *arrived = Some(index);
@@ -246,13 +244,12 @@ impl StateStore {
         Ok(())
     }
 
-    /// Whether the state came from another member and the log may not fit it yet.
+    /// Whether the state was installed and may still be ahead of the log.
     pub fn has_arrived(&self) -> bool {
         self.arrived.lock().is_some()
     }
 
-    /// Takes the note away that the state came from another member, once the log's first index is `first`, behind where
-    /// it stands. Blocks.
+    /// Removes `ARRIVED` once the log's first index, `first`, is greater than the index of the installed state. Blocks.
     ///
     /// # Errors
     /// I/O errors.
@@ -268,7 +265,7 @@ impl StateStore {
         Ok(())
     }
 
-    /// Keeps why the state machine ends, for the person who is told, and makes it an error for openraft.
+    /// Records a fatal error of the state, and converts it for openraft.
     pub(super) fn ending(&self, halt: Halt) -> io::Error {
         self.fail(&halt);
         io::Error::other(halt)
@@ -287,17 +284,17 @@ impl StateStore {
         }
     }
 
-    /// What has ended the state machine, if anything.
+    /// The first fatal error of the state, if any.
     pub fn fault(&self) -> Option<FatalError> {
         self.fault.get().cloned()
     }
 
-    /// Waits until something has ended the state machine; for one who waits.
+    /// Waits for a fatal error of the state. It wakes only one waiter.
     pub async fn failed(&self) {
         self.failed.notified().await;
     }
 
-    /// Where the state lies.
+    /// The directory of the stores.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
@@ -334,21 +331,19 @@ fn follow(state: &State, log: &LogStore) {
     state.store().write_after(move || log.wait_durable());
 }
 
-/// Readers, the reclaimer or a durable point may still be at work in the state that was in use.
-/// A query may take ten minutes.
-const STILL_USED: Duration = Duration::from_secs(15 * 60);
-/// Between two looks whether it is still used.
-const LOOK: Duration = Duration::from_secs(1);
+/// Readers may still use a replaced state, and a query may take ten minutes.
+const MAX_REMOVAL_DELAY: Duration = Duration::from_secs(15 * 60);
+const POLL: Duration = Duration::from_secs(1);
 
-/// Removes what was in use before, once nobody works in it; else it goes at the next start.
+/// Removes a replaced store once it is unused, or after [`MAX_REMOVAL_DELAY`].
 fn remove_later(path: PathBuf, used: Weak<Store>) {
     std::thread::spawn(move || {
         let since = Instant::now();
-        while used.strong_count() > 0 && since.elapsed() < STILL_USED {
-            std::thread::sleep(LOOK);
+        while used.strong_count() > 0 && since.elapsed() < MAX_REMOVAL_DELAY {
+            std::thread::sleep(POLL);
         }
-        // The last one may still be closing it.
-        std::thread::sleep(LOOK);
+        // Its last user may still be closing it.
+        std::thread::sleep(POLL);
         if let Err(e) = std::fs::remove_dir_all(&path) {
             tracing::warn!(
                 path = %path.display(),
@@ -362,7 +357,7 @@ fn remove_later(path: PathBuf, used: Weak<Store>) {
 /// The number of the store that `CURRENT` in `dir` names; `None` where there is no such file.
 ///
 /// # Errors
-/// I/O errors; a damaged file; a number under which nothing lies.
+/// I/O errors; the file is corrupt or names a missing store.
 pub fn in_use(dir: &Path) -> Result<Option<u64>, Halt> {
     let pointer = dir.join("CURRENT");
     let Some(bytes) = checksummed::bytes_of(&pointer).map_err(|e| halt(&pointer, &e))? else { return Ok(None) };
@@ -389,7 +384,7 @@ pub fn snapshot_index_in(dir: &Path) -> Option<u64> {
     arrived(dir, in_use(dir).ok()??).ok()?
 }
 
-/// The index that the note in `dir` tells of `generation`; a note of another one was overtaken.
+/// The index in `ARRIVED`, if that marker is for `generation`.
 fn arrived(dir: &Path, generation: u64) -> Result<Option<u64>, Halt> {
     let note = dir.join(ARRIVED);
     let Some(bytes) = checksummed::bytes_of(&note).map_err(|e| halt(&note, &e))? else { return Ok(None) };
@@ -399,7 +394,7 @@ fn arrived(dir: &Path, generation: u64) -> Result<Option<u64>, Halt> {
     Ok((of == generation).then_some(index))
 }
 
-/// Makes `generation` the store in use in `dir`, for good.
+/// Durably makes `generation` the current store.
 pub fn point_to(dir: &Path, generation: u64) -> Result<(), Halt> {
     let pointer = dir.join("CURRENT");
     let line = checksummed::line(&generation.to_string());
@@ -416,13 +411,13 @@ fn existing(dir: &Path) -> Result<Option<u64>, Halt> {
     }
     match generations(dir).map_err(|e| halt(dir, &e))?[..] {
         [] => Ok(None),
-        // The first start was cut off before it wrote down which one it is.
+        // The first start was interrupted before it wrote `CURRENT`.
         [1] => Ok(dir.join("1").join("format").exists().then_some(1)),
         _ => Err(StorageError::damage(dir, "CURRENT, which names the state in use, is missing").into()),
     }
 }
 
-/// The numbers of the engines in `dir`, ascending.
+/// The numbers of the stores in `dir`, ascending.
 fn generations(dir: &Path) -> io::Result<Vec<u64>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(dir)? {
@@ -432,7 +427,7 @@ fn generations(dir: &Path) -> io::Result<Vec<u64>> {
     Ok(found)
 }
 
-/// At the start, when nothing is in use yet.
+/// Removes all stores except `generation`. None of them may be open.
 fn remove_others(dir: &Path, generation: u64) -> io::Result<()> {
     for number in generations(dir)?.into_iter().filter(|n| *n != generation) {
         std::fs::remove_dir_all(dir.join(number.to_string()))?;

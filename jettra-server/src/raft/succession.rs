@@ -1,16 +1,16 @@
-//! What follows when a leader's process has ended and its machine has not: its connections break at once and its port
-//! refuses, so nobody has to wait for an election time-out to believe it.
+//! Fast failover. If a leader's process exits, its connections break and its port refuses new ones, so followers need not
+//! wait for an election timeout.
 //!
-//! A voter that hears a leader elects nobody else for a while, and reads by lease rest on that. Two promises are kept apart:
+//! Lease reads are safe because a voter promises not to elect another node for some time after each append:
 //!
-//! - to a leader that is merely silent: an election time-out, openraft's own rule;
-//! - to one that has hung up and whose port refuses: [`lease`](super::lease::lease) since it was last heard, and an eighth for clocks that run
-//!   at different rates.
+//! - for an election timeout if the leader is merely unreachable, which is openraft's rule;
+//! - for the [`lease`](super::lease::lease), plus an eighth for clock drift, if its connection has closed and its port
+//!   refuses.
 //!
-//! A leader serves reads by lease for [`lease`](super::lease::lease) since it *sent* what a majority has answered, which was before anybody
-//! heard it. So they end before the first voter is free, also where the leader lives on behind something that has broken
-//! its connections and refuses new ones. What it sends while a voter takes back its promise is not heard: nothing that the
-//! leader could count on comes between the last look at the time and the end of the promise.
+//! A lease starts when the leader *sends* a request, which is before any voter receives it. It therefore expires before the
+//! first promise does, even if the leader still runs behind a firewall that rejects connections. While a voter ends its
+//! promise it rejects that leader's appends, so no acknowledgement can renew the lease between the check of the time and the
+//! vote.
 
 use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
@@ -22,20 +22,20 @@ use tokio::net::TcpStream;
 use super::consensus::Consensus;
 use crate::feature;
 
-/// Between those who may follow the leader, so that they do not ask for votes at the same moment.
-const TURN: Duration = Duration::from_millis(30);
+/// The delay between the campaigns of successive voters, which avoids split votes.
+const CAMPAIGN_STAGGER: Duration = Duration::from_millis(30);
 
 /// How long a connection attempt may take to be refused. It covers a name lookup and a long round trip.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Consensus {
-    /// `leader` has ended a connection to this node. Where its port refuses too, this node is free to vote as soon as the
-    /// lease is over, and stands for election in its turn.
+    /// Handles a closed connection from `leader`. If its port refuses too, ends the promise once the lease has expired, and
+    /// campaigns.
     pub(super) async fn has_hung_up(&self, leader: u64) {
         let picture = self.picture();
         let url = picture.member(leader).map(|member| member.url.clone());
         let voters = picture.voters();
-        // A leader of an older version counts on an election time-out.
+        // A leader of an earlier release relies on a full election timeout.
         let is_agreed = self.state().feature_level() >= feature::SUCCESSION;
         let is_free = picture.leader == Some(leader) && voters.contains(&self.id()) && !self.is_quiet();
         let Some(url) = url.filter(|_| is_agreed && is_free) else { return };
@@ -67,7 +67,7 @@ impl Consensus {
             // A heartbeat acknowledged between this check and the campaign would give the leader a lease. One that is
             // acknowledged later cancels the campaign.
             let Some(given_up) = self.contact().give_up(leader, promised) else { return };
-            // Only asks whether votes are to be had: others may not be free yet, or have a longer log.
+            // Starts with a pre-vote: other voters may still be bound, or have a longer log.
             if let Err(e) = self.raft().trigger().elect(true).await {
                 tracing::debug!(error = %e, "failed to start an election");
                 return;
@@ -77,14 +77,13 @@ impl Consensus {
         }
     }
 
-    /// For how long this node elects nobody after it has heard a leader.
+    /// The minimum time between an append from a leader and a vote for another node.
     fn promised(&self) -> Duration {
         self.lease() + self.lease() / 8
     }
 
-    /// Votes where that breaks no promise to the leader that was heard last. openraft sees to its own, but knows none any more
-    /// for the rest of a term in which it was taken back, and the leader may live on. Nothing while a leader is heard; one that hands
-    /// over has allowed it.
+    /// Runs `vote`, or returns `None` if the last leader may still hold a lease and is not transferring leadership.
+    /// openraft's own check is not enough: it stays off for the rest of a term after [`Self::end_promise`].
     pub(super) async fn unless_promised<T>(&self, is_handed_over: bool, vote: impl Future<Output = T>) -> Option<T> {
         let leader = self.contact().last().filter(|_| !is_handed_over);
         let given_up = leader.map(|leader| self.contact().give_up(leader, self.promised()));
@@ -94,7 +93,7 @@ impl Consensus {
         Some(vote.await)
     }
 
-    /// Takes back what this node has promised `leader`, if it still follows it.
+    /// Lifts openraft's refusal to vote, if this node still follows `leader`.
     async fn end_promise(&self, leader: u64) -> bool {
         let vote = {
             let metrics = self.raft().metrics();
@@ -104,17 +103,16 @@ impl Consensus {
             }
             metrics.vote
         };
-        // A hand-over to somebody else than this node: it only ends the promise.
+        // A transfer to another node makes openraft drop its lease without campaigning.
         matches!(self.raft().handle_transfer_leader(TransferLeaderRequest::new(vote, leader, None)).await, Ok(Ok(())))
     }
 }
 
-/// So many turns.
 fn after(turns: usize) -> Duration {
-    TURN * u32::try_from(turns).unwrap_or(u32::MAX)
+    CAMPAIGN_STAGGER * u32::try_from(turns).unwrap_or(u32::MAX)
 }
 
-/// Whether nobody listens at `url`, and its machine says so: the process there has ended.
+/// Whether connections to `url` are refused, which shows that the machine runs but the process does not.
 pub async fn refuses(url: &str) -> bool {
     let connected = tokio::time::timeout(PROBE_TIMEOUT, connect(url)).await;
     matches!(connected, Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused)

@@ -1,4 +1,4 @@
-//! What openraft is told about our cluster. The log's own types are `log`'s.
+//! openraft's type configuration.
 
 use std::fmt;
 
@@ -20,10 +20,10 @@ openraft::declare_raft_types!(
 
 /// Membership and the entry it came from.
 pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
-/// What a snapshot says of itself.
+/// A snapshot's last log id and membership.
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 
-/// What applying an entry came to; `None` for entries that are not commands.
+/// The result of applying an entry; `None` if it is not a command.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Reply(pub Option<Outcome>);
 

@@ -1,7 +1,7 @@
 //! The calls of Raft between nodes.
 //!
-//! Every call names cluster, sender and target. Calls are JSON that a person can read, but for appends, of which there
-//! are many: those are numbers and lengths, big-endian, with the commands between them as they stand in the log.
+//! Every call names its cluster, sender and target. Calls are JSON, except for appends, which are frequent and use big-endian
+//! numbers around the unchanged commands.
 //!
 //! ```text
 //! append:   vote (term u64, node u64) | log id before | committed log id | entries u32 | entry*
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::log::{Entry, LogId, Proposal, Vote};
 use super::types::TypeConfig;
 
-/// A call: who, to whom, and what.
+/// A call with its cluster, sender and target.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Envelope<T> {
     /// The cluster that both belong to.
@@ -36,7 +36,7 @@ const BLANK: u8 = 0;
 const COMMAND: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
-/// Writes an append behind what is in `out`.
+/// Encodes an append request at the end of `out`.
 pub fn write_append(out: &mut Vec<u8>, rpc: &AppendEntriesRequest<TypeConfig>) -> io::Result<()> {
     let leader = rpc.vote.leader_id();
     write_number(out, leader.term);

@@ -1,4 +1,4 @@
-//! Who belongs, who votes, and who leads.
+//! Membership changes and leadership transfer.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -15,7 +15,7 @@ use crate::raft::log::Member;
 use crate::raft::types::TypeConfig;
 use crate::sys::log_limiter::LogLimiter;
 
-/// That a paused node stands for election, each half second for as long as nobody leads.
+/// Limits the log lines of a paused node that campaigns.
 static TAKES_OVER: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
 
 impl Consensus {
@@ -28,8 +28,8 @@ impl Consensus {
         self.change(limit, async move { raft.add_learner(id, member, false).await }).await
     }
 
-    /// Replaces what the membership says of member `id`, such as its URL. It must be the same node, with the same
-    /// data directory: whoever calls has asked it. Idempotent.
+    /// Updates the record of member `id`, such as its URL. The caller must have verified that it is the same incarnation.
+    /// Idempotent.
     ///
     /// # Errors
     /// As [`Consensus::propose`].
@@ -39,17 +39,16 @@ impl Consensus {
         self.change(limit, async move { raft.change_membership(change, true).await }).await
     }
 
-    /// Whether this node may be elected; openraft forgets it at the end of the process.
+    /// Turns this node's elections off or on. The setting is not stored.
     pub fn set_paused(&self, paused: bool) {
         self.paused.store(paused, Ordering::Relaxed);
         self.raft.runtime_config().elect(!paused && !self.is_quiet());
     }
 
-    /// Stands for election although it is paused, where nobody else can be elected: acknowledged writes may be in its
-    /// log alone of those that are left.
+    /// Makes a paused node campaign if no other node can win: it may be the only survivor with some acknowledged writes.
     pub async fn stand_if_only_choice(&self) {
         let leaderless = self.contact.silence().unwrap_or_else(|| self.quiet_until.elapsed());
-        // Others would have been elected long before, if they could: all that are left may be paused.
+        // Any electable node would have won by now. All survivors may be paused.
         let is_nobody_else = leaderless > 10 * self.election_max
             || (leaderless > self.election_max && self.contact.is_only_choice(2 * self.election_max));
         let leads = self.picture().state == ServerState::Leader;
@@ -74,7 +73,7 @@ impl Consensus {
         self.change(limit, async move { raft.change_membership(change, true).await }).await
     }
 
-    /// Makes a voter one that replicates and does not vote. Idempotent.
+    /// Makes a voter a learner. Idempotent.
     ///
     /// # Errors
     /// As [`Consensus::propose`].
@@ -84,8 +83,7 @@ impl Consensus {
         self.change(limit, async move { raft.change_membership(change, true).await }).await
     }
 
-    /// Finishes a change of membership that another leader began and left between its two steps. Who votes no more is
-    /// a member no more, unless `retain` says that it stays.
+    /// Leaves a joint configuration that an earlier leader began. Outgoing voters stay as learners if `retain` is set.
     ///
     /// # Errors
     /// As [`Consensus::propose`].

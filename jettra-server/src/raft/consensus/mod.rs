@@ -1,11 +1,11 @@
 //! Raft for the rest of the node: propose a command, confirm a read, change the membership.
 //!
-//! Whatever openraft calls its errors ends here: what comes out is for the caller of the API.
+//! openraft's errors are converted to API errors here.
 //!
-//! - `propose`: a command into the log, and the index that a read must have applied
-//! - `membership`: who belongs, who votes, and who leads
-//! - `picture`: Raft's numbers at one moment, and whom this node believes to lead
-//! - `upkeep`: how much of the log is kept
+//! - `propose`: proposals and read indexes
+//! - `membership`: membership changes and leadership transfer
+//! - `picture`: Raft's status, and whether the known leader is still in contact
+//! - `upkeep`: log retention
 
 mod membership;
 mod picture;
@@ -44,19 +44,18 @@ use crate::sys::fatal::{FatalError, Kind};
 /// Raft's timings and bounds.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Between heartbeats.
+    /// The heartbeat interval.
     pub heartbeat: Duration,
-    /// The shortest silence of a leader that starts an election.
+    /// The minimum election timeout.
     pub election_min: Duration,
-    /// The longest.
+    /// The maximum election timeout.
     pub election_max: Duration,
-    /// Entries kept in the log behind a durable point, for followers that are behind.
+    /// Entries retained before the last checkpoint, for lagging followers.
     pub retain_entries: u64,
-    /// Bytes of commands that may be under way at once.
+    /// The maximum size of all proposals in flight.
     pub in_flight_bytes: usize,
 }
 
-/// A handle on Raft.
 type Raft = openraft::Raft<TypeConfig, Machine>;
 
 /// A running Raft.
@@ -83,9 +82,9 @@ pub struct Consensus {
     quiet_until: Instant,
     /// The snapshots that this node is sending.
     sending: Arc<Sending>,
-    /// Entries kept in the log behind a durable point.
+    /// See [`Settings::retain_entries`].
     retain_entries: u64,
-    /// Whether this node is paused: a member that is not elected.
+    /// A paused node votes but does not campaign.
     paused: Arc<AtomicBool>,
 }
 
@@ -95,7 +94,7 @@ impl Consensus {
     /// Opens Raft as member `id` of `cluster`.
     ///
     /// # Errors
-    /// What openraft's start says: I/O errors or damage.
+    /// I/O errors and corruption.
     pub async fn open(
         id: u64,
         cluster: &str,
@@ -176,7 +175,7 @@ impl Consensus {
     /// Starts the log of a new cluster with `voters`, by Raft id. Does nothing on a node that has state.
     ///
     /// # Errors
-    /// What openraft says.
+    /// openraft's error.
     pub async fn initialize(&self, voters: BTreeMap<u64, Member>) -> std::result::Result<(), String> {
         if self.raft.is_initialized().await.map_err(|e| e.to_string())? {
             return Ok(());
@@ -199,7 +198,7 @@ impl Consensus {
         self.store.state()
     }
 
-    /// The commands that were committed here.
+    /// Statistics of the commands that this node committed as the leader.
     pub fn commits(&self) -> &Commits {
         &self.commits
     }
@@ -209,7 +208,7 @@ impl Consensus {
         &self.log
     }
 
-    /// Where received snapshots grow.
+    /// The store of the state.
     pub fn store(&self) -> &Arc<StateStore> {
         &self.store
     }
@@ -219,12 +218,12 @@ impl Consensus {
         &self.raft
     }
 
-    /// Whether this node is still too young to vote or to serve a lease read.
+    /// Whether this node restarted too recently to vote or to serve a lease read.
     pub fn is_quiet(&self) -> bool {
         Instant::now() < self.quiet_until
     }
 
-    /// How long a leader serves reads by lease after it sent what a majority has answered.
+    /// The duration of the read lease: see [`lease`].
     pub(super) fn lease(&self) -> Duration {
         self.lease
     }
@@ -239,12 +238,11 @@ impl Consensus {
         &self.candidates
     }
 
-    /// Whether this node is a member that is not elected.
     pub(super) fn is_paused(&self) -> bool {
         self.paused.load(Ordering::Relaxed)
     }
 
-    /// What this node has heard of leaders.
+    /// This node's contact with leaders.
     pub fn contact(&self) -> &Contact {
         &self.contact
     }
@@ -254,7 +252,7 @@ impl Consensus {
         *self.applied.borrow()
     }
 
-    /// The index of the last entry applied, as it goes on.
+    /// A subscription to the applied index.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.applied.clone()
     }

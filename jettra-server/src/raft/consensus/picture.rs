@@ -1,4 +1,4 @@
-//! Raft's numbers at one moment, and whom this node believes to lead.
+//! Raft's status, and whether the known leader is still in contact.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Once};
@@ -14,23 +14,23 @@ use crate::raft::log::Member;
 use crate::raft::types::{StoredMembership, TypeConfig};
 use crate::sys::fatal::FatalError;
 
-/// A leader is believed in for so long at least: a busy machine is silent for longer than an election time-out at times.
-const BELIEF: Duration = Duration::from_secs(1);
+/// A busy machine can pause for longer than a short election timeout.
+const MIN_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Raft's own numbers at one moment.
+/// Raft's status at one moment.
 #[derive(Debug, Clone)]
 pub struct Picture {
     /// This node's Raft id.
     pub id: u64,
-    /// Its part.
+    /// Its Raft state.
     pub state: ServerState,
     /// The current term.
     pub term: u64,
     /// The leader's Raft id, where known. Raft remembers it for as long as nobody else is elected.
     pub leader: Option<u64>,
-    /// The same, as long as there is reason to believe in it: see [`Consensus::belief`].
+    /// `leader`, if there was contact within [`Consensus::belief`].
     pub believed: Option<u64>,
-    /// On the leader: the time since a majority last followed it.
+    /// On the leader: the time since a majority last acknowledged it.
     pub quorum_silence: Option<Duration>,
     /// Index of the last log entry.
     pub last: u64,
@@ -38,7 +38,7 @@ pub struct Picture {
     pub committed: u64,
     /// Index of the last entry applied.
     pub applied: u64,
-    /// Index of the entry that the last durable point covers.
+    /// The index of the last checkpoint.
     pub snapshot: u64,
     /// Members and voters.
     pub membership: Arc<StoredMembership>,
@@ -71,13 +71,13 @@ impl Picture {
         self.membership.nodes().map(|(id, _)| *id).filter(|id| !voters.contains(id)).collect()
     }
 
-    /// Those whose votes end with the change of membership that is between its two steps.
+    /// The voters that a joint configuration is removing.
     pub fn leaving(&self) -> Vec<u64> {
         let last = self.membership.get_joint_config().last();
         self.voters().into_iter().filter(|id| last.is_some_and(|config| !config.contains(id))).collect()
     }
 
-    /// Whether a change of membership is between its two steps.
+    /// Whether the membership is a joint configuration.
     pub fn is_joint(&self) -> bool {
         self.membership.get_joint_config().len() > 1
     }
@@ -89,33 +89,33 @@ impl Picture {
 }
 
 impl Consensus {
-    /// For how long a leader that is not heard is believed to lead, and one that no majority follows believes it of
-    /// itself: two election time-outs, and a second at least.
+    /// How long a leader is still reported without contact with it, or with its majority: two election timeouts, and at least
+    /// a second.
     pub fn belief(&self) -> Duration {
-        BELIEF.max(self.election_max * 2)
+        MIN_LEADER_TIMEOUT.max(self.election_max * 2)
     }
 
-    /// Whether there is reason to believe that `leader` leads. Raft has no end of its own to it: a follower without a
-    /// majority for an election remembers whom it heard last, and a leader without one goes on asking.
+    /// Whether `leader` is still in contact. Raft itself remembers a leader until another is elected.
     fn is_believed(&self, leader: u64, quorum_silence: Option<Duration>) -> bool {
         let silence = if leader == self.id { quorum_silence } else { self.contact.silence_of(leader) };
         silence.is_some_and(|silence| silence < self.belief())
     }
 
-    /// What has failed below Raft, which ends it.
+    /// The fatal error of the log or the state, if any.
     pub fn failure(&self) -> Option<FatalError> {
         self.log.fault().or_else(|| self.store.fault())
     }
 
-    /// Why Raft has stopped: what failed below it where something has, since openraft's own words are for its makers.
+    /// Why Raft has stopped. An error of the log or the state is preferred, because openraft's text does not help an
+    /// operator.
     pub(super) fn fault(&self, e: &Fatal<TypeConfig>) -> FatalError {
         self.failure().or_else(|| self.log.unread()).unwrap_or_else(|| {
             if matches!(e, Fatal::Stopped) {
                 return FatalError::other("the node is shutting down");
             }
-            // Whoever waits for Raft asks, and there may be thousands.
-            static TOLD: Once = Once::new();
-            TOLD.call_once(|| tracing::error!(error = %e, "Raft has stopped"));
+            // Thousands of waiting requests may get here.
+            static LOGGED: Once = Once::new();
+            LOGGED.call_once(|| tracing::error!(error = %e, "Raft has stopped"));
             FatalError::other("Raft has stopped: see the node's log")
         })
     }
@@ -129,7 +129,7 @@ impl Consensus {
         matches!(cause, Fatal::Panicked).then(|| self.fault(&cause))
     }
 
-    /// Raft's numbers now.
+    /// Raft's current status.
     pub fn picture(&self) -> Picture {
         let m = self.raft.metrics().borrow_watched().clone();
         let quorum_silence =
@@ -176,8 +176,8 @@ impl Consensus {
         }
     }
 
-    /// This node's part, and the leader where there is reason to believe in one: cheap enough for every request.
-    /// A leader that no majority follows counts as a follower.
+    /// This node's Raft state, and the name and URL of a leader that is in contact. A leader without a majority counts as a
+    /// follower. Cheap enough for every request.
     pub fn standing(&self) -> (ServerState, Option<(String, String)>) {
         let m = self.raft.server_metrics().borrow_watched().clone();
         let acked = match m.state {
@@ -191,17 +191,16 @@ impl Consensus {
         (state, leader.map(|l| (l.name, l.url)))
     }
 
-    /// Waits for any change of Raft's numbers, at most for `limit`.
+    /// Waits up to `limit` for a change of the vote, role, leader or membership.
     pub async fn changed(&self, limit: Duration) {
         let mut metrics = self.raft.server_metrics();
-        // openraft's own receiver has seen nothing yet, so what is there now would count as a change.
+        // A new receiver would report the current value as a change.
         drop(metrics.borrow_and_update());
-        // Running out of time is as good a reason to look again as a change.
         drop(tokio::time::timeout(limit, metrics.changed()).await);
     }
 }
 
-/// The time since a majority last followed this node, where it leads. Alone it follows itself.
+/// On the leader, the time since a majority last acknowledged it. A single voter is its own majority.
 fn quorum_silence(
     id: u64,
     state: ServerState,

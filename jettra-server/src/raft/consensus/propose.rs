@@ -1,4 +1,4 @@
-//! A command into the log, and the index that a read must have applied.
+//! Proposals and read indexes.
 
 use std::time::Duration;
 use std::time::Instant;
@@ -23,7 +23,7 @@ use crate::sys::fatal::FatalError;
 pub struct Committed {
     /// Its log index.
     pub index: u64,
-    /// What it came to.
+    /// The result of applying it.
     pub outcome: Outcome,
     /// The second of cluster time of the outcome's revision, for a node that has not applied it yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,7 +33,7 @@ pub struct Committed {
 /// This node does not lead.
 #[derive(Debug, Clone)]
 pub struct NotLeader {
-    /// Who does, where known.
+    /// The leader, if known.
     pub leader: Option<(u64, Member)>,
 }
 
@@ -54,16 +54,16 @@ impl Consensus {
             return Err(Error::too_large("the request is too large for one log entry: split it into smaller requests"));
         }
         let size = u32::try_from(command.len().min(self.max_charged).div_ceil(KIB)).unwrap_or(u32::MAX);
-        let Ok(room) = self.in_flight.clone().try_acquire_many_owned(size) else {
+        let Ok(permit) = self.in_flight.clone().try_acquire_many_owned(size) else {
             return Err(Error::busy("too many bytes of writes are in flight: try again in a moment"));
         };
         let (responder, answer) = ProgressResponder::complete_only();
-        let mut under_way = UnderWay(Some((answer, room)));
+        let mut pending = PendingWrite(Some((answer, permit)));
         let began = Instant::now();
         if let Err(e) = self.raft.client_write_ff(Proposal(command), Some(responder)).await {
             return self.not_leader(RaftError::Fatal(e)).map(Err);
         }
-        let Ok(written) = tokio::time::timeout(limit, under_way.decided()).await else {
+        let Ok(written) = tokio::time::timeout(limit, pending.decided()).await else {
             return Err(Error::in_doubt("no majority confirmed it in time"));
         };
         match written.ok_or_else(|| Error::in_doubt("the leader has stopped: see its log"))? {
@@ -85,7 +85,7 @@ impl Consensus {
         if lease && self.is_quiet() {
             return Err(Error::no_leader("this node has just started and holds no lease yet: try again in a moment"));
         }
-        // Where the lease is over, a majority is asked at once.
+        // If the lease has expired, this falls back to a round of heartbeats.
         let how = if lease { LinearizerOption::new(Some(self.lease), true) } else { ReadPolicy::ReadIndex.into() };
         let asked = tokio::time::timeout(limits::LEADER_ROUND, self.raft.get_read_linearizer(how)).await;
         match asked.map_err(|_| Error::no_leader("no majority confirmed the leader in time"))? {
@@ -100,14 +100,14 @@ impl Consensus {
         }
     }
 
-    /// The leader, while a snapshot comes from it. Until that is installed, Raft knows the members as they were long ago: the leader may have
-    /// joined since, or moved.
+    /// The leader that is sending a snapshot. Until it is installed, this node's membership may lack that leader or have an
+    /// old URL.
     pub fn sending_leader(&self) -> Option<(u64, Member)> {
         let sender = self.contact.senders().into_iter().rfind(|(vote, _, _)| Some(*vote) >= self.log.vote());
         sender.map(|(_, id, member)| (id, member))
     }
 
-    /// Tells apart what was surely not proposed from what may have been.
+    /// Returns `Ok` only if the write was certainly not proposed and can go to the leader.
     pub(super) fn not_leader(&self, e: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Result<NotLeader> {
         match e {
             RaftError::APIError(ClientWriteError::ForwardToLeader(f)) => Ok(f.into()),
@@ -135,12 +135,11 @@ impl Consensus {
     }
 }
 
-/// A write that is not decided yet. What it takes of the bytes in flight is free when it is, also where nobody waits for it
-/// any more.
-struct UnderWay<R: Future + Send + Unpin + 'static>(Option<(R, OwnedSemaphorePermit)>);
+/// A proposal in flight. It holds its share of the in-flight bytes until Raft decides it, even if the caller has gone.
+struct PendingWrite<R: Future + Send + Unpin + 'static>(Option<(R, OwnedSemaphorePermit)>);
 
-impl<T: Send, E: Send, R: Future<Output = std::result::Result<T, E>> + Send + Unpin> UnderWay<R> {
-    /// What came of it; nothing where Raft has ended before.
+impl<T: Send, E: Send, R: Future<Output = std::result::Result<T, E>> + Send + Unpin> PendingWrite<R> {
+    /// The result, or `None` if Raft stopped first.
     async fn decided(&mut self) -> Option<T> {
         let (answer, _) = self.0.as_mut()?;
         let decided = answer.await.ok();
@@ -149,12 +148,12 @@ impl<T: Send, E: Send, R: Future<Output = std::result::Result<T, E>> + Send + Un
     }
 }
 
-impl<R: Future + Send + Unpin + 'static> Drop for UnderWay<R> {
+impl<R: Future + Send + Unpin + 'static> Drop for PendingWrite<R> {
     fn drop(&mut self) {
-        if let Some((answer, room)) = self.0.take() {
+        if let Some((answer, permit)) = self.0.take() {
             tokio::spawn(async move {
                 answer.await;
-                drop(room);
+                drop(permit);
             });
         }
     }

@@ -11,7 +11,7 @@ use super::{Consensus, Picture};
 use crate::raft::log::CHUNK_BYTES;
 use crate::sys::fd_limit;
 
-/// Entries that are purged at once, at least.
+/// The minimum number of entries in a purge by count.
 const PURGE_BATCH: u64 = 1024;
 
 /// For a follower that is behind, the log may grow to this multiple of the retained entries and bytes.
@@ -97,7 +97,7 @@ impl Consensus {
         needed.fold(log.purge_point(self.retain_entries, retain_bytes), u64::min)
     }
 
-    /// Makes a durable point, up to which the log may be purged.
+    /// Starts a checkpoint, up to which the log may then be purged.
     pub async fn durable_point(&self) {
         if let Err(e) = self.raft.trigger().snapshot().await {
             tracing::warn!(error = %e, "checkpoint skipped: Raft has stopped");

@@ -1,10 +1,12 @@
-//! Reading the log's files without opening the log: what is in them, and whether they are whole.
+//! Reads the log's files directly, and distinguishes a torn write from corruption.
 //!
-//! A record that cannot be read is a *torn tail*, an unfinished write which nobody was told of, only in the last file, and
-//! only where a sector of the disk is missing from there on; or where the file ends within the record, nothing readable
-//! stands behind it, and no single flipped bit explains it. All else is damage. The crate itself cannot tell these apart: a
-//! flipped bit in a length looks to it like a record that is not there yet, and it cuts that off, or removes a file that
-//! begins so; and a record whose middle did not reach the disk looks to it like damage.
+//! An unreadable record is a *torn tail*, which was never acknowledged, only if it is in the last file and either
+//!
+//! - a sector from there on was not written; or
+//! - the file ends within the record, no readable record follows, and no single flipped bit explains it.
+//!
+//! The crate cannot tell these cases apart. It would truncate at a flipped bit in a length, and reject a record whose middle
+//! never reached the disk.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +20,7 @@ use super::LogTypes;
 /// A record of the log's files.
 pub(super) type Record = WALRecord<RaftWalTypes<LogTypes>>;
 
-/// In what state the end of the log's files is.
+/// How the readable part of a log ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
     /// All records can be read.
@@ -30,7 +32,7 @@ pub enum End {
         /// The byte at which the record begins.
         at: u64,
     },
-    /// Something that was whole is not.
+    /// A record is corrupt, or a file is missing.
     Damaged {
         /// The file.
         path: PathBuf,
@@ -41,12 +43,12 @@ pub enum End {
     },
 }
 
-/// What a disk writes whole or not at all; what it did not write of a file that grew reads as zeros.
+/// A disk writes this many bytes atomically. An unwritten sector of a grown file reads as zeros.
 const SECTOR: usize = 512;
-/// So many zeros begin no record of an entry: the last byte of its kind is not zero.
+/// No entry's record starts with this many zeros, because the last byte of its kind is not zero.
 const NO_KIND: usize = 4;
-/// Where a flipped bit may hide a record's length or kind: the bytes before its content.
-const HEAD: usize = 64;
+/// Covers a record's kind and length.
+const RECORD_HEAD_BYTES: usize = 64;
 
 /// A file of the log.
 pub(super) struct Chunk {
@@ -56,8 +58,8 @@ pub(super) struct Chunk {
     pub path: PathBuf,
 }
 
-/// The log's files in `dir`, oldest first; none where there is no `dir`. Left out are the empty ones at the end: a file
-/// has its name before the one before it has its end, and its first record only after that.
+/// The log's files in `dir`, oldest first. Trailing empty files are omitted: a file is created before its predecessor is
+/// complete.
 pub(super) fn chunks(dir: &Path) -> io::Result<Vec<Chunk>> {
     let mut chunks = Vec::new();
     let files = match std::fs::read_dir(dir) {
@@ -76,13 +78,13 @@ pub(super) fn chunks(dir: &Path) -> io::Result<Vec<Chunk>> {
     Ok(chunks)
 }
 
-/// The first of the `chunks`, where a purge has left them before a gap: it removes several and then syncs the directory,
-/// so that after a power cut any of them may be there.
+/// The purged chunks that precede a gap. A purge removes several files before it syncs the directory, so a power cut can
+/// leave any of them.
 pub(super) fn left_by_purge(chunks: &[Chunk]) -> io::Result<&[Chunk]> {
     let gap = chunks.windows(2).rposition(|two| two[0].offset + two[0].length != two[1].offset);
-    let Some((before, behind)) = gap.map(|gap| chunks.split_at(gap + 1)) else { return Ok(&[]) };
+    let Some((before, after)) = gap.map(|gap| chunks.split_at(gap + 1)) else { return Ok(&[]) };
     let (mut last_before, mut purged) = (None, None);
-    walk_over(behind, |_, record| match record {
+    walk_over(after, |_, record| match record {
         WALRecord::Checkpoint(state) => {
             last_before.get_or_insert(state.last().map(|id| id.0));
             purged = state.purged().map(|id| id.0);
@@ -136,26 +138,25 @@ pub(super) fn last_begins_whole(chunks: &[Chunk]) -> io::Result<bool> {
     Ok(Record::decode(&mut &head[..]).is_ok())
 }
 
-/// What a record is that cannot be read at `at` of a file's `bytes`.
+/// Classifies the unreadable record at offset `at`.
 fn unreadable(path: &Path, bytes: &[u8], at: usize, is_last: bool, error: &io::Error) -> End {
     let (path, rest) = (path.to_owned(), &bytes[at..]);
     let damaged = |why: String| End::Damaged { path: path.clone(), at: at as u64, why };
     if !is_last {
         return damaged(format!("{error}, and the log continues in the next file"));
     }
-    // A vote is short, and much of it may be zeros.
-    if has_a_flipped_bit(bytes, at, HEAD) {
+    // Checked first: a vote consists mostly of zeros and could pass as an unwritten sector.
+    if has_a_flipped_bit(bytes, at, RECORD_HEAD_BYTES) {
         return damaged("a complete record has a flipped bit".to_owned());
     }
-    // What stands behind it may be readable: it was written with it, and not synced either.
+    // Later records may be readable, but they belong to the same unsynced write.
     if lacks_a_sector(bytes, at) {
         return End::Torn { path, at: at as u64 };
     }
     if error.kind() != io::ErrorKind::UnexpectedEof {
         return damaged(error.to_string());
     }
-    // No record is shorter than its kind and its checksum, and a checksum begins with zeros: what does not start like
-    // a record is passed over quickly.
+    // A record's kind starts with three zeros, which rules out most offsets quickly.
     if (1..rest.len()).any(|later| rest[later..].starts_with(&[0, 0, 0]) && Record::decode(&mut &rest[later..]).is_ok())
     {
         return damaged(format!("{error}, and readable records follow it"));
@@ -181,13 +182,12 @@ fn lacks_a_sector(bytes: &[u8], at: usize) -> bool {
     false
 }
 
-/// Whether the record at `at` of a file's `bytes`, or the first `most` of its bytes, becomes readable with one other bit before
-/// its content. One in a sector that reads as zeros may not have been written, except in a vote: whatever was promised, is
-/// never cut off.
-fn has_a_flipped_bit(bytes: &[u8], at: usize, most: usize) -> bool {
+/// Whether flipping one bit of its head makes the record at `at` readable within `max_bytes`. A bit in an all-zero sector
+/// does not count, because that sector may be unwritten, unless the record is a vote: a vote must never be discarded.
+fn has_a_flipped_bit(bytes: &[u8], at: usize, max_bytes: usize) -> bool {
     let rest = &bytes[at..];
-    let mut tried = rest[..rest.len().min(most)].to_vec();
-    (0..tried.len().min(HEAD) * 8).any(|bit| {
+    let mut tried = rest[..rest.len().min(max_bytes)].to_vec();
+    (0..tried.len().min(RECORD_HEAD_BYTES) * 8).any(|bit| {
         tried[bit / 8] ^= 1 << (bit % 8);
         let read = Record::decode(&mut &tried[..]);
         tried[bit / 8] ^= 1 << (bit % 8);
@@ -199,7 +199,7 @@ fn has_a_flipped_bit(bytes: &[u8], at: usize, most: usize) -> bool {
 }
 
 impl End {
-    /// What is wrong, in words; `None` where nothing is.
+    /// Describes the corruption, if any.
     pub fn damage(&self) -> Option<String> {
         match self {
             End::Damaged { path, at, why } => {

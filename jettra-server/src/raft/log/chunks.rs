@@ -1,15 +1,13 @@
-//! A new chunk of the log where no more files can be opened.
+//! Waits for file descriptors when the log needs a new chunk (a segment file).
 //!
-//! What the crate's source says (raft-log 0.4.6, chunked-wal 0.2.3), and what follows from it here:
+//! This relies on the following behaviour of raft-log 0.4.6 and chunked-wal 0.2.3:
 //!
-//! - The next chunk is opened at the end of the call that wrote the record by which the one in use became full. Where it
-//!   cannot be opened that call fails, but the record is written, and the full chunk stays in use: the next record makes
-//!   the next attempt. So nothing is lost, and it may be waited for.
-//! - Two files are opened: the chunk, then its directory. Where only the first could be, an empty chunk is left that no
-//!   record will be in, and later ones would not fit it: it has to go.
-//! - Each attempt asks its writer for another fsync. So there is one attempt a record, and a wait before each.
-//! - Chunks are removed by its writer thread, which opens the directory and dies where it cannot: see
-//!   [`Chunks::ready_for_removal`].
+//! - The call that fills a chunk also opens the next one. If that fails, the call returns an error although its record is
+//!   written. The full chunk stays in use, and the next record tries again.
+//! - It opens the chunk and then its directory. If only the first succeeds, an empty chunk with a stale offset remains and
+//!   must be removed.
+//! - Each attempt costs an fsync, so the log waits for descriptors before each one.
+//! - The writer thread opens the directory to remove chunks, and exits if it cannot: see [`Chunks::ready_for_removal`].
 
 use std::fs::File;
 use std::io;
@@ -21,7 +19,7 @@ use raft_log::{ChunkId, RaftLog, Segment};
 use super::LogTypes;
 use crate::sys::fd_limit;
 
-/// Files that a new chunk takes while it is made.
+/// File descriptors needed to create a chunk.
 const FILES: usize = 2;
 
 /// Whether the log waits for a new chunk.
@@ -32,10 +30,10 @@ pub struct Chunks {
 }
 
 impl Chunks {
-    /// Writes one record. It counts as written though no next chunk could be opened behind it.
+    /// Writes one record. A lack of descriptors for the next chunk is not an error.
     ///
     /// # Errors
-    /// What the log says.
+    /// Other I/O errors.
     pub fn write(
         &self,
         log: &mut RaftLog<LogTypes>,
@@ -56,7 +54,7 @@ impl Chunks {
         Ok(())
     }
 
-    /// Whether the next record has to wait, by [`Chunks::ready`].
+    /// Whether the next write must first call [`Chunks::ready`].
     pub fn are_awaited(&self) -> bool {
         self.awaited.load(Ordering::Relaxed)
     }
@@ -64,14 +62,14 @@ impl Chunks {
     /// Waits until the next chunk can be opened, where the log needs one, for 10 s at most.
     ///
     /// # Errors
-    /// It cannot: what the system says.
+    /// The wait times out.
     pub async fn ready(&self, dir: &Path) -> io::Result<()> {
         if !self.are_awaited() {
             return Ok(());
         }
         wait_for(FILES).await?;
-        // An empty chunk may have been removed. A power cut must not bring it back behind records that are written now:
-        // the log would seem to have a gap.
+        // An empty chunk may have been removed. If a power cut restored it after further writes, the log would seem to have a
+        // gap.
         let dir = dir.to_owned();
         let synced = tokio::task::spawn_blocking(move || fd_limit::patiently(|| File::open(&dir))?.sync_all());
         synced.await.map_err(io::Error::other)??;
@@ -82,7 +80,7 @@ impl Chunks {
     /// Waits until the writer can remove chunks, for 10 s at most.
     ///
     /// # Errors
-    /// It cannot: what the system says.
+    /// The wait times out.
     pub async fn ready_for_removal(&self, dir: &Path) -> io::Result<()> {
         self.ready(dir).await?;
         wait_for(1).await
@@ -93,7 +91,7 @@ async fn wait_for(files: usize) -> io::Result<()> {
     tokio::task::spawn_blocking(move || fd_limit::wait_for(files)).await.map_err(io::Error::other)?
 }
 
-/// Removes the chunk behind the one in use where one was made and nothing is in it.
+/// Removes the empty chunk that a failed attempt has left after the open one.
 fn remove_empty(log: &RaftLog<LogTypes>) -> io::Result<()> {
     let next = ChunkId(log.stat().open_chunk.global_end);
     let path = log.config().wal.chunk_path(next);

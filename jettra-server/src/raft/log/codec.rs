@@ -1,4 +1,4 @@
-//! How votes, log ids and entries stand in the log's files: big-endian integers, JSON for the rest.
+//! The encoding of votes, log ids and entries in the log's files: big-endian integers, and JSON for the rest.
 
 use std::cmp::Ordering;
 use std::io::{self, Read, Write};

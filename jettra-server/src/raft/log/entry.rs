@@ -1,6 +1,6 @@
-//! What a log is made of: votes, log ids, and entries with commands or memberships in them.
+//! The types in the log: votes, log ids and entries.
 //!
-//! The structures are openraft's, over our numbers; which of them a whole Raft uses is said above, in `raft/types.rs`.
+//! They instantiate openraft's types, and `raft/types.rs` combines them.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
-/// Who was voted for, and in which term: there is at most one leader in a term.
+/// A term and the candidate voted for. A term has at most one leader.
 pub type LeaderId = openraft::impls::leader_id_std::LeaderId<u64, u64>;
 
 type Term = <LeaderId as RaftLeaderId>::Committed;
@@ -22,7 +22,7 @@ pub type LogId = openraft::LogId<Term>;
 pub type Vote = openraft::Vote<LeaderId>;
 /// One log entry.
 pub type Entry = openraft::Entry<Term, Content>;
-/// What an entry says: nothing, a command, or a membership.
+/// An entry's payload: blank, a command or a membership.
 pub type Content = EntryPayload<Proposal, u64, Member>;
 
 /// A command as a JSON object, carried as bytes from the request to the log, the wire and the state.

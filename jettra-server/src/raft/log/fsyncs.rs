@@ -1,4 +1,4 @@
-//! How long the last minute's fsyncs took: a few counters, read by whoever looks after the node.
+//! A histogram of the last minute's fsync times.
 
 use std::time::{Duration, Instant};
 
@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 /// Time is cut into slots of this length; the last six count.
 const SLOT: Duration = Duration::from_secs(10);
 const SLOTS: u64 = 6;
-/// Bucket `n` counts what took up to `1.25^n` times [`LEAST`].
+/// Bucket `n` counts times up to `1.25^n` times [`MIN_SECONDS`].
 const BUCKETS: usize = 64;
-const LEAST: f64 = 0.000_05;
+const MIN_SECONDS: f64 = 0.000_05;
 const STEP: f64 = 1.25;
 
 /// The fsyncs of the last minute by how long they took.
@@ -26,14 +26,14 @@ struct Slot {
     counts: [u32; BUCKETS],
 }
 
-/// What the last minute's fsyncs were like.
+/// A summary of the last minute's fsyncs.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct FsyncTimes {
     /// How many there were.
     pub count: u64,
-    /// Ninety-nine of a hundred took no longer, within a quarter.
+    /// The 99th percentile, to within 25 %.
     pub p99: Duration,
-    /// What all took together, within a quarter.
+    /// The total time, to within 25 %.
     pub all: Duration,
 }
 
@@ -44,19 +44,17 @@ impl Default for Fsyncs {
 }
 
 impl Fsyncs {
-    /// Counts one that took so long.
     pub fn record(&self, took: Duration) {
         self.record_at(self.began.elapsed(), took);
     }
 
-    /// What the last minute's were like.
     pub fn last_minute(&self) -> FsyncTimes {
         self.at(self.began.elapsed())
     }
 
     fn record_at(&self, now: Duration, took: Duration) {
         let number = slot(now);
-        let bucket = ((took.as_secs_f64() / LEAST).max(1.0).ln() / STEP.ln()).ceil() as usize;
+        let bucket = ((took.as_secs_f64() / MIN_SECONDS).max(1.0).ln() / STEP.ln()).ceil() as usize;
         let mut slots = self.slots.lock();
         let slot = &mut slots[(number % SLOTS) as usize];
         if slot.number != number {
@@ -76,13 +74,13 @@ impl Fsyncs {
         for (bucket, in_it) in counts.iter().enumerate() {
             seen += in_it;
             if *in_it > 0 {
-                p99 = LEAST * STEP.powi(bucket as i32);
+                p99 = MIN_SECONDS * STEP.powi(bucket as i32);
             }
             if seen * 100 >= count * 99 {
                 break;
             }
         }
-        let took = |(bucket, count): (usize, &u64)| LEAST * STEP.powi(bucket as i32) * *count as f64;
+        let took = |(bucket, count): (usize, &u64)| MIN_SECONDS * STEP.powi(bucket as i32) * *count as f64;
         let all = counts.iter().enumerate().map(took).sum();
         FsyncTimes { count, p99: Duration::from_secs_f64(p99), all: Duration::from_secs_f64(all) }
     }

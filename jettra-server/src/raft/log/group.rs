@@ -1,8 +1,7 @@
-//! Group commit: appends that arrive while an fsync is under way share the next one.
+//! Group commit: appends that arrive during an fsync share the next one.
 //!
-//! The crate's writer thread syncs once a request. So one request is kept under way at a time: its
-//! end takes along all that came meanwhile. Waiting a fixed time for company instead costs a lone
-//! client more than it gives many (measured: 1 ms of waiting makes 785 appends/s of 5 300).
+//! The crate's writer thread syncs once per request, so only one request is in flight, and its completion starts the next. A
+//! fixed delay would cost a single client too much: 1 ms lowered 5,300 appends a second to 785.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -16,44 +15,43 @@ use super::entry::LogId;
 use super::{LogTypes, Shared};
 use crate::sys::supervise::DropGuard;
 
-/// Told, once, whether what was appended is on disk.
+/// Called once, when an append is durable or has failed.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// An append that waits to be on disk.
 pub struct Waiting {
-    /// Whom to tell.
+    /// The completion callback.
     pub done: Done,
     /// Its last entry.
     pub last: LogId,
     /// The log's epoch when it was appended.
     pub epoch: u64,
-    /// Since when.
+    /// When the append began.
     pub asked: Instant,
 }
 
-/// The log, and the appends behind the fsync that is under way.
+/// The log, and the appends that wait for the next fsync.
 pub struct Writer {
     /// The log itself.
     pub log: RaftLog<LogTypes>,
     /// Whether a commit record was written after the last flush.
     pub has_unflushed_commit: bool,
     waiting: Vec<Waiting>,
-    under_way: bool,
+    is_flushing: bool,
 }
 
 impl Writer {
-    /// A writer of `log` with nothing under way.
     pub fn new(log: RaftLog<LogTypes>) -> Self {
-        Writer { log, has_unflushed_commit: false, waiting: Vec::new(), under_way: false }
+        Writer { log, has_unflushed_commit: false, waiting: Vec::new(), is_flushing: false }
     }
 
-    /// Sees to it that what `log` was given is synced and `waiting` told.
+    /// Queues `waiting` for the next fsync, and starts one if none is in progress.
     ///
     /// # Errors
     /// When the log's writer thread has ended.
     pub fn commit(&mut self, waiting: Waiting, shared: &Weak<Shared>) -> io::Result<()> {
         self.waiting.push(waiting);
-        if self.under_way {
+        if self.is_flushing {
             return Ok(());
         }
         self.start(shared)
@@ -65,56 +63,55 @@ impl Writer {
     /// # Errors
     /// When the log's writer thread has ended.
     pub fn flush_commit(&mut self, shared: &Weak<Shared>) -> io::Result<()> {
-        if self.has_unflushed_commit && !self.under_way { self.start(shared) } else { Ok(()) }
+        if self.has_unflushed_commit && !self.is_flushing { self.start(shared) } else { Ok(()) }
     }
 
     fn start(&mut self, shared: &Weak<Shared>) -> io::Result<()> {
-        self.under_way = true;
+        self.is_flushing = true;
         let group = std::mem::take(&mut self.waiting);
         if !group.is_empty() {
             metrics::histogram!("jettra_log_group_appends").record(group.len() as f64);
         }
-        self.flush(Asked::Group { group, shared: shared.clone(), started: Instant::now() })
+        self.flush(FlushWaiters::Group { group, shared: shared.clone(), started: Instant::now() })
     }
 
-    /// Has everything so far synced, and `asked` told.
+    /// Requests a sync of everything written so far, after which `asked` is notified.
     ///
     /// # Errors
-    /// When the log's writer thread has ended: why.
-    pub fn flush(&mut self, asked: Asked) -> io::Result<()> {
+    /// The error that stopped the writer thread.
+    pub fn flush(&mut self, asked: FlushWaiters) -> io::Result<()> {
         self.has_unflushed_commit = false;
         self.log.flush(true, Some(asked.into())).map_err(|e| self.why_stopped().unwrap_or(e))
     }
 
-    /// Why the log's writer thread has ended. Waits for its end, so it is not to be asked while that thread goes on, nor
-    /// on it: there no flush is refused.
+    /// The error that stopped the writer thread. It waits for that thread, so call it only after a rejected or dropped flush,
+    /// and never on that thread.
     fn why_stopped(&self) -> Option<io::Error> {
         let why = self.log.wait_worker_idle().err()?;
         Some(io::Error::other(format!("the log's writer has stopped: {why}")))
     }
 }
 
-/// Runs on the log's writer thread once a flush is on disk, or has failed. Where that thread dies before, it is dropped,
-/// and those who wait are told so.
-pub struct Flushed(Option<Asked>);
+/// The callback of a flush, which runs on the writer thread. If that thread exits first, dropping this fails the waiters.
+pub struct Flushed(Option<FlushWaiters>);
 
-/// Who waits for a flush.
-pub enum Asked {
+/// The waiters of one flush.
+pub enum FlushWaiters {
     /// A group of appends.
     Group {
-        /// Who waits.
+        /// The appends.
         group: Vec<Waiting>,
-        /// Where the next group waits. Weak, since the writer thread must not be the one that ends the log.
+        /// Weak, because dropping the log joins the writer thread.
         shared: Weak<Shared>,
         /// When the flush was asked for.
         started: Instant,
     },
-    /// Anything else.
+    /// A vote, truncation or purge.
     Wake(oneshot::Sender<io::Result<()>>),
 }
 
-impl From<Asked> for Flushed {
-    fn from(asked: Asked) -> Self {
+impl From<FlushWaiters> for Flushed {
+    fn from(asked: FlushWaiters) -> Self {
         Flushed(Some(asked))
     }
 }
@@ -141,26 +138,26 @@ impl Drop for Flushed {
     }
 }
 
-impl Asked {
+impl FlushWaiters {
     fn why_stopped(&self) -> Option<io::Error> {
-        let Asked::Group { shared, .. } = self else { return None };
+        let FlushWaiters::Group { shared, .. } = self else { return None };
         shared.upgrade()?.writer.lock().why_stopped()
     }
 
     fn answer(self, result: io::Result<()>) {
         let (group, shared, started) = match self {
-            Asked::Group { group, shared, started } => (group, shared, started),
-            Asked::Wake(waiter) => {
-                // A waiter that went away has nothing to be told.
+            FlushWaiters::Group { group, shared, started } => (group, shared, started),
+            FlushWaiters::Wake(waiter) => {
+                // The waiter may have been canceled.
                 waiter.send(result).ok();
                 return;
             }
         };
-        // Where this dies, the log ends, and with it all who wait for the next flush.
+        // A panic here must fail the log and the appends that wait for the next flush.
         let left = shared.clone();
         let ended = DropGuard::new(move || {
             if let Some(shared) = left.upgrade() {
-                give_up(&shared);
+                fail_waiters(&shared);
             }
         });
         metrics::histogram!("jettra_log_fsync_seconds").record(started.elapsed().as_secs_f64());
@@ -171,7 +168,7 @@ impl Asked {
         shared.dies_once();
         tell(group, &shared, &result);
         let mut writer = shared.writer.lock();
-        writer.under_way = false;
+        writer.is_flushing = false;
         let failed = match result {
             Ok(()) if writer.waiting.is_empty() => None,
             Ok(()) => shared.note(writer.start(&Arc::downgrade(&shared))).err(),
@@ -184,7 +181,7 @@ impl Asked {
         } else {
             drop(writer);
         }
-        // The last owner ends the log, which waits for this very thread: another one has to do it.
+        // Dropping the log joins this thread, so another thread must drop the last reference.
         ended.done();
         if let Some(last) = Arc::into_inner(shared) {
             std::thread::spawn(move || drop(last));
@@ -192,13 +189,13 @@ impl Asked {
     }
 }
 
-/// The writer is gone: tells all who wait for it.
-fn give_up(shared: &Shared) {
+/// Marks the log as failed and fails all waiting appends.
+fn fail_waiters(shared: &Shared) {
     let gone = || io::Error::other("the log's writer has stopped");
     drop(shared.note(Err::<(), _>(gone())));
     let left = {
         let mut writer = shared.writer.lock();
-        writer.under_way = false;
+        writer.is_flushing = false;
         std::mem::take(&mut writer.waiting)
     };
     tell(left, shared, &Err(gone()));

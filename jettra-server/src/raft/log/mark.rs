@@ -1,9 +1,8 @@
-//! The mark: up to which log id entries were acknowledged, kept beside the log.
+//! The watermark: a log id up to which this node's entries are known to be on disk.
 //!
-//! A record cut off at the log's end is either a write that nobody was told of, which may go, or
-//! damage to entries that were acknowledged, which must stop the node. The log alone cannot tell
-//! the two apart; the mark can. It is written each second at most and never before the entries it
-//! speaks of are on disk, so it may be behind but is never ahead.
+//! An incomplete last record is either a torn write, which was never acknowledged and may be discarded, or corruption of
+//! acknowledged entries. The watermark distinguishes the two. It advances at most once a second and only after its entries
+//! are synced, so it may lag the log but never leads it.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -24,8 +23,7 @@ pub struct Mark {
 }
 
 impl Mark {
-    /// Opens or makes the mark in `path`. One damaged slot costs a second of what the mark knows; with both it is an
-    /// error.
+    /// Opens or creates the watermark. One corrupt slot loses at most the last update; two are an error.
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let (newest, broken) = newest(&file);
@@ -38,7 +36,7 @@ impl Mark {
         let (sequence, current) = newest.unwrap_or((0, None));
         let mut mark = Mark { file, sequence, current };
         if newest.is_some() {
-            // The next slot in turn is the damaged one, if one is. And what a disk once refused may be in the page cache only.
+            // Overwrites the corrupt slot, if any. After a failed fsync, the value may also exist only in the page cache.
             mark.write(current)?;
         }
         Ok(mark)
@@ -49,8 +47,7 @@ impl Mark {
         self.current
     }
 
-    /// Records that all entries up to `id` are on disk, or, before the log is cut, that those
-    /// behind `id` count no more. Returns when the mark itself is on disk.
+    /// Durably sets the watermark: higher after a sync, or lower before a truncation.
     pub fn set(&mut self, id: Option<LogId>) -> io::Result<()> {
         if id == self.current {
             return Ok(());
@@ -67,7 +64,7 @@ impl Mark {
     }
 }
 
-/// What the mark in `path` says, read without writing.
+/// The result of [`read`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reading {
     /// The highest log id known to have been acknowledged; `None` also where there is no mark.
@@ -92,7 +89,7 @@ pub fn read(path: &Path) -> io::Result<Reading> {
     })
 }
 
-/// The newer of the slots that can be read, with its sequence number; and whether one cannot that was written.
+/// The newer readable slot with its sequence number, and whether a slot is corrupt.
 fn newest(file: &File) -> (Option<(u64, Option<LogId>)>, bool) {
     let (mut newest, mut broken): (Option<(u64, Option<LogId>)>, bool) = (None, false);
     for slot in 0..2u64 {

@@ -1,9 +1,8 @@
 //! The Raft log on disk: the crate `raft-log` (append-only chunks, a CRC per record, one writer
 //! thread that shares an fsync among all that wait). openraft's traits over it are in `raft/log_storage.rs`.
 //!
-//! What is kept here besides: the newest entries in memory, so that replication and apply read no
-//! file; how far the log is on disk, which `apply` waits for; and the [`mark`] that tells a torn
-//! tail from damage.
+//! This module adds a cache of the newest entries for replication and apply; the durable position, which checkpoints wait
+//! for; and the watermark ([`mark`]), which distinguishes a torn write from corruption.
 
 mod check;
 mod chunks;
@@ -37,7 +36,7 @@ pub(super) use self::entry::{Entry, LeaderId, LogId, Proposal, Vote};
 pub use self::fsyncs::FsyncTimes;
 use self::fsyncs::Fsyncs;
 pub(super) use self::group::Done;
-use self::group::{Asked, Flushed, Waiting, Writer};
+use self::group::{FlushWaiters, Flushed, Waiting, Writer};
 use self::mark::Mark;
 pub use self::mark::is_whole as mark_is_whole;
 use self::recent::Recent;
@@ -49,8 +48,8 @@ use crate::sys::fatal::FatalError;
 /// A chunk is closed at a size between these; purging frees whole chunks. The library holds all of the newest one in memory, and an open
 /// file for each.
 pub(super) const CHUNK_BYTES: RangeInclusive<u64> = 8 << 20..=32 << 20;
-/// So many chunks are what a log retains, where that gives such a size.
-const CHUNKS: u64 = 32;
+/// The chunk size aims at this many chunks in a full log.
+const RETAINED_CHUNKS: u64 = 32;
 /// Files that are synced concurrently when the log is opened.
 const CONCURRENT_SYNCS: usize = 16;
 
@@ -79,7 +78,7 @@ pub struct LogStore {
     shared: Arc<Shared>,
 }
 
-/// Where the mark of the log in `dir` lies.
+/// The path of the watermark of the log in `dir`.
 pub fn mark_path(dir: &Path) -> PathBuf {
     dir.with_extension("acked")
 }
@@ -88,17 +87,17 @@ pub fn mark_path(dir: &Path) -> PathBuf {
 #[derive(Debug, Clone, Copy)]
 struct Durable {
     last: Option<LogId>,
-    /// How often the log was cut: a flush counts only in the epoch that it was asked for.
+    /// Counts truncations. A flush that began before one must not advance `last`.
     epoch: u64,
 }
 
 struct Shared {
     writer: Mutex<Writer>,
     recent: Mutex<Recent>,
-    /// The last entry known to be on disk; lowered when the log is cut.
+    /// The last entry known to be on disk. A truncation lowers it.
     durable: watch::Sender<Durable>,
     mark: Mutex<Mark>,
-    /// Index of the first entry kept, as it is on disk.
+    /// The index after the last durable purge.
     purged: AtomicU64,
     /// Whether a vote, a purge or a truncation is on disk.
     has_synced: AtomicBool,
@@ -107,9 +106,9 @@ struct Shared {
     dir: PathBuf,
     /// The first error of a write, which ends raft.
     fault: OnceLock<FatalError>,
-    /// The first error of a read: openraft knows whether it ends by that.
+    /// The first read error. openraft decides whether it is fatal.
     unread: OnceLock<FatalError>,
-    /// Told of it.
+    /// Notified when `fault` is set.
     failed: Notify,
     /// The next flush that is done panics.
     #[cfg(test)]
@@ -117,7 +116,7 @@ struct Shared {
 }
 
 impl Shared {
-    /// Keeps what failed, for the person who is told why the node has ended.
+    /// Records the first write error, which stops the node.
     fn note<T>(&self, done: io::Result<T>) -> io::Result<T> {
         if let Err(e) = &done {
             self.fault.get_or_init(|| FatalError::io(format_args!("the raft log in {}", self.dir.display()), e));
@@ -142,9 +141,9 @@ impl LogStore {
     }
 }
 
-/// Writes a file's bytes in their own place: what a disk once refused stands in the page cache as if it were written, and no sync
-/// would write it.
-fn write_anew(path: &Path) -> io::Result<()> {
+/// Makes a file's pages dirty. After a failed fsync they count as clean although the disk lacks them, so a sync would skip
+/// them.
+fn rewrite_in_place(path: &Path) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     let (mut piece, mut at) = (vec![0; 1 << 20], 0);
     loop {
@@ -181,26 +180,25 @@ impl LogStore {
     /// The most bytes that a log may retain in a process that can open `file_limit` files. Every chunk stays open, and a log may
     /// grow to several times what it retains.
     pub fn max_retained_bytes(file_limit: usize) -> u64 {
-        (file_limit as u64 / 32).max(CHUNKS).saturating_mul(*CHUNK_BYTES.end())
+        (file_limit as u64 / 32).max(RETAINED_CHUNKS).saturating_mul(*CHUNK_BYTES.end())
     }
 
     /// Opens the log in `dir`, which is made if absent. Blocks.
     ///
     /// # Errors
-    /// I/O errors; and damage to entries that were acknowledged, which is left as it is: the
-    /// message names the directory and the index.
+    /// I/O errors, and corruption of acknowledged entries. A corrupt log is not changed.
     pub fn open(dir: &Path) -> io::Result<Self> {
         LogStore::open_retaining(dir, 0)
     }
 
-    /// The same for a log that may grow to `retain_bytes`.
+    /// Like [`LogStore::open`], with a chunk size that suits `retain_bytes`.
     ///
     /// # Errors
     /// As [`LogStore::open`].
     pub fn open_retaining(dir: &Path, retain_bytes: u64) -> io::Result<Self> {
         let config = |cut_torn_tail| config(dir, retain_bytes, cut_torn_tail);
         std::fs::create_dir_all(dir)?;
-        // The directory's own name: a mark without a log would mean that it was lost. Then that of the mark beside it.
+        // The directory must be durable before the watermark exists: a watermark without a log means that the log is lost.
         crate::sys::files::keep_name(dir)?;
         let mark = Mark::open(&mark_path(dir))?;
         crate::sys::files::keep_name(dir)?;
@@ -216,8 +214,7 @@ impl LogStore {
             Ok(log) => log,
             Err(e) if matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::AddrInUse) => return Err(e),
             Err(e) => {
-                // Something at the end cannot be read. It may be cut off only if all that was
-                // acknowledged stands before it.
+                // The tail is unreadable. It may be truncated only if it lies after the watermark.
                 let survey = Survey::of(dir, false)?;
                 if let Some(found) = survey.end.damage() {
                     return Err(damaged(&found, mark.get()));
@@ -236,7 +233,7 @@ impl LogStore {
             }
         };
         if let Some(newest) = check::chunks(dir)?.pop() {
-            write_anew(&newest.path)?;
+            rewrite_in_place(&newest.path)?;
         }
         // What this process can read may still be in the page cache only.
         sync_files(dir)?;
@@ -269,14 +266,14 @@ impl LogStore {
     /// Waits until all that was appended before the call is on disk, 30 s at most. Blocks, on any thread.
     ///
     /// # Errors
-    /// What has ended the log meanwhile.
+    /// The log has failed, or the wait times out.
     pub fn wait_durable(&self) -> io::Result<()> {
         const LIMIT: Duration = Duration::from_secs(30);
-        const LOOK: Duration = Duration::from_millis(1);
+        const POLL: Duration = Duration::from_millis(1);
         let asked = self.ends().1;
-        // Not by the clock: a process that was stopped for a while has waited for nothing.
-        for _ in 0..LIMIT.as_millis() / LOOK.as_millis() {
-            // It may be cut meanwhile. One after the other: appending has locks for both.
+        // Counts polls instead of time, so that a suspended process does not time out.
+        for _ in 0..LIMIT.as_millis() / POLL.as_millis() {
+            // The log may be truncated meanwhile. The two locks are taken separately, because an append holds both.
             let last = asked.min(self.ends().1);
             let durable = self.shared.durable.borrow().last;
             if durable >= last {
@@ -285,22 +282,22 @@ impl LogStore {
             if let Some(fault) = self.fault() {
                 return Err(io::Error::other(fault.to_string()));
             }
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL);
         }
         Err(io::Error::new(io::ErrorKind::TimedOut, "the raft log was not on disk within 30 s"))
     }
 
-    /// What has ended the log, if anything.
+    /// The first write error, if any.
     pub fn fault(&self) -> Option<FatalError> {
         self.shared.fault.get().cloned()
     }
 
-    /// What could not be read, if anything.
+    /// The first read error, if any.
     pub fn unread(&self) -> Option<FatalError> {
         self.shared.unread.get().cloned()
     }
 
-    /// Waits until something has ended the log; for one who waits.
+    /// Waits for a write error. It wakes only one waiter.
     pub async fn failed(&self) {
         self.shared.failed.notified().await;
     }
@@ -313,7 +310,7 @@ impl LogStore {
             self.shared.note(flushed)?;
         }
         let mut mark = self.shared.mark.lock();
-        // Read under the lock, so that a cut of the log cannot come between.
+        // Read under the lock, which excludes a concurrent truncation.
         let durable = self.shared.durable.borrow().last;
         if durable > mark.get() { mark.set(durable) } else { Ok(()) }
     }
@@ -328,7 +325,7 @@ impl LogStore {
         self.shared.writer.lock().log.on_disk_size()
     }
 
-    /// Index of the first entry kept and of the one behind the last.
+    /// The index of the first entry, and the index after the last.
     pub fn bounds(&self) -> (u64, u64) {
         let writer = self.shared.writer.lock();
         let state = writer.log.log_state();
@@ -336,7 +333,7 @@ impl LogStore {
         (next(state.purged()), next(state.last()))
     }
 
-    /// Index of the first entry kept, once that is on disk.
+    /// The index after the last durable purge.
     pub fn first_on_disk(&self) -> u64 {
         self.shared.purged.load(Ordering::Relaxed)
     }
@@ -358,13 +355,13 @@ impl LogStore {
         self.shared.writer.lock().log.log_state().vote().map(|v| v.0)
     }
 
-    /// Up to where entries were purged, and the last one: a purged one where no other is left.
+    /// The ids of the last purged entry and the last entry. They are equal if all entries are purged.
     pub(super) fn ends(&self) -> (Option<LogId>, Option<LogId>) {
         let log = &self.shared.writer.lock().log;
         (log.log_state().purged().map(|id| id.0), last_of(log))
     }
 
-    /// Up to where entries are known to be committed.
+    /// The last entry known to be committed.
     pub(super) fn committed(&self) -> Option<LogId> {
         self.shared.writer.lock().log.log_state().committed().map(|id| id.0)
     }
@@ -388,7 +385,7 @@ impl LogStore {
         let writer = &mut *self.shared.writer.lock();
         let log = &mut writer.log;
         let known = log.log_state();
-        // Behind an installed snapshot the commit can be ahead of what the log holds: not worth keeping.
+        // After a snapshot is installed, the commit index can be ahead of the log. The snapshot records it then.
         let is_ahead = last_of(log) < Some(committed) || known.committed() >= Some(&StoredLogId(committed));
         if is_ahead || self.shared.chunks.are_awaited() {
             return Ok(());
@@ -397,10 +394,10 @@ impl LogStore {
         self.shared.note(self.shared.chunks.write(log, |log| log.commit(StoredLogId(committed))))
     }
 
-    /// Appends entries; `done` is told when they are on disk, or that they will not be.
+    /// Appends entries, and calls `done` when they are durable or have failed.
     ///
     /// # Errors
-    /// I/O errors, which end the log. `done` is then not told.
+    /// I/O errors, which are fatal.
     pub(super) async fn append(&self, entries: Vec<Entry>, done: Done) -> io::Result<()> {
         let Some(last) = entries.last().map(|e| e.log_id) else {
             done(Ok(()));
@@ -426,7 +423,7 @@ impl LogStore {
         }
     }
 
-    /// Appends what is `left` to the log, or as much until it has to wait for a new chunk.
+    /// Appends entries from `left` until it is empty or the log must wait for a new chunk.
     fn append_some(&self, log: &mut RaftLog<LogTypes>, left: &mut std::slice::Iter<'_, Entry>) -> io::Result<()> {
         while !self.shared.chunks.are_awaited()
             && let Some(entry) = left.next()
@@ -437,7 +434,7 @@ impl LogStore {
         Ok(())
     }
 
-    /// Cuts off what is behind `last`, and returns when that is on disk.
+    /// Durably removes the entries after `last`. The watermark is lowered first.
     ///
     /// # Errors
     /// I/O errors, which end the log.
@@ -446,7 +443,7 @@ impl LogStore {
         let marked = tokio::task::spawn_blocking(move || {
             let mut mark = shared.mark.lock();
             shared.durable.send_modify(|durable| {
-                // Flushes that are still on their way speak of the log before the cut.
+                // Flushes in flight refer to the log before the truncation.
                 durable.epoch += 1;
                 durable.last = durable.last.min(last);
             });
@@ -461,12 +458,12 @@ impl LogStore {
         self.shared.recent.lock().cut(next);
         tracing::info!(dir = %self.shared.dir.display(), next, "truncating log entries that conflict with the leader's");
         self.synced(|log| log.truncate(next)).await?;
-        // The sync took all before the cut along.
+        // The sync has also covered all remaining entries.
         self.shared.durable.send_modify(|durable| durable.last = durable.last.max(last));
         Ok(())
     }
 
-    /// Lets go of the entries up to `upto`, and returns when that is on disk.
+    /// Durably removes the entries up to and including `upto`.
     ///
     /// # Errors
     /// I/O errors, which end the log.
@@ -475,7 +472,7 @@ impl LogStore {
         self.shared.note(self.shared.chunks.ready_for_removal(&self.shared.dir).await)?;
         self.synced(|log| log.purge(StoredLogId(upto))).await?;
         self.shared.purged.fetch_max(upto.index + 1, Ordering::Relaxed);
-        // A snapshot stands for the entries that it covers. Only now, since the mark follows.
+        // A snapshot counts as its entries. This must follow the sync, because the watermark follows `durable`.
         self.shared.durable.send_if_modified(|durable| {
             let raised = durable.last < Some(upto);
             durable.last = durable.last.max(Some(upto));
@@ -489,7 +486,7 @@ impl LogStore {
         self.shared.note(self.shared.chunks.ready(&self.shared.dir).await)?;
         let asked = {
             let mut writer = self.shared.writer.lock();
-            self.shared.chunks.write(&mut writer.log, write).and_then(|()| writer.flush(Asked::Wake(tx)))
+            self.shared.chunks.write(&mut writer.log, write).and_then(|()| writer.flush(FlushWaiters::Wake(tx)))
         };
         self.shared.note(asked)?;
         let stopped = |_| Err(io::Error::other("the log's writer has stopped"));
@@ -529,7 +526,7 @@ impl LogStore {
     }
 }
 
-/// The thread that wrote last may still be letting go of the log that was open here before.
+/// Retries while the writer thread of a log that was just closed still holds the directory's lock.
 fn open_unlocked(config: Arc<raft_log::Config>) -> io::Result<RaftLog<LogTypes>> {
     for _ in 0..100 {
         match RaftLog::open(config.clone()) {
@@ -542,12 +539,13 @@ fn open_unlocked(config: Arc<raft_log::Config>) -> io::Result<RaftLog<LogTypes>>
 
 fn config(dir: &Path, retain_bytes: u64, cut_torn_tail: bool) -> Arc<raft_log::Config> {
     let mut config = raft_log::Config::new(dir.display());
-    config.wal.chunk_max_size = Some((retain_bytes / CHUNKS).clamp(*CHUNK_BYTES.start(), *CHUNK_BYTES.end()) as usize);
+    config.wal.chunk_max_size =
+        Some((retain_bytes / RETAINED_CHUNKS).clamp(*CHUNK_BYTES.start(), *CHUNK_BYTES.end()) as usize);
     config.wal.read_buffer_size = Some(1 << 20);
     config.wal.truncate_incomplete_record = Some(cut_torn_tail);
-    // `group` gathers company instead.
+    // `group` batches flushes instead.
     config.wal.flush_batch_wait = Some(Duration::ZERO);
-    // Raft bounds what is under way; a writer thread that waited for its own queue would wait for ever.
+    // Raft limits the bytes in flight. The writer thread queues flushes itself, so a limit here could deadlock it.
     config.wal.flush_queue_max_bytes = Some(usize::MAX / 2);
     // Payloads are shared with `Recent`; what is older is read from the file.
     config.log_cache_capacity = Some(1 << 20);

@@ -16,7 +16,7 @@ pub struct Recent {
 }
 
 impl Recent {
-    /// Adds entries behind the last one.
+    /// Appends entries, and evicts the oldest beyond the capacity.
     pub fn push(&mut self, entries: Vec<Entry>) {
         for entry in entries {
             if self.entries.back().is_some_and(|last| last.log_id.index + 1 != entry.log_id.index) {
@@ -82,6 +82,6 @@ impl Recent {
 }
 
 fn size(entry: &Entry) -> usize {
-    // The entry itself takes memory too: many small ones must not pass for nothing.
+    // Includes the entry's own size, so that small entries count.
     StoredPayload(entry.payload.clone()).size() + 128
 }

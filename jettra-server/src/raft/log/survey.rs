@@ -1,4 +1,4 @@
-//! What a log holds, read from its files without opening or changing it.
+//! Inspects the files of a log without opening or changing it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,7 +12,7 @@ use super::check::{self, End};
 use super::entry::{Entry, LogId};
 use super::mark::{self, Reading};
 
-/// A position in a log, for those who know nothing of Raft's types.
+/// A log id for code outside `raft`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Position {
     /// The term.
@@ -33,22 +33,22 @@ impl std::fmt::Display for Position {
     }
 }
 
-/// What a log holds.
+/// A summary of a log's files.
 #[derive(Debug)]
 pub struct Survey {
-    /// Up to where it can be read.
+    /// Whether the files are intact, torn or corrupt.
     pub end: End,
     /// How many records were read.
     pub records: u64,
-    /// Up to where entries are known to have been acknowledged by this node.
+    /// The watermark.
     pub acknowledged: Option<Position>,
-    /// The file that says what was acknowledged, where it cannot be read at all.
+    /// The path of the watermark, if it is unreadable.
     pub lost_mark: Option<PathBuf>,
-    /// Up to where entries are known to be committed.
+    /// The last entry known to be committed.
     pub committed: Option<Position>,
-    /// Whether it holds a vote or entries at all.
+    /// Whether it has never held a vote or an entry.
     pub is_pristine: bool,
-    /// Commands behind `committed`, where they were asked for: the index, and the command as it stands in the log.
+    /// The commands after `committed` by index, if they were requested.
     pub uncommitted: BTreeMap<u64, Bytes>,
     last: Option<LogId>,
     purged: Option<LogId>,
@@ -59,7 +59,7 @@ impl Survey {
     /// Reads the log in `dir`; `with_commands` keeps the commands that are not known to be committed. Blocks.
     ///
     /// # Errors
-    /// I/O errors; damage is part of what was found.
+    /// I/O errors. Corruption is part of the result.
     pub fn of(dir: &Path, with_commands: bool) -> io::Result<Survey> {
         let (mut last, mut purged, mut committed, mut records) = (None::<LogId>, None::<LogId>, None::<LogId>, 0);
         let (mut term, mut votes) = (0, 0u64);
@@ -139,7 +139,7 @@ impl Survey {
         self.purged.map_or(0, |id| id.index + 1)
     }
 
-    /// What is wrong with it, in words; `None` where it is whole, or ends in a write that nobody was told of.
+    /// Describes the corruption, if any. A torn write after the watermark is not corruption.
     pub fn damage(&self) -> Option<String> {
         let short = || match (self.acknowledged, self.last_position()) {
             (Some(acknowledged), last) if last < Some(acknowledged) => {
@@ -170,7 +170,7 @@ pub(in crate::raft) fn entries_from(dir: &Path, next: u64) -> io::Result<BTreeMa
     Ok(entries)
 }
 
-/// Up to where the log in `dir` was purged, where it ends, and what it has at `index`, as far as it can be read.
+/// The ids of the last purged entry, the last readable entry and the entry at `index`.
 pub(in crate::raft) fn ends_and(dir: &Path, index: u64) -> io::Result<(Option<LogId>, Option<LogId>, Option<LogId>)> {
     let mut there: Option<LogId> = None;
     check::walk(dir, |_, record| match record {

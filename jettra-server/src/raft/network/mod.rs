@@ -76,7 +76,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 /// The client of one peer. openraft makes separate ones for entries, heartbeats, snapshots and votes.
 pub(super) struct Connection {
     network: Network,
-    /// The client of the peer where it was when this connection was made.
+    /// The client for the URL that the peer had when this connection was created.
     peer: Arc<Peer>,
     head: Envelope<()>,
     follower: Arc<Follower>,
@@ -107,7 +107,7 @@ impl Connection {
         peer.call_json(path, &call, ttl).await.map_err(|e| self.failed(&peer, e))
     }
 
-    /// A member that does not answer where it moved to may be back where it was.
+    /// Converts an error. A member that is unreachable at its new URL may be back at its previous one.
     fn failed(&self, peer: &Peer, e: PeerError) -> RpcError {
         if peer.target().url != self.peer.target().url && !matches!(e, PeerError::NoAnswer { .. }) {
             self.network.peers.forget_move(self.head.to, &peer.target().url);
@@ -165,16 +165,16 @@ impl Connection {
     }
 }
 
-/// Nobody there, or a node that starts, waits or does not trust this one, makes openraft back off; all else it tries
-/// again at once, such as a member that is where another one was a moment ago.
+/// Makes openraft back off from a peer that is unreachable, unavailable or rejects this node. It retries other errors
+/// immediately.
 fn rpc_error(e: PeerError) -> RpcError {
-    let at_once = match &e {
+    let retries_now = match &e {
         PeerError::Refused(refused) => refused.code() != ErrorCode::Unavailable,
         PeerError::NotLetIn(refused) => refused.refusal() == Some(Refusal::OtherTarget),
         PeerError::NoAnswer { .. } => true,
         PeerError::Unreachable { .. } | PeerError::Unproved(_) => false,
     };
-    if at_once { RPCError::Network(NetworkError::new(&e)) } else { RPCError::Unreachable(Unreachable::new(&e)) }
+    if retries_now { RPCError::Network(NetworkError::new(&e)) } else { RPCError::Unreachable(Unreachable::new(&e)) }
 }
 
 impl RaftNetworkV2<TypeConfig> for Connection {
