@@ -83,7 +83,7 @@ pub(super) fn retire(stage: &mut Stage<'_>, id: CollectionId, dropped: Dropped) 
 }
 
 /// Hands the documents of a dropped collection to the reclaimer.
-fn release(stage: &mut Stage<'_>, id: CollectionId) -> Result<()> {
+pub(super) fn release(stage: &mut Stage<'_>, id: CollectionId) -> Result<()> {
     if stage.remove(system::RETENTION, &id_text(id.0))? {
         Arc::make_mut(&mut stage.core.policies).remove(id);
     }

@@ -20,7 +20,7 @@ use super::apply;
 use super::machine::State;
 use super::model::{
     Content, Envelope, FEATURE_DOC, FeatureDoc, Halt, Kept, Lives, META_APPLIED, META_FORMAT, STATE_FORMAT, Stats,
-    system,
+    StoredOptions, system,
 };
 use super::stage::Stage;
 use super::view::View;
@@ -47,7 +47,8 @@ pub fn salvage(
     sources.for_each_document(&[keys::CURRENT], |collection, id, version| match version.body() {
         _ if system::is_system(collection) => Ok(()),
         _ if collections.contains(&collection) => builder.add_document(collection, id, version),
-        // A dropped collection has no digest.
+        _ if core.policies.of(collection).dropped.is_some() => Ok(()),
+        // A dropped collection that is no longer retained has no digest.
         Some(body) if !has_catalog && sources.recorded_stats(collection)? != Some(Stats::default()) => {
             orphan(collection, body)
         }
@@ -58,17 +59,23 @@ pub fn salvage(
     for collection in collections {
         let indexes = core.catalog.indexes(collection);
         let ids = indexes.iter().filter(|index| index.is_kept()).flat_map(|index| [Some(index.id), index.due]);
-        let ids: Vec<CollectionId> = ids.flatten().collect();
+        let order = core.catalog.options(collection).and_then(StoredOptions::order);
+        let ids: Vec<CollectionId> = ids.flatten().chain(order).collect();
         if has_catalog && builder.is_intact(collection)? && builder.has_entries(&ids)? {
             builder.copy_entries(&ids)?;
         } else {
-            unindexed.push(collection);
+            unindexed.push((collection, order.is_some()));
         }
     }
     builder.stats.iter().try_for_each(|(id, stats)| builder.put(&keys::stats(*id), stats.encode()))?;
     let state = State::open(store)?;
     let losses = losses::find(&sources, &state)?.into_values().collect();
-    unindexed.into_iter().try_for_each(|collection| state.reindex(collection))?;
+    for (collection, is_capped) in unindexed {
+        state.reindex(collection)?;
+        if is_capped {
+            state.restore_order(&sources, collection)?;
+        }
+    }
     Ok((state, losses))
 }
 
@@ -207,10 +214,22 @@ impl State {
     /// Builds the indexes of a collection that has no entries.
     fn reindex(&self, collection: CollectionId) -> Result<(), Halt> {
         for index in self.view().core.catalog.indexes(collection).iter().filter(|index| index.is_kept()) {
-            self.amend_last_entry(|stage| apply::reindex::restart(stage, index))?;
-            while self.amend_last_entry(|stage| apply::reindex::advance(stage, index))? {}
+            self.amend_last_entry(|stage| apply::salvage::restart_build(stage, index))?;
+            while self.amend_last_entry(|stage| apply::salvage::advance_build(stage, index))? {}
         }
         Ok(())
+    }
+
+    /// Builds the insertion order of a capped collection. Documents that were created by the same write are ordered by id.
+    fn restore_order(&self, sources: &Sources, collection: CollectionId) -> Result<(), Halt> {
+        let mut order = BTreeSet::new();
+        sources.for_each_document(&keys::current_prefix(collection), |_, id, version| {
+            order.extend(version.body().map(|_| (version.created, id.to_owned())));
+            Ok(())
+        })?;
+        order
+            .iter()
+            .try_for_each(|(_, id)| self.amend_last_entry(|stage| apply::salvage::append(stage, collection, id)))
     }
 
     /// Ends a salvage after the log was replayed. The history may have holes, so change streams and restores start here.
@@ -220,7 +239,7 @@ impl State {
     pub(crate) fn finish_salvage(&self) -> Result<(), Halt> {
         self.amend_last_entry(|stage| {
             stage.meta.changes_floor = stage.rev + 1;
-            Ok(())
+            apply::salvage::clear_window(stage)
         })?;
         self.verify().map(drop)
     }

@@ -111,3 +111,20 @@ fn replicas_at_different_checkpoints_fill_each_others_gaps() {
     assert!(losses.is_empty(), "{losses:?}");
     assert_eq!(IDS.map(|id| replica.body("db", "c", id)), IDS.map(|id| original.body("db", "c", id)));
 }
+
+#[test]
+fn a_capped_collection_still_evicts_its_oldest_documents() {
+    let mut original = Replica::at_level(feature::LEVEL);
+    let action = CollectionAction::Create { options: r#"{"capped":true,"size":4096,"max":4}"#.to_owned() };
+    original.run(Op::Collection { db: database("db"), name: collection("c"), action }).unwrap();
+    for id in IDS.iter().rev() {
+        original.save("db", "c", id, "{}");
+    }
+    for lost in [&[][..], &["c"]] {
+        let (mut replica, ..) = salvaged(vec![remains_of(&original, |key| is_document(key, lost))], feature::LEVEL);
+        for id in ["e", "f"] {
+            replica.save("db", "c", id, "{}");
+        }
+        assert_eq!(IDS.map(|id| replica.body("db", "c", id).is_some()), [true, true, false, false]);
+    }
+}

@@ -1,0 +1,34 @@
+//! Rebuilds the derived records of a salvaged state. No command leads here.
+
+use super::membership::halted;
+use super::{capped, history, indexes};
+use crate::state::model::{Answer, Envelope, Halt, Index, IndexState};
+use crate::state::stage::Stage;
+use crate::storage::keys::CollectionId;
+
+/// Empties the recovery window, and forgets the dropped collections that it retained.
+pub fn clear_window(stage: &mut Stage<'_>) -> Result<(), Halt> {
+    let now = stage.now();
+    if let Some(window) = &mut stage.meta.window {
+        window.clear(now);
+    }
+    let dropped: Vec<CollectionId> = stage.core.policies.dropped().map(|(id, _)| id).collect();
+    dropped.into_iter().try_for_each(|id| history::release(stage, id)).map_err(halted)
+}
+
+/// Appends a document to the insertion order of its capped collection.
+pub fn append(stage: &mut Stage<'_>, collection: CollectionId, id: &str) -> Result<(), Halt> {
+    let Some(body) = stage.live(collection, id)?.and_then(Envelope::into_body) else { return Ok(()) };
+    capped::keep(stage, collection, id, (None, Some(&body[..]))).map_err(halted)
+}
+
+/// Starts the build of an index that has no entries.
+pub fn restart_build(stage: &mut Stage<'_>, index: &Index) -> Result<(), Halt> {
+    let state = IndexState::Building { after: String::new(), looked_at: 0 };
+    indexes::set(stage, Index { state, backfill: None, ..index.clone() }).map_err(halted)
+}
+
+/// Does one step of the build, and returns whether there was one to do.
+pub fn advance_build(stage: &mut Stage<'_>, index: &Index) -> Result<bool, Halt> {
+    Ok(matches!(indexes::build(stage, index.collection, index.id).map_err(halted)?, Answer::Done { changed: true }))
+}
