@@ -184,6 +184,7 @@ pub struct QueryOptions {
     pub(crate) fields: Option<String>,
     pub(crate) after: Option<String>,
     pub(crate) hint: Option<String>,
+    pub(crate) collation: Option<String>,
     pub(crate) at: Option<u64>,
     pub(crate) read: ReadOptions,
 }
@@ -210,6 +211,8 @@ impl QueryOptions {
         after = Text;
         /// The name of the index to go by, in place of the one that the node would take.
         hint = Text;
+        /// The order and equality of strings (JSON), such as `{"locale":"en","strength":2}`.
+        collation = Text;
         /// The collection as it was at this revision, if that is still kept.
         at = Some(u64);
         /// How fresh the documents must be.

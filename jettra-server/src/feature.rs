@@ -40,6 +40,9 @@ pub const CLAIM_RELAY: u64 = 9;
 /// From this level on, every member accepts the `activity` call.
 pub const ACTIVITY: u64 = 9;
 
+/// From this level on, indexes and collections may have a collation, and a relayed query may name one.
+pub const COLLATIONS: u64 = 9;
+
 /// From this level on, a database may have the `bson` value model.
 pub const BSON: u64 = 8;
 /// From this level on, a document of a `bson` database may meet its size limit as BSON instead of as text, and `modify` may

@@ -21,6 +21,7 @@ EXTREME_NUMBERS = [
 ]
 STRINGS = [
     "", "a", "ab", "Ab", "b", "a b,c", " a ", "é", "日本", "😀", "1", "2.5", "a\0b", '"\\\n', "2024-02-29T12:00:00Z",
+    "A", "B", "E", "10", "ab\n",
 ]
 # MongoDB 7.0's `$dateAdd` loses a second if a date before 1970 has milliseconds.
 DATES = [DatetimeMS(ms) for ms in (0, -1000, 951_782_400_000, 1_709_208_000_123, 1_711_846_800_000, 1_735_689_599_999)]

@@ -93,6 +93,12 @@ impl<T> Find<T> {
         self
     }
 
+    /// Compares strings by the rules of a language. `json!({"locale":"en","strength":2})` ignores case.
+    pub fn collation(mut self, collation: impl ToString) -> Self {
+        self.options.collation = Some(collation.to_string());
+        self
+    }
+
     /// Reads all pages at the revision of the first. If that snapshot expires or its node stops, the next page fails
     /// with code `compacted`.
     pub fn snapshot(mut self) -> Self {
@@ -283,6 +289,8 @@ struct Body<'a> {
     after: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    collation: Option<&'a RawValue>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     explain: bool,
 }
@@ -303,6 +311,7 @@ fn short_query(database: &str, collection: &str, options: &QueryOptions, explain
             .maybe("fields", options.fields.as_ref())
             .maybe("after", options.after.as_ref())
             .maybe("hint", options.hint.as_ref())
+            .maybe("collation", options.collation.as_ref())
             .maybe("at", at(options))
             .maybe("explain", explain.then_some(true))
             .reading(&options.read));
@@ -317,6 +326,7 @@ fn short_query(database: &str, collection: &str, options: &QueryOptions, explain
         offset: options.offset,
         after: options.after.as_deref(),
         hint: options.hint.as_deref(),
+        collation: options.collation.as_deref().map(|text| json("the collation", text)).transpose()?,
         explain,
     };
     let body = serde_json::to_vec(&body)

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use super::scalar::Scalar;
-use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::filter::Filter;
 use crate::document::path::Path;
 use crate::document::update::{Update, UpdateTime};
 use crate::document::value::{Kind, Value};
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Pipeline;
 
@@ -31,6 +31,7 @@ pub enum Change {
 }
 
 /// A [`Change`], parsed once for all documents of a statement.
+#[derive(Clone)]
 pub enum Editor {
     Update(Update),
     Assignments(Assignments),
@@ -99,6 +100,16 @@ fn check_path_components(operators: Value<'_>) -> Result<()> {
     Ok(())
 }
 
+impl Collate for Editor {
+    fn collate(&mut self, collation: &Collation) {
+        match self {
+            Editor::Update(update) => update.collate(collation),
+            Editor::Assignments(assignments) => assignments.0.collate(collation),
+            Editor::Pipeline(pipeline) => pipeline.collate(collation),
+        }
+    }
+}
+
 impl Editor {
     /// Whether `apply` may evaluate it.
     pub fn is_replicable(&self) -> bool {
@@ -107,6 +118,11 @@ impl Editor {
             Editor::Assignments(assignments) => assignments.update().is_replicable(),
             Editor::Pipeline(_) => false,
         }
+    }
+
+    /// Whether a collation may change its result.
+    pub fn compares_values(&self) -> bool {
+        !matches!(self, Editor::Update(update) if !update.compares_values())
     }
 
     /// The new version of a document that `filter` selected. `time` is the value of `$currentDate`.

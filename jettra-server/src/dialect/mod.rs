@@ -28,8 +28,8 @@ use serde_json::value::RawValue;
 
 pub use change::{Change, Editor};
 pub use operation::{
-    BulkOperation, BulkOperations, CollectionChange, Find, Index, IndexChoice, Modification, Operation, ParseCost,
-    Returning, Statement,
+    BulkOperation, BulkOperations, CollectionChange, Condition, Find, Index, IndexChoice, Modification, Operation,
+    ParseCost, Returning, Statement,
 };
 pub use select::Select;
 

@@ -1,5 +1,6 @@
 //! The operations that every entry point parses its requests into.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,7 +9,6 @@ use super::ambiguity::{Ambiguity, Exists};
 use super::change::Change;
 use super::scalar::{Scalar, superset};
 use super::select::{Select, Subqueries};
-use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::Filter;
@@ -18,6 +18,7 @@ use crate::document::json::push_string;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::query::exec::Executor;
@@ -135,6 +136,22 @@ impl Operation<'_> {
         Operation::Aggregate { scan: Scan::new(collection.as_str(), Filter::all(pipeline.model)), pipeline }
     }
 
+    /// Sets the collation of a query, or of a write with one filter.
+    #[must_use]
+    pub fn with_collation(mut self, collation: Option<Collation>) -> Self {
+        match &mut self {
+            Operation::Find(find) => find.scan.collation = collation,
+            Operation::Count(scan) | Operation::Distinct { scan, .. } | Operation::Aggregate { scan, .. } => {
+                scan.collation = collation
+            }
+            Operation::Modify { modification, .. } | Operation::FindAndModify { modification, .. } => {
+                modification.condition.collation = collation
+            }
+            _ => debug_assert!(false, "the operation has no collation"),
+        }
+        self
+    }
+
     /// The plan of a find, a distinct or a pipeline, which does not depend on the data.
     ///
     /// # Errors
@@ -211,6 +228,28 @@ pub struct Modification {
 }
 
 impl Modification {
+    /// The condition as it is evaluated, with its collation and the results of its subqueries.
+    ///
+    /// # Errors
+    /// Those of the subqueries; `bad_request` if a word was probably meant differently.
+    pub fn prepared_condition(&self, collection: &CollectionName, executor: &Executor) -> Result<Cow<'_, Condition>> {
+        let mut condition = match self.condition.has_subqueries() {
+            true => Cow::Owned(self.condition.resolved(executor)?),
+            false => Cow::Borrowed(&self.condition),
+        };
+        let collation = self.collation(|| executor.default_collation(collection.as_str()));
+        if !collation.is_simple() {
+            condition.to_mut().collate(&collation);
+        }
+        condition.check_names(collection, &|filter, sample| executor.exists(collection.as_str(), filter, sample))?;
+        Ok(condition)
+    }
+
+    /// Its own collation, or else the collection's.
+    pub fn collation(&self, default: impl FnOnce() -> Collation) -> Collation {
+        self.condition.collation.clone().unwrap_or_else(default)
+    }
+
     /// The scan that finds the documents. `condition` is this one's, with its subqueries resolved.
     pub fn scan(&self, collection: &CollectionName, condition: &Condition) -> Scan {
         // An update that is split continues after an id, so it must not take the nearest or oldest documents first.
@@ -224,6 +263,7 @@ impl Modification {
             goal: (!self.is_many).then_some(1),
             hint: self.condition.hint.clone().map(IndexChoice::Name),
             is_hint_optional: true,
+            collation: self.condition.collation.clone(),
             ..Scan::new(collection.as_str(), condition.filter.clone())
         }
     }
@@ -280,6 +320,15 @@ pub struct Condition {
     pub(super) subqueries: Subqueries,
     /// The name of the index to search, if it can serve the filter.
     pub hint: Option<String>,
+    /// The collation of the whole statement; `None` for the collection's default.
+    pub collation: Option<Collation>,
+}
+
+impl Collate for Condition {
+    fn collate(&mut self, collation: &Collation) {
+        self.filter.collate(collation);
+        self.lowered.iter_mut().for_each(|condition| condition.collate(collation));
+    }
 }
 
 impl Condition {
@@ -358,6 +407,7 @@ impl From<Filter> for Condition {
             lowered: None,
             ambiguities: Vec::new(),
             subqueries: Subqueries::default(),
+            collation: None,
             hint: None,
         }
     }
@@ -367,6 +417,12 @@ impl From<Filter> for Condition {
 #[derive(Debug, Clone)]
 pub struct Returning {
     pub(super) output: Output,
+}
+
+impl Collate for Returning {
+    fn collate(&mut self, collation: &Collation) {
+        self.output.collate(collation);
+    }
 }
 
 impl Returning {

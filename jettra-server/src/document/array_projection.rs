@@ -1,5 +1,6 @@
 //! The projection operators that return part of an array: `$slice`, `$elemMatch` and the positional `$`.
 
+use super::collation::{Collate, Collation};
 use super::compose::{ArrayWriter, ObjectWriter};
 use super::filter::{ElementTest, Filter};
 use super::json::Fields;
@@ -61,6 +62,14 @@ fn passing(json: Value<'_>, at: &Place) -> Result<Selection> {
         return Err(at.error(format!("$elemMatch takes an object, not {}", quoted(json))));
     }
     Ok(Selection::Passing(Box::new(ElementTest::parse(json, at)?)))
+}
+
+impl Collate for ArrayProjection {
+    fn collate(&mut self, collation: &Collation) {
+        if let Selection::Passing(test) = &mut self.selection {
+            test.collate(collation);
+        }
+    }
 }
 
 impl ArrayProjection {

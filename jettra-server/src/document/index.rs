@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use super::collation::{self, Collate, Collation};
 use super::compose::ObjectWriter;
 use super::expiry::date_ms;
 use super::filter::Filter;
+use super::index_collation::{self, VERSION_MEMBER};
 use super::index_key::{self, Missing};
 use super::index_pattern::KeyPattern;
 use super::json::push_string;
@@ -22,6 +24,7 @@ pub const PRIMARY: &str = "_id";
 /// What a definition may say, and where its index goes.
 const MEMBERS: &[&str] = &[
     "analyzer",
+    VERSION_MEMBER,
     "background",
     "model",
     "keys",
@@ -39,6 +42,7 @@ const MEMBERS: &[&str] = &[
 ];
 /// The options that have MongoDB's name and form at every entry point.
 pub const EXTENDED_OPTIONS: &[&str] = &[
+    "collation",
     "hidden",
     "weights",
     "default_language",
@@ -64,6 +68,8 @@ pub struct IndexDefinition {
     pub special: Option<Arc<SpecialIndex>>,
     /// Whether queries ignore it. Writes still maintain and enforce it.
     pub hidden: bool,
+    /// In a request, `None` stands for the collection's default. In the catalog it is the simple collation.
+    pub declared_collation: Option<Collation>,
     /// MongoDB's obsolete option. It is only listed, because ODMs compare it.
     pub background: Option<bool>,
     /// Whether no two documents may have an equal key.
@@ -94,7 +100,10 @@ impl IndexDefinition {
 
     fn secondary(json: Value<'_>) -> Result<IndexDefinition> {
         let index = IndexDefinition::read(json)?;
-        if index.name == PRIMARY || (index.special.is_none() && matches!(&index.keys[..], [part] if part.path.is_id()))
+        if index.name == PRIMARY
+            || (index.special.is_none()
+                && !index.is_built_in()
+                && matches!(&index.keys[..], [part] if part.path.is_id()))
         {
             return Err(Error::conflict("every collection has the index _id already"));
         }
@@ -107,6 +116,9 @@ impl IndexDefinition {
     /// The same, also for what is like `_id` and has another name, order or condition.
     pub fn asked(json: Value<'_>) -> Result<Option<IndexDefinition>> {
         let index = IndexDefinition::read(json)?;
+        if index.is_built_in() {
+            return Err(Error::conflict("the index _id has the collation of its collection"));
+        }
         let is_primary =
             index.name == PRIMARY && matches!(&index.keys[..], [part] if part.path.is_id() && !part.is_descending);
         if is_primary && !index.is_extended() && !index.sparse && index.filter.is_none() && index.expire_after.is_none()
@@ -178,7 +190,7 @@ impl IndexDefinition {
             Some(_) => Vec::new(),
         };
         let filter = given("filter").map(|filter| Filter::parse_replicated(&filter, crate::feature::LEVEL, model));
-        let filter = filter.transpose()?.filter(|filter| !filter.is_all());
+        let mut filter = filter.transpose()?.filter(|filter| !filter.is_all());
         if filter.as_ref().is_some_and(Filter::has_expression) {
             return Err(Error::bad_request("the filter of an index cannot contain $expr"));
         }
@@ -211,10 +223,15 @@ impl IndexDefinition {
         let (unique, sparse, sequential) = (flag("unique")?, flag("sparse")?, flag("sequential")?);
         let hidden = flag("hidden")?;
         let background = given("background").map(|_| flag("background")).transpose()?;
+        let declared_collation = index_collation::parse(json)?;
+        if let (Some(filter), Some(collation), None) = (&mut filter, &declared_collation, &special) {
+            filter.collate(collation);
+        }
         Ok(IndexDefinition {
             name,
             keys,
             special,
+            declared_collation,
             hidden,
             background,
             unique,
@@ -267,6 +284,7 @@ impl IndexDefinition {
     pub fn extended_options(&self) -> Vec<(&'static str, Vec<u8>)> {
         let mut options = Vec::from_iter(self.hidden.then(|| ("hidden", b"true".to_vec())));
         options.extend(self.background.map(|flag| ("background", flag.to_string().into_bytes())));
+        options.extend(self.declared_collation.iter().map(|collation| ("collation", collation.json().into())));
         options.extend(self.special.iter().flat_map(|special| special.options()));
         options
     }
@@ -318,6 +336,7 @@ impl IndexDefinition {
             &self.keys,
             document,
             missing,
+            self.collation(),
             if is_large { index_key::MAX_KEYS } else { index_key::MAX_JSON_KEYS },
         )
     }
@@ -370,6 +389,9 @@ impl IndexDefinition {
         }
         if self.text().is_some() {
             out.extend_from_slice(format!(",\"analyzer\":\"{ANALYZER}\"").as_bytes());
+        }
+        if !self.collation().is_simple() {
+            out.extend_from_slice(format!(",\"{VERSION_MEMBER}\":\"{}\"", collation::VERSION).as_bytes());
         }
         if !self.model.is_json() {
             out.extend_from_slice(format!(",\"model\":\"{}\"", self.model.as_str()).as_bytes());

@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::collation::Collation;
 use super::path::Path;
 use super::sort::SortPart;
 use super::value::{Kind, Value};
@@ -23,6 +24,11 @@ impl Contents {
     pub const VARIANTS: Contents = Contents(4);
     /// All classes, which is assumed for an index that has not recorded them.
     pub const UNKNOWN: Contents = Contents(7);
+
+    /// The contents of an index with this collation, where different strings can share a key.
+    pub fn under(self, collation: &Collation) -> Contents {
+        if collation.is_simple() { self } else { Contents(self.0 | Contents::VARIANTS.0) }
+    }
 
     pub fn has(self, class: Contents) -> bool {
         self.0 & class.0 != 0

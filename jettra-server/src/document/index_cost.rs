@@ -1,5 +1,6 @@
 //! The cost of updating an index inside `apply`. Changing it needs a new feature level.
 
+use super::collation::COLLATION_SCANS;
 use super::index::IndexDefinition;
 use super::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
 use crate::error::Result;
@@ -11,7 +12,11 @@ impl IndexDefinition {
     /// The cost of indexing a small document, as if each path led to all of it. `None` if the document must be measured
     /// with [`Self::charge`], which takes longer than computing its keys.
     pub(crate) fn estimate_steps(&self, document: &[u8]) -> Option<u64> {
-        if self.filter.is_some() || self.expire_after.is_some() || self.special.is_some() {
+        if self.filter.is_some()
+            || !self.collation().is_simple()
+            || self.expire_after.is_some()
+            || self.special.is_some()
+        {
             return None;
         }
         let shape = Shape::bound(document);
@@ -26,6 +31,11 @@ impl IndexDefinition {
     /// `too_large`.
     pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
         for _ in 0..if self.expire_after.is_some() { 2 } else { 1 } {
+            for part in self.keys.iter().filter(|_| !self.collation().is_simple()) {
+                budget.charge(
+                    shape.walk(&part.path) + Shape::at(&part.path, self.model.value(document)).scan() * COLLATION_SCANS,
+                )?;
+            }
             if let Some(filter) = &self.filter {
                 filter.charge(budget, document, shape)?;
             }

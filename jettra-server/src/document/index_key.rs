@@ -4,8 +4,8 @@
 //! for each distinct element of an array. A longer key than 1 023 bytes is cut: its first 1 008 bytes and a hash of all of
 //! it, 1 024 bytes together. So equal keys stay equal, and only keys with the same long beginning are out of order.
 
+use super::collation::Collation;
 use super::model::ValueModel;
-use super::order_key;
 use super::path::{Path, PathRest};
 use super::sort::SortPart;
 use super::value::Value;
@@ -38,20 +38,26 @@ pub(crate) enum Missing {
 ///
 /// # Errors
 /// `bad_request` where arrays stand at two of the paths, one has too many elements, or the keys are too long together.
-pub(crate) fn of(parts: &[SortPart], document: Value<'_>, missing: Missing, max_keys: usize) -> Result<Vec<Vec<u8>>> {
+pub(crate) fn of(
+    parts: &[SortPart],
+    document: Value<'_>,
+    missing: Missing,
+    collation: &Collation,
+    max_keys: usize,
+) -> Result<Vec<Vec<u8>>> {
     let mut keys = vec![Vec::with_capacity(32)];
     let mut over: Option<&Path> = None;
     for part in parts {
         let rest = part.path.enter(document);
         if let ([key], Some(value)) = (&mut keys[..], rest.scalar()) {
             let length = key.len();
-            order_key::push(key, Some(&value), part.is_descending, document.model());
+            collation.push_key(key, Some(&value), part.is_descending, document.model());
             if key.len() <= SMALL {
                 continue;
             }
             key.truncate(length);
         }
-        let values = values(part, rest, missing, document.model());
+        let values = values(part, rest, missing, collation, document.model());
         let longest = keys.iter().map(Vec::len).sum::<usize>() * values.len()
             + values.iter().map(Vec::len).sum::<usize>() * keys.len();
         if longest > SMALL.max(TIMES * document.len()) {
@@ -101,11 +107,17 @@ pub(crate) fn cut(key: &mut Vec<u8>) {
 }
 
 /// What stands at a path, elements of arrays one by one, in order, each once.
-fn values(part: &SortPart, rest: PathRest<'_, '_>, missing: Missing, model: ValueModel) -> Vec<Vec<u8>> {
+fn values(
+    part: &SortPart,
+    rest: PathRest<'_, '_>,
+    missing: Missing,
+    collation: &Collation,
+    model: ValueModel,
+) -> Vec<Vec<u8>> {
     let mut values = Vec::new();
     let mut push = |value: Option<&[u8]>| {
         let mut bytes = Vec::new();
-        order_key::push(&mut bytes, value, part.is_descending, model);
+        collation.push_key(&mut bytes, value, part.is_descending, model);
         values.push(bytes);
     };
     let mut is_missing = true;
@@ -128,6 +140,7 @@ fn values(part: &SortPart, rest: PathRest<'_, '_>, missing: Missing, model: Valu
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::document::order_key;
     use crate::document::sort::Sort;
 
     fn keys(paths: &str, document: &str) -> Result<Vec<Vec<u8>>> {
@@ -135,6 +148,7 @@ mod tests {
             &Sort::parse(paths, ValueModel::Json).unwrap().parts,
             ValueModel::Json.value(document.as_bytes()),
             Missing::Apart,
+            Collation::SIMPLE,
             MAX_JSON_KEYS,
         )
     }

@@ -19,12 +19,14 @@
 //! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
 //! - [`metadata`]: the score or distance of a search result
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
+//! - [`collation`]: the order of strings in a language; `index_collation`: that of an index
 //! - [`difference`]: the fields that an update changed
 //! - [`compose`]: objects and arrays that are made of others; [`statistics`]: sums and deviations; `zone`: time zones
 //! - [`table`]: operator tables; [`place`]: positions in error messages; `pattern`: regular expressions
 
 pub mod array_projection;
 mod body;
+pub mod collation;
 pub mod compose;
 pub mod date;
 pub mod date_literal;
@@ -37,6 +39,7 @@ pub mod field_set;
 pub mod filter;
 pub mod geo;
 pub mod index;
+mod index_collation;
 pub(crate) mod index_contents;
 mod index_cost;
 pub(crate) mod index_fault;
@@ -79,6 +82,7 @@ pub mod zero_names;
 mod zone;
 
 pub use body::{Document, IdentifiedDocument, too_large};
+pub use collation::{Collate, Collation};
 pub use filter::Filter;
 pub use index::IndexDefinition;
 pub use model::ValueModel;

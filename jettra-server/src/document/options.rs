@@ -1,5 +1,6 @@
 //! The options of a collection, under MongoDB's names. `apply` parses them, so this is replicated logic.
 
+use super::collation::Collation;
 use super::compose::ObjectWriter;
 use super::model::ValueModel;
 use super::names::{CollectionName, shown};
@@ -56,6 +57,8 @@ enum Level {
 pub struct CollectionOptions {
     pub model: ValueModel,
     pub cap: Option<Cap>,
+    /// The default for queries and new indexes.
+    pub collation: Collation,
     pub view: Option<ViewDefinition>,
     /// Whether change events refer to the previous version of their document.
     pub has_pre_images: bool,
@@ -109,6 +112,12 @@ impl CollectionOptions {
     pub fn parse(json: Value<'_>) -> Result<CollectionOptions> {
         check_names(json, &NAMES)?;
         let mut options = CollectionOptions { model: json.model(), ..CollectionOptions::default() };
+        // The validator needs it.
+        options.collation = json
+            .member("collation")
+            .filter(|value| value.is_object())
+            .map_or(Ok(None), Collation::parse)?
+            .unwrap_or_default();
         options.json = object_of(|name| match json.member(name).filter(|value| !value.is_null()) {
             Some(value) => options.set(name, value),
             None => Ok((name == "pipeline" && options.view.is_some()).then(|| b"[]".to_vec())),
@@ -143,7 +152,7 @@ impl CollectionOptions {
                 _ => return Err(wrong_type(name, r#"{"enabled":true or false}"#, value)),
             },
             ("validator", _) if value == b"{}" => return Ok(None),
-            ("validator", Kind::Object) => self.validator = Some(Validator::parse(value)?),
+            ("validator", Kind::Object) => self.validator = Some(Validator::parse(value, &self.collation)?),
             (LEVEL, Kind::String) => match &*value.text() {
                 "off" => self.level = Level::Off,
                 "moderate" => self.level = Level::Moderate,
@@ -162,10 +171,9 @@ impl CollectionOptions {
                 self.view.as_mut().ok_or_else(|| invalid("pipeline requires viewOn"))?.pipeline = value.into();
             }
             ("pipeline", _) => return Err(wrong_type(name, "a list of stages", value)),
-            ("collation", Kind::Object) => match value.bytes() {
-                b"{}" | br#"{"locale":"simple"}"# => return Ok(None),
-                _ => return Err(invalid("a default collation is not supported")),
-            },
+            ("collation", Kind::Object) => {
+                return Ok((!self.collation.is_simple()).then(|| self.collation.json().into()));
+            }
             ("validator" | "collation", _) => return Err(wrong_type(name, "an object", value)),
             _ => return Err(wrong_type(name, "a string", value)),
         }

@@ -15,12 +15,13 @@
 //! | array | `06`, its elements; `00` ends it |
 //! | false, true | `07`, `08` |
 //!
-//! Of a descending part each byte is complemented.
+//! Of a descending part each byte is complemented. Under a collation, the sort key of a string replaces its UTF-8.
 //!
 //! A `bson` database has a second encoding. A value begins with the number of its `Kind`, and a missing one counts as null. A
 //! member of an object begins with the number of its value's type instead of `01`, since MongoDB compares that first.
 //! Numbers and strings continue as above; `push_wrapped` defines the other types.
 
+use super::collation::Collation;
 use super::extended::Typed;
 use super::json::is_plain;
 use super::model::ValueModel;
@@ -57,14 +58,7 @@ pub(crate) fn first_byte(kind: Kind, model: ValueModel) -> u8 {
 
 /// Appends the bytes of a value, or of what is missing.
 pub(crate) fn push(out: &mut Vec<u8>, value: Option<&[u8]>, is_descending: bool, model: ValueModel) {
-    let start = out.len();
-    match value {
-        None => out.push(if model.is_bson() { Kind::Null as u8 } else { MISSING }),
-        Some(value) => push_value(out, model.value(value)),
-    }
-    if is_descending {
-        complement(&mut out[start..]);
-    }
+    Collation::SIMPLE.push_key(out, value, is_descending, model);
 }
 
 /// Turns the order of bytes round.
@@ -74,11 +68,12 @@ pub(crate) fn complement(bytes: &mut [u8]) {
     }
 }
 
-pub(super) fn push_value(out: &mut Vec<u8>, value: Value<'_>) {
+pub(super) fn push_value(out: &mut Vec<u8>, value: Value<'_>, collation: &Collation) {
     let kind = value.kind();
     out.push(first_byte(kind, value.model()));
     match kind {
         Kind::Number => push_number(out, Number::of(&value)),
+        Kind::String if let Some(key) = collation.sort_key(value) => push_bytes(out, &key),
         Kind::String
             if let [b'"', text @ .., b'"'] = value.bytes()
                 && is_plain(text) =>
@@ -95,13 +90,13 @@ pub(super) fn push_value(out: &mut Vec<u8>, value: Value<'_>) {
                     kind => kind as u8,
                 });
                 push_text(out, &key);
-                push_value(out, value);
+                push_value(out, value, collation);
             }
             out.push(END);
         }
         Kind::Array => {
             for element in value.elements() {
-                push_value(out, element);
+                push_value(out, element, collation);
             }
             out.push(END);
         }
@@ -131,7 +126,7 @@ fn push_wrapped(out: &mut Vec<u8>, value: Typed<'_>) {
         Typed::Code { code, scope } => {
             out.push(scope.is_some().into());
             push_text(out, &code);
-            scope.into_iter().for_each(|scope| push_value(out, ValueModel::Bson.value(&scope)));
+            scope.into_iter().for_each(|scope| push_value(out, ValueModel::Bson.value(&scope), Collation::SIMPLE));
         }
         _ => {}
     }
@@ -175,7 +170,10 @@ fn push_number(out: &mut Vec<u8>, number: Number<'_>) {
 }
 
 pub(super) fn push_text(out: &mut Vec<u8>, text: &str) {
-    let mut rest = text.as_bytes();
+    push_bytes(out, text.as_bytes());
+}
+
+fn push_bytes(out: &mut Vec<u8>, mut rest: &[u8]) {
     while let Some(at) = rest.iter().position(|byte| *byte <= 1) {
         out.extend_from_slice(&rest[..at]);
         out.extend_from_slice(&[1, rest[at] + 1]);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::array_projection::ArrayProjection;
+use super::collation::{Collate, Collation};
 use super::filter::Filter;
 use super::json::{self, Fields};
 use super::model::ValueModel;
@@ -139,6 +140,12 @@ pub struct QueryProjection {
 /// The array operators of a projection.
 #[derive(Debug, Default, Clone)]
 pub struct ArrayProjections(Vec<ArrayProjection>);
+
+impl Collate for QueryProjection {
+    fn collate(&mut self, collation: &Collation) {
+        self.arrays.0.collate(collation);
+    }
+}
 
 impl QueryProjection {
     /// The projection that shows every field and element.

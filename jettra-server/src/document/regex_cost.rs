@@ -26,7 +26,8 @@ pub(super) struct RegexCost {
 
 /// How often a backtracking match in `apply` may read a text of this length.
 pub(super) fn max_backtracking_reads(bytes: usize) -> u64 {
-    256 * (bytes as u64 + 16)
+    // Each read may scan the whole text.
+    (256 * (bytes as u64 + 16)).min((1 << 31) / (bytes as u64 + 16))
 }
 
 impl RegexCost {

@@ -2,11 +2,11 @@
 
 use std::cmp::Ordering;
 
+use super::collation::{Collate, Collation};
 use super::json::{self, push_string};
 use super::metadata::Meta;
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
-use super::order_key;
 use super::path::Path;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
@@ -20,6 +20,9 @@ pub struct Sort {
     pub(crate) parts: Vec<SortPart>,
     /// Whether a capped collection is read in insertion order instead, in the direction of `_id`.
     is_natural: bool,
+    pub(crate) collation: Collation,
+    /// Whether the collation puts some ids of the collection in another order than the stored one.
+    pub(crate) has_collated_ids: bool,
     model: ValueModel,
 }
 
@@ -32,10 +35,16 @@ pub struct SortPart {
     pub is_descending: bool,
 }
 
+impl Collate for Sort {
+    fn collate(&mut self, collation: &Collation) {
+        self.collation = collation.clone();
+    }
+}
+
 impl Sort {
     /// The order by `parts`, and then by `_id`.
     pub fn new(parts: Vec<SortPart>, model: ValueModel) -> Sort {
-        Sort { is_natural: parts.is_empty(), parts, model }
+        Sort { is_natural: parts.is_empty(), parts, collation: Collation::default(), has_collated_ids: false, model }
     }
 
     /// The order of a query that specifies none.
@@ -160,7 +169,12 @@ impl Sort {
 
     /// Whether it says nothing, or what is so anyway: by `_id`, ascending.
     pub fn is_by_id(&self) -> bool {
-        self.parts.first().is_none_or(|part| part.path.is_id() && !part.is_descending)
+        self.parts.first().is_none_or(|part| self.is_id(part) && !part.is_descending)
+    }
+
+    /// Whether a part is `_id` in its stored order, which leaves no ties.
+    pub(crate) fn is_id(&self, part: &SortPart) -> bool {
+        part.path.is_id() && !self.has_collated_ids
     }
 
     /// Bytes that sort as the documents do, as far as this decides; then `_id` does.
@@ -172,10 +186,7 @@ impl Sort {
 
     /// Appends bytes that sort as what stands at the paths.
     pub(crate) fn push_values(&self, key: &mut Vec<u8>, document: &[u8]) {
-        for part in &self.parts {
-            let value = extreme(&part.path, self.model.value(document), part.is_descending);
-            order_key::push(key, value.as_deref(), part.is_descending, self.model);
-        }
+        self.parts.iter().for_each(|part| part.push_value(key, self.model.value(document), &self.collation));
     }
 
     /// Bytes that sort as the documents do. No two documents of a collection have the same.
@@ -184,7 +195,7 @@ impl Sort {
         let mut key = self.values(document);
         let mut quoted = Vec::with_capacity(id.len() + 2);
         push_string(&mut quoted, id);
-        order_key::push(&mut key, Some(&quoted), false, self.model);
+        super::order_key::push(&mut key, Some(&quoted), false, self.model);
         key
     }
 
@@ -204,6 +215,14 @@ impl Sort {
         }
         out.push(b'}');
         out
+    }
+}
+
+impl SortPart {
+    /// Appends the order key of the value by which a document sorts.
+    pub(crate) fn push_value(&self, key: &mut Vec<u8>, document: Value<'_>, collation: &Collation) {
+        let value = extreme(&self.path, document, self.is_descending, collation);
+        collation.push_key(key, value.as_deref(), self.is_descending, document.model());
     }
 }
 
@@ -227,21 +246,30 @@ impl ElementOrder {
     }
 
     /// Sorts elements. Equal ones keep their order.
-    pub fn sort(&self, elements: &mut [Value<'_>]) {
+    pub fn sort(&self, elements: &mut [Value<'_>], collation: &Collation) {
         match self {
-            ElementOrder::Whole { is_descending: false } => elements.sort_by(|a, b| a.compare(*b)),
-            ElementOrder::Whole { is_descending: true } => elements.sort_by(|a, b| b.compare(*a)),
-            ElementOrder::By(sort) => elements.sort_by_cached_key(|element| sort.values(element)),
+            ElementOrder::Whole { is_descending: false } => elements.sort_by(|a, b| collation.compare(*a, *b)),
+            ElementOrder::Whole { is_descending: true } => elements.sort_by(|a, b| collation.compare(*b, *a)),
+            ElementOrder::By(sort) => elements.sort_by_cached_key(|element| {
+                let mut key = Vec::new();
+                sort.parts.iter().for_each(|part| part.push_value(&mut key, *element, collation));
+                key
+            }),
         }
     }
 }
 
 /// What stands at a path: of several values and elements the least, or the greatest.
-pub(crate) fn extreme<'a>(path: &Path, document: Value<'a>, greatest: bool) -> Option<Value<'a>> {
+pub(crate) fn extreme<'a>(
+    path: &Path,
+    document: Value<'a>,
+    greatest: bool,
+    collation: &Collation,
+) -> Option<Value<'a>> {
     let mut found: Option<Value<'_>> = None;
     let mut take = |value: Value<'a>| {
         let wanted = if greatest { Ordering::Greater } else { Ordering::Less };
-        if found.is_none_or(|found| value.compare(found) == wanted) {
+        if found.is_none_or(|found| collation.compare(value, found) == wanted) {
             found = Some(value);
         }
     };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use jettra_client::wire::ErrorCode;
 
+use super::collation::{Collate, Collation};
 use super::expression::Expression;
 use super::filter::{Condition, ElementTest, Filter, Test};
 use super::json;
@@ -41,13 +42,14 @@ enum Clause {
 }
 
 impl Validator {
-    pub(super) fn parse(json: Value<'_>) -> Result<Validator> {
+    pub(super) fn parse(json: Value<'_>, collation: &Collation) -> Result<Validator> {
         let forbidden = |name: &str| Error::bad_request(format!("a validator cannot contain {name}"));
         if let Some(name) = json::names(&json).find(|name| FORBIDDEN.contains(&&**name)) {
             return Err(forbidden(&name));
         }
         let at = Place::root(json.model());
-        let filter = Filter::parse_beside(&json, &at)?;
+        let mut filter = Filter::parse_beside(&json, &at)?;
+        filter.collate(collation);
         if at.together.now_ms.get().is_some() {
             return Err(forbidden("$$NOW"));
         }

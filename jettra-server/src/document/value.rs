@@ -8,11 +8,11 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::Deref;
 
+use super::collation::Collation;
 use super::extended::{Typed, wrapper_kind};
 use super::json::{Fields, compare_plain, unquote};
 use super::model::ValueModel;
 use super::number;
-use super::order_key;
 
 /// The types of values, in their order. Those that JSON lacks occur only in `bson` databases, whose keys contain these
 /// numbers.
@@ -152,9 +152,7 @@ impl<'a> Value<'a> {
 
     /// Bytes that sort as the value does.
     pub fn order_key(self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(self.bytes.len() + 8);
-        order_key::push_value(&mut out, self);
-        out
+        Collation::SIMPLE.key(self)
     }
 
     /// The text of a string; empty for other values.

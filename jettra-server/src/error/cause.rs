@@ -112,6 +112,7 @@ pub(crate) enum ValueFault {
     TypeMismatch,
     UnknownStage,
     UnknownTimeZone,
+    ViewCollation,
     /// The named operator cannot take one of its arguments. A suffix such as `:domain` tells several causes apart.
     Argument(&'static str),
 }
@@ -139,6 +140,7 @@ impl ValueFault {
             Self::TypeMismatch => "type_mismatch",
             Self::UnknownStage => "unknown_stage",
             Self::UnknownTimeZone => "unknown_time_zone",
+            Self::ViewCollation => "view_collation",
             Self::Argument(operator) => operator,
         }
     }

@@ -7,6 +7,7 @@ use crate::error::ValueFault;
 const CODES: &[(i32, &str)] = &[
     (14, "$add $subtract $multiply $divide"),
     (14, "$bitAnd $bitOr $bitXor"),
+    (167, ValueFault::ViewCollation.id()),
     (241, "$dateFromString"),
     (13027, IndexFault::OutOfBounds.id()),
     (16006, "$hour $minute $second $millisecond $dateToString $dateToParts"),

@@ -101,6 +101,7 @@ impl Advice {
                     advice.extend(foreign_field(operands).and_then(|field| Advice::for_join(&operands.from, &field)));
                     advice.extend(Advice::for_stages(&lookup.pipeline));
                 }
+                Operator::GraphLookup(graph) => advice.extend(Advice::for_join(&graph.from, &graph.connect_to)),
                 Operator::Facet(facets) => {
                     advice.extend(facets.iter().flat_map(|(_, facet)| Advice::for_stages(facet)))
                 }

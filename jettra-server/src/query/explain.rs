@@ -20,7 +20,7 @@ use super::source::{Found, Items, Source};
 use super::view::Database;
 use crate::document::index::PRIMARY;
 use crate::document::path::Path;
-use crate::document::{Filter, Sort};
+use crate::document::{Collation, Filter, Sort};
 use crate::error::{Error, Result};
 use crate::storage::Order;
 
@@ -95,13 +95,17 @@ impl Collections for Recorder {
         *ended = running.extract_if(.., |work| Arc::strong_count(work) == 1).fold(*ended, plus);
         running.push(choice.work.clone());
         if scans.len() < MAX_SCANS && scans.iter().all(|(known, _)| known.collection != scan.collection) {
-            scans.push((scan.clone(), choice));
+            scans.push((scan::collated(&*self.database.source(&scan.collection), scan)?.into_owned(), choice));
         }
         Ok(found)
     }
 
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<exec::Access> {
         self.plain.access(collection, filter, sort)
+    }
+
+    fn collation(&self, collection: &str) -> Collation {
+        self.plain.collation(collection)
     }
 
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
@@ -141,8 +145,7 @@ fn record(
     };
     let source = database.source(&scan.collection);
     let planner = Planner::new(&*source, scan);
-    let (paths, sorts) =
-        (planner.candidates(), |path: &Access| !path.is_ordered() && id_order(&scan.sort.parts).is_none());
+    let (paths, sorts) = (planner.candidates(), |path: &Access| !path.is_ordered() && id_order(&scan.sort).is_none());
     let tried: Vec<_> = choice.losers.iter().map(|(path, _)| path).chain([&choice.path]).map(input).collect();
     let is_alternative = |path: &&Access| scan.hint.is_none() && (path.is_narrowed() || path.as_index().is_some());
     let untried = paths

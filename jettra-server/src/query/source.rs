@@ -7,11 +7,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::memory::Budget;
-use crate::document::ValueModel;
 use crate::document::index::IndexDefinition;
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::path::Path;
+use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 use crate::state::InsertionOrder;
 use crate::storage::Order;
@@ -73,6 +73,11 @@ pub trait Source: Send + Sync {
     /// The order of a capped collection.
     fn insertion_order(&self) -> Option<InsertionOrder> {
         None
+    }
+
+    /// The collation of queries that name none.
+    fn collation(&self) -> Collation {
+        self.options().map(|options| options.collation.clone()).unwrap_or_default()
     }
 
     /// How many documents there are.

@@ -48,7 +48,7 @@ impl From<&crate::state::Index> for Index {
             definition: index.definition.clone(),
             is_ready: index.is_ready(),
             is_multikey: index.is_multikey,
-            contents: index.contents.unwrap_or(Contents::UNKNOWN),
+            contents: index.contents.unwrap_or(Contents::UNKNOWN).under(index.definition.collation()),
         }
     }
 }
@@ -147,7 +147,7 @@ impl Database {
     pub(super) fn executor_on(self: &Arc<Self>, stored: Arc<dyn Collections>, budget: Budget) -> Executor {
         let database = self.clone();
         let options_of = Arc::new(move |name: &str| database.source(name).options().cloned());
-        Executor { collections: Arc::new(WithViews::new(stored, options_of)), budget }
+        Executor::new(Arc::new(WithViews::new(stored, options_of)), budget)
     }
 
     pub fn is_view(&self, name: &str) -> bool {

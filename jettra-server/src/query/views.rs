@@ -12,8 +12,8 @@ use super::memory::Budget;
 use super::source::{Found, Items};
 use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
-use crate::document::{Filter, Sort, Value, ValueModel};
-use crate::error::{CollectionFault, Error, Result};
+use crate::document::{Collation, Filter, Sort, Value, ValueModel};
+use crate::error::{CollectionFault, Error, Result, ValueFault};
 
 /// The number of views that may be defined on each other.
 pub const MAX_VIEW_DEPTH: usize = 20;
@@ -62,9 +62,15 @@ impl Collections for WithViews {
             return Err(too_deep(&scan.collection));
         }
         budget.step()?;
+        let collation = self.collation(&scan.collection);
+        if scan.collation.as_ref().is_some_and(|own| *own != collation) {
+            let message = format!("a query cannot override the collation of the view {}", scan.collection);
+            return Err(Error::bad_request(message).with_fault_id(ValueFault::ViewCollation.id()));
+        }
+        let scan = &Scan { collation: Some(collation), ..scan.clone() };
         let plan = expand(scan, view, self.pipeline(scan, view, budget)?)?;
         let collections = Arc::new(WithViews { depth: self.depth + 1, ..self.clone() });
-        let rows = exec::with_stack(|| exec::run(plan, &Executor { collections, budget: budget.clone() }))?;
+        let rows = exec::with_stack(|| exec::run(plan, &Executor::new(collections, budget.clone())))?;
         Ok(Box::new(rows.map(|row| row.map(|body| Found { id: String::new(), body }))))
     }
 
@@ -73,6 +79,10 @@ impl Collections for WithViews {
             return Ok(Access { is_narrowed: false, is_ordered: false });
         }
         self.stored.access(collection, filter, sort)
+    }
+
+    fn collation(&self, collection: &str) -> Collation {
+        self.stored.collation(collection)
     }
 
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {

@@ -12,7 +12,7 @@ pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::names::shown;
-use crate::document::{IndexDefinition, ValueModel, date_literal};
+use crate::document::{Collation, CollectionName, DatabaseName, IndexDefinition, ValueModel, date_literal};
 use crate::error::{Error, Result};
 use crate::state::{Answer, Command, Index, IndexBy, IndexState, Op, RequestKey};
 use crate::{feature, limits};
@@ -35,7 +35,9 @@ pub async fn list(service: &Service, context: &Context, (db, col): &Namespace) -
     service.check_name(context, db, col).await?;
     let index = service.wait_until_readable(context).await?;
     let state = service.cluster.state()?;
-    Ok(IndexList { indexes: state.indexes(db, col), documents: state.count(db, col), index })
+    let mut indexes = state.indexes(db, col);
+    indexes.retain(|(index, _)| !index.definition.is_built_in());
+    Ok(IndexList { indexes, documents: state.count(db, col), index })
 }
 
 /// The state of an index when the request to create it returns.
@@ -73,7 +75,7 @@ pub async fn create(
         Ok(IndexCreation { status, index, ttl })
     };
     let Some(definition) = definition else { return unchanged(None) };
-    let mut definition = definition.settled()?;
+    let mut definition = definition.with_default_collation(default_collation(service, context, (&db, &col)).await?)?;
     if service.cluster.state()?.feature_level() < feature::INDEX_TYPES {
         definition.background = None;
     }
@@ -97,6 +99,18 @@ pub async fn create(
     }
     let (status, index) = build(service, &context.call, context.key()?, (db, col), definition).await?;
     Ok(IndexCreation { status, index, ttl })
+}
+
+/// The collation of a new index that names none.
+async fn default_collation(
+    service: &Service,
+    context: &Context,
+    (db, col): (&DatabaseName, &CollectionName),
+) -> Result<Collation> {
+    if service.cluster.state()?.feature_level() >= feature::COLLATIONS {
+        service.wait_until_readable(context).await?;
+    }
+    Ok(service.cluster.state()?.collation(db, col.as_str()))
 }
 
 /// Whether `existing` is what the request for `wanted` created when date literals were still stored as plain strings.

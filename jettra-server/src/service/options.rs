@@ -181,9 +181,14 @@ fn index_change(
         return Err(Error::bad_request("the _id index is built in and cannot be changed"));
     }
     let pattern = selector.is_object().then(|| KeyPattern::of_json(selector)).transpose()?;
-    let mut found = state.indexes(db, col).into_iter().map(|(index, _)| index.definition.clone()).filter(|index| {
-        pattern.as_ref().map_or_else(|| index.name == selector.text(), |pattern| index.has_pattern(pattern))
-    });
+    let mut found = state
+        .indexes(db, col)
+        .into_iter()
+        .map(|(index, _)| index.definition.clone())
+        .filter(|index| !index.is_built_in())
+        .filter(|index| {
+            pattern.as_ref().map_or_else(|| index.name == selector.text(), |pattern| index.has_pattern(pattern))
+        });
     match (found.next(), found.next()) {
         (Some(index), None) => Ok((index.clone(), IndexChange { name: index.name.clone(), ..change })),
         (None, _) => Err(CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {}", quoted(selector)))),

@@ -9,7 +9,7 @@ use super::shared::Service;
 use super::stream::Output;
 use super::{access, relay};
 use crate::dialect::{Find, Operation, Statement};
-use crate::document::{DatabaseName, ValueModel};
+use crate::document::{Collation, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::query::logical::{IndexChoice, Pipeline, Scan};
@@ -23,6 +23,7 @@ pub async fn find(
     is_explained: bool,
 ) -> Result<QueryResult<Output>> {
     if let Some(owner) = relay::owner(service, context) {
+        check_collation_relay(service, spec.collation.as_deref())?;
         let (db, col) = (db.to_string(), col.to_string());
         let operation = if is_explained {
             relay::Operation::Explain { db, col, spec }
@@ -47,10 +48,16 @@ pub async fn count(
     spec: CountSpec,
 ) -> Result<QueryResult<u64>> {
     if let Some(owner) = relay::owner(service, context) {
+        check_collation_relay(service, spec.collation.as_deref())?;
         let operation = relay::Operation::Count { db: db.to_string(), col: col.to_string(), spec };
         return owner.call(service, context, operation).await;
     }
-    if spec.filter.is_none() && spec.hint.is_none() && spec.at.is_none() && context.transaction.is_none() {
+    if spec.filter.is_none()
+        && spec.hint.is_none()
+        && spec.collation.is_none()
+        && spec.at.is_none()
+        && context.transaction.is_none()
+    {
         access::check_read(&context.principal, &db)?;
         service.check_name(context, &db, &col).await?;
         let position = Some(ReadPosition { index: service.wait_until_readable(context).await?, rev: None });
@@ -80,12 +87,16 @@ async fn execute_count(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
-    CountSpec { filter, hint, at }: CountSpec,
+    CountSpec { filter, hint, collation, at }: CountSpec,
     is_explained: bool,
 ) -> Result<Outcome> {
     let parse = |model| {
+        let collation = Collation::of_text(collation.as_deref())?;
         let scan = Scan::new(col.as_str(), parse_filter(filter.as_deref(), model)?);
-        Ok(explain_if(is_explained, Operation::Count(Scan { hint: hint.map(IndexChoice::Name), ..scan })))
+        Ok(explain_if(
+            is_explained,
+            Operation::Count(Scan { hint: hint.map(IndexChoice::Name), ..scan }).with_collation(collation),
+        ))
     };
     parse_and_execute(service, context, db, ParseCost::of_json(&filter), parse, Delivery::Page { at }).await
 }
@@ -96,22 +107,30 @@ pub async fn aggregate(
     context: &Context,
     (db, collection): Namespace,
     json: &[u8],
+    collation: Option<String>,
     is_explained: bool,
 ) -> Result<QueryResult<Output>> {
     // Invalid UTF-8 cannot be relayed, and fails when it is parsed.
     if let Some(owner) = relay::owner(service, context)
         && let Ok(pipeline) = String::from_utf8(json.to_vec())
     {
+        check_collation_relay(service, collation.as_deref())?;
         let (db, col) = (db.to_string(), collection.to_string());
         let operation = if is_explained {
             check_explain_relay(service)?;
-            relay::Operation::ExplainAggregate { db, col, pipeline }
+            relay::Operation::ExplainAggregate { db, col, pipeline, collation }
         } else {
-            relay::Operation::Aggregate { db, col, pipeline }
+            relay::Operation::Aggregate { db, col, pipeline, collation }
         };
         return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
     }
-    let parse = |model| Ok(explain_if(is_explained, Operation::aggregate(&collection, Pipeline::parse(json, model)?)));
+    let collation = Collation::of_text(collation.as_deref())?;
+    let parse = |model| {
+        Ok(explain_if(
+            is_explained,
+            Operation::aggregate(&collection, Pipeline::parse(json, model)?).with_collation(collation),
+        ))
+    };
     parse_and_execute(service, context, db, ParseCost::of_json([json]), parse, Delivery::Whole).await?.into_output()
 }
 
@@ -120,12 +139,20 @@ fn explain_if(is_explained: bool, statement: Statement) -> Statement {
 }
 
 fn check_explain_relay(service: &Service) -> Result<()> {
-    if service.cluster.state()?.feature_level() >= feature::EXPLAIN_RELAY {
+    check_relay(service, "explain", feature::EXPLAIN_RELAY)
+}
+
+/// An older node would ignore the collation.
+fn check_collation_relay(service: &Service, collation: Option<&str>) -> Result<()> {
+    collation.map_or(Ok(()), |_| check_relay(service, "collation", feature::COLLATIONS))
+}
+
+fn check_relay(service: &Service, option: &str, level: u64) -> Result<()> {
+    if service.cluster.state()?.feature_level() >= level {
         return Ok(());
     }
     Err(Error::bad_request(format!(
-        "explain: below feature level {}, send this request to the node that began the transaction",
-        feature::EXPLAIN_RELAY
+        "{option}: below feature level {level}, send this request to the node that began the transaction"
     )))
 }
 

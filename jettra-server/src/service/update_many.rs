@@ -25,7 +25,7 @@ use crate::query::{Budget, Database};
 use super::update_one;
 use crate::document::size::DocumentLimit;
 use crate::document::update::UpdateTime;
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
+use crate::document::{Collate, CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::limits;
@@ -80,12 +80,16 @@ pub async fn find_and_modify(
             "the positional projection $ is not supported when a document is modified: use $elemMatch",
         ));
     }
+    let own_collation = spec.modification.condition.collation.clone();
     let mut result =
-        run(service, context, namespace, UpdateSpec { image: Some(image), fields: fields.clone(), ..spec }).await?;
+        run(service, context, namespace.clone(), UpdateSpec { image: Some(image), fields: fields.clone(), ..spec })
+            .await?;
     if result.document.is_none() && (result.matched > 0 || (result.written > 0 && image == Image::After)) {
         let message = "an earlier attempt of this request was applied in the transaction, and its result was not stored: read the document";
         return Err(Error::conflict(message).with("applied", true));
     }
+    let (mut fields, state) = (fields.clone(), service.cluster.state()?);
+    fields.collate(&own_collation.unwrap_or_else(|| state.collation(&namespace.0, namespace.1.as_str())));
     result.document = result.document.take().map(|document| fields.apply(document, &filter)).transpose()?;
     Ok(result)
 }
@@ -165,8 +169,9 @@ async fn read_and_propose(
             let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
                 let gathered = tracked.run(&budget, || {
-                    task.gather(
-                        session.database(place.0.clone(), task.model),
+                    let database = session.database(place.0.clone(), task.model);
+                    task.collated(database.source(place.1.as_str()).collation()).gather(
+                        database,
                         &rev_of,
                         &place,
                         session.update_time(now_ms),
@@ -235,9 +240,11 @@ async fn attempt(
             let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
             Ok(found.map_or(0, |(rev, _)| rev))
         };
+        let database = Database::at(state.clone(), place.0.clone(), pin.clone(), task.model);
+        let task = task.collated(database.source(place.1.as_str()).collation());
         let mut gathered = tracked.run(&budget, || {
             task.gather(
-                Database::at(state.clone(), place.0.clone(), pin.clone(), task.model),
+                database,
                 &rev_of,
                 &place,
                 UpdateTime::at(now_ms, pin.rev(), state.feature_level()),
@@ -342,14 +349,7 @@ impl UpdateSpec {
         let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         let editor = self.editor()?;
-        let resolved = self
-            .modification
-            .condition
-            .has_subqueries()
-            .then(|| self.modification.condition.resolved(&executor))
-            .transpose()?;
-        let condition = resolved.as_ref().unwrap_or(&self.modification.condition);
-        condition.check_names(col, &|filter, sample| executor.exists(col.as_str(), filter, sample))?;
+        let condition = &*self.modification.prepared_condition(col, &executor)?;
         let sort = &self.modification.sort;
         let scan = Scan { after: self.after.clone(), ..self.modification.scan(col, condition) };
         // The previous match, if the update may be split after it.

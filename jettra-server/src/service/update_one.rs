@@ -66,6 +66,9 @@ fn command(
     if !is_plain || state.feature_level() < level || col.as_str() == RULES {
         return None;
     }
+    if !modification.collation(|| state.collation(db, col.as_str())).is_simple() && spec.compares_strings() {
+        return None;
+    }
     let filter_json = Filter::to_json(filter);
     let update = match &modification.change {
         Some(Change::Assignments(assignments)) => {

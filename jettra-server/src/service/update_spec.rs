@@ -1,5 +1,6 @@
 //! An update or a delete as the service runs it, and its result.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::documents::unexpected_result;
 use super::parsing::ParseCost;
 use crate::dialect::{Change, Editor, Modification, Returning};
-use crate::document::ValueModel;
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::FindProjection;
@@ -98,6 +99,28 @@ impl UpdateSpec {
             after: None,
             is_declined: false,
         }
+    }
+
+    /// The update with its collation, or else the collection's, applied to all of its parts.
+    pub(super) fn collated(&self, default: Collation) -> Cow<'_, UpdateSpec> {
+        let collation = self.modification.collation(|| default);
+        if collation.is_simple() {
+            return Cow::Borrowed(self);
+        }
+        let mut spec = self.clone();
+        spec.modification.condition.collate(&collation);
+        spec.modification.sort.collate(&collation);
+        spec.editor.iter_mut().flatten().for_each(|editor| editor.collate(&collation));
+        spec.returning.iter_mut().for_each(|returning| returning.collate(&collation));
+        spec.fields.collate(&collation);
+        Cow::Owned(spec)
+    }
+
+    /// Whether a collation may change which documents it writes, or how.
+    pub(super) fn compares_strings(&self) -> bool {
+        self.modification.condition.filter().test.compares_strings()
+            || !self.modification.sort.parts.is_empty()
+            || self.editor.iter().flatten().any(|editor| editor.compares_values())
     }
 
     /// The parsed change; `None` for a delete.

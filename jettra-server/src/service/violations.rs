@@ -9,6 +9,7 @@ use super::context::Context;
 use super::query::rows::QueryResult;
 use super::query::view::{self, Scope, View};
 use super::shared::Service;
+use crate::document::Collation;
 use crate::document::path::Path;
 use crate::document::rule::{Rule, RuleCache, Rules, Work};
 use crate::document::value::Kind;
@@ -148,7 +149,9 @@ fn missing(view: &View, rule: &Rule, document: &[u8]) -> Result<Option<String>> 
     for value in values {
         let text = format!(r#"{{"{}":{{"$eq":{}}}}}"#, path.text(), String::from_utf8_lossy(value.bytes()));
         let filter = Filter::parse_replicated(text.as_bytes(), crate::feature::LEVEL, ValueModel::Json)?;
-        if !view.executor.exists(target, &filter, None)? {
+        // Rules compare by code points in every collection.
+        let scan = Scan { limit: Some(1), collation: Some(Collation::default()), ..Scan::new(target, filter) };
+        if view.executor.scan(&scan)?.next().transpose()?.is_none() {
             let shown = match value.kind() {
                 Kind::String => value.text(),
                 _ => String::from_utf8_lossy(value.bytes()),

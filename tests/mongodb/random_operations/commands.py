@@ -9,7 +9,16 @@ from bson_values import IDS
 from .pipelines import Pipelines
 from .values import FIELDS, PATHS, Document
 
+CASELESS = {"locale": "en", "strength": 2}
+COLLATIONS = [
+    *[CASELESS] * 4,
+    {"locale": "fr", "strength": 1},
+    {"locale": "sv", "numericOrdering": True, "caseFirst": "upper"},
+    {"locale": "de", "strength": 1, "caseLevel": True, "alternate": "shifted"},
+]
 INDEXES = [
+    *({"key": key, "collation": CASELESS} for key in ({"s": -1}, {"a": 1}, {"l": 1}, {"n": 1, "s": 1})),
+    {"key": {"s": 1}, "unique": True, "partialFilterExpression": {"s": {"$gt": "a"}}, "collation": CASELESS},
     *({"key": {path: 1}} for path in ("a", "n", "s", "t", "l", "o", "o.x", "r.x")),
     {"key": {"m": -1}},
     {"key": {"s": 1, "n": -1}},
@@ -49,6 +58,7 @@ class Commands(Pipelines):
             ("$set", self.choice(["l.$[]", "r.$[].y", "l.4", "_id"]), self.value()),
             ("$unset", path, ""),
             ("$inc", number, self.value_at("n")),
+            ("$bit", number, {self.choice(["and", "or", "xor"]): self.choice([1, 6, -2])}),
             ("$mul", number, self.value_at("n")),
             (self.choice(["$min", "$max"]), path, self.value_at(path)),
             ("$rename", self.choice(["a", "n", "o.x", "missing"]), self.choice(["b", "z", "o.z"])),
@@ -130,4 +140,9 @@ class Commands(Pipelines):
     def command(self, data: Data) -> Document:
         weights = {self.find: 28, self.aggregate: 34, self.count: 4, self.distinct: 4, self.insert: 5,
                    self.find_and_modify: 6, partial(self.update, data): 17, partial(self.delete, data): 2}
-        return self.choices(list(weights), list(weights.values()))[0]()
+        command = self.choices(list(weights), list(weights.values()))[0]()
+        if "insert" not in command and self.chance(0.25):
+            # `distinct` may return any one of several equal strings.
+            collation = {"locale": "en", "strength": 5} if "distinct" in command else self.choice(COLLATIONS)
+            command.get("updates", command.get("deletes", [command]))[0]["collation"] = collation
+        return command

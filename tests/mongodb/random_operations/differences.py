@@ -91,6 +91,9 @@ DIFFERENCES = {
     "dates in expressions end with the year 9999": Difference(
         evaluate({"$year": "$a"}), [{"_id": 1, "a": DatetimeMS(1 << 48)}], has_a_late_year
     ),
+    "trigonometric functions have the precision of a double": Difference(
+        evaluate({"$sin": Decimal128("1")}), [{"_id": 1}]
+    ),
     "an error may have another code": Difference(evaluate({"$split": ["a", 1]}), [{"_id": 1}], has_another_code),
     "only changed documents count as modified": Difference(
         update({"$push": {"a": {"$each": [1], "$slice": 0}}}), [{"_id": 1, "a": []}], counts_an_unchanged_document

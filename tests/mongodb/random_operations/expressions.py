@@ -7,7 +7,8 @@ from typing import Any
 from bson import Int64, Regex
 from bson_values import DATES, show
 
-from .values import FIELDS, Values
+from .patterns import Patterns
+from .values import FIELDS
 
 FIELD_PATH = re.compile(r'"\$[a-z_]')
 # Arguments that are drawn from a list. Any other argument names a kind of expression.
@@ -16,7 +17,9 @@ CHOICES: dict[str, list[Any]] = {
     "offset": [-2, -1, 0, 1, 2, Int64(40)],
     "count": [1, 2, Int64(3)],
     "part": ["a", "b", " ", ",", "é"],
-    "pattern": ["a", "^(a)(b)?", "[^a]", Regex("B", "i")],
+    "pattern": ["a", "^(a)(b)?", "[^a]", Regex("B", "i"), {"$concat": ["^", {"$substrCP": [{"$type": "$a"}, 0, 1]}]}],
+    "integer": [6, -3, Int64(2**40 + 3), "$n", *[{"$convert": {"input": "$m", "to": "long", "onError": 5}}] * 3],
+    "double": [{"$convert": {"input": field, "to": "double", "onError": "a"}} for field in ("$n", "$m")],
     "order": [1, -1],
     "name": ["x", "y", "z"],
     "flag": [True, False],
@@ -49,9 +52,14 @@ SIGNATURES: dict[str, list[tuple[str, Any]]] = {
         ("$sum $avg $stdDevPop $stdDevSamp $size", ["array"]),
         ("$subtract", ["date", "date"]),
         ("$toLong $toDouble", ["date"]),
+        ("$bitAnd $bitOr $bitXor", ["integer", "integer", "integer?"]),
+        ("$bitNot", ["integer"]),
+        ("$pow", ["offset", "index"]),
+        ("$degreesToRadians $radiansToDegrees", ["number"]),
+        ("$bsonSize", ["object"]),
         ("$cmp", ["any", "any"]),
         ("$strcasecmp", ["string", "string"]),
-        ("$strLenCP $strLenBytes", ["string"]),
+        ("$strLenCP $strLenBytes $binarySize", ["string"]),
         ("$indexOfCP $indexOfBytes", ["string", "part", "index?"]),
         ("$indexOfArray", ["array", "any", "index?"]),
         (DATE_PARTS, ZONED),
@@ -120,6 +128,13 @@ SIGNATURES: dict[str, list[tuple[str, Any]]] = {
         ("$toObjectId", ["hex"]),
     ],
 }
+# The last digit of these depends on the mathematical library, also between two builds of MongoDB.
+FUNCTIONS = [
+    ("$sqrt $exp $ln $log10", ["number"]),
+    ("$pow $log", ["number", "number"]),
+    ("$sin $cos $tan $asin $acos $atan $sinh $cosh $tanh $asinh $acosh $atanh", ["double"]),
+    ("$atan2", ["double", "double"]),
+]
 OPERATORS = {
     kind: [(name, arguments) for names, arguments in rows for name in names.split()]
     for kind, rows in SIGNATURES.items()
@@ -127,12 +142,16 @@ OPERATORS = {
 OPERATORS["any"] = [operator for operators in OPERATORS.values() for operator in operators]
 
 
-class Expressions(Values):
+class Expressions(Patterns):
     def call(self, kind: str = "any", depth: int = 1) -> Any:
         """Prefers arguments that read a field: MongoDB reports an error in a constant even if no document is read."""
         name, signature = self.choice(OPERATORS[kind])
         draws = [self.arguments(signature, depth) for _ in range(8)]
         return {name: next((one for one in draws if FIELD_PATH.search(show(one))), draws[0])}
+
+    def function(self) -> Any:
+        names, signature = self.choice(FUNCTIONS)
+        return {self.choice(names.split()): self.arguments(signature, 0)}
 
     def arguments(self, signature: Any, depth: int) -> Any:
         if isinstance(signature, dict):

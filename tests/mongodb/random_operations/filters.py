@@ -10,6 +10,7 @@ from .expressions import Expressions
 from .values import FIELDS, PATHS, Document
 
 RANGES = ["$gt", "$gte", "$lt", "$lte"]
+BIT_TESTS = ["$bitsAllSet", "$bitsAnySet", "$bitsAllClear", "$bitsAnyClear"]
 TYPES = ["double", "string", "object", "array", "binData", "objectId", "bool", "date", "null", "regex", "javascript",
          "javascriptWithScope", "int", "timestamp", "long", "decimal", "minKey", "maxKey", "number", 1, 2, 16, 18]
 
@@ -34,6 +35,8 @@ class Filters(Expressions):
             lambda: {"$type": self.choice([self.choice(TYPES), self.sample(TYPES, 4)])},
             lambda: self.choice([
                 {"$regex": self.choice(["^a", "B", "^.$"]), "$options": self.choice(["", "i", "s"])},
+                {"$regex": self.choice(["^a", ""]) + self.pattern(1), "$options": self.options().replace("x", "")},
+                {self.choice(BIT_TESTS): self.choice([0, 1, 6, [], [0, 1], [9, 70], b"\x03", b"\x01\x02"])},
                 {"$mod": [self.choice([2, 3, -2]), self.choice([0, 1])]},
                 {"$size": self.randint(0, 3)},
                 {"$all": self.several(lambda: self.operand(path), 0, 2)},

@@ -10,7 +10,7 @@ from bson_values import CODEC, show
 from pymongo.errors import OperationFailure
 
 from .commands import Data
-from .pipelines import SET_FIELD, UNORDERED_STAGES
+from .pipelines import ROUNDED_FIELD, SET_FIELD, UNORDERED_STAGES
 from .values import Document
 
 WRITES = ("insert", "update", "delete", "findAndModify")
@@ -80,6 +80,8 @@ def result_of(command: Document, reply: Document) -> Any:
     for row in rows:
         if isinstance(row.get(SET_FIELD), list):
             row[SET_FIELD].sort(key=show)
+        if isinstance(number := row.get(ROUNDED_FIELD), (float, Decimal128)):
+            row[ROUNDED_FIELD] = f"{type(number).__name__} {by_value(number):.10g}"
     if any(name in stage for stage in command.get("pipeline", []) for name in UNORDERED_STAGES):
         rows.sort(key=show)
     return rows

@@ -8,8 +8,10 @@ from .values import Document
 
 # These stages return their groups in any order, so they only end a pipeline.
 UNORDERED_STAGES = ("$group", "$sortByCount")
-# The field for the result of `$addToSet`, whose elements have any order.
+# The field for the result of `$addToSet` or `$graphLookup`, whose elements have any order.
 SET_FIELD = "set"
+# The field for the result of a mathematical function, whose type and first digits are compared.
+ROUNDED_FIELD = "rounded"
 
 
 class Pipelines(Filters):
@@ -60,7 +62,25 @@ class Pipelines(Filters):
             {"$facet": {"first": [{"$limit": 1}], "matches": [{"$match": self.filter()}, {"$count": "count"}]}},
         ])
 
+    def graph_lookup(self) -> Document:
+        start, source, target = self.choices(["n", "m", "l", "s", "r.x", "_id"], k=3)
+        edges = {"startWith": "$" + start, "connectFromField": source, "connectToField": target}
+        options = self.some(maxDepth=self.randint(0, 2), depthField="depth", restrictSearchWithMatch=self.filter())
+        return {"$graphLookup": {"from": self.choice("cd"), **edges, "as": SET_FIELD, **options}}
+
+    def special_pipeline(self) -> list[Document]:
+        verdicts = self.sample(["$$KEEP", "$$PRUNE", "$$DESCEND", "$$DESCEND"], 2)
+        pipelines: list[list[Document]] = [
+            *[[{"$limit": 1}, {"$project": {"v": self.search()}}]] * 2,
+            *[[{"$limit": 2}, {"$project": {ROUNDED_FIELD: self.function()}}]] * 2,
+            [self.graph_lookup()],
+            [{"$redact": {"$cond": [{"$gt": ["$x", self.choice([1, "$$ROOT.n"])]}, *verdicts]}}],
+        ]
+        return self.choice(pipelines)
+
     def pipeline(self) -> list[Document]:
+        if self.chance(0.2):
+            return self.special_pipeline()
         stages = [{"$match": self.query()}] if self.chance(0.3) else []
         if self.chance(0.45):
             return [*stages, {"$project": {"v": self.call()}}]

@@ -16,8 +16,9 @@ MAX_ATTEMPTS = 200
 REQUIRED = {"_id", "cursor", "q", "u", "key", "updates", "deletes", "documents", "pipeline", "update", "remove",
             "multi", "limit"}
 # The operands of these members are not reduced.
-OPAQUE = {"$lookup", "$bucket", "$unwind", "$facet", "$top", "$bottom", "$topN", "$bottomN", "$literal", "limit"}
-CLAUSES = {"filter", "query", "sort", "projection", "fields", "skip", "upsert", "arrayFilters"}
+OPAQUE = {"$lookup", "$bucket", "$unwind", "$facet", "$top", "$bottom", "$topN", "$bottomN", "$literal", "limit",
+          "$graphLookup", "$redact", "collation"}
+CLAUSES = {"filter", "query", "sort", "projection", "fields", "skip", "upsert", "arrayFilters", "collation"}
 
 
 def is_operator(value: Any) -> bool:

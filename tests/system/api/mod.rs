@@ -4,6 +4,7 @@ mod activity;
 mod body_fields;
 mod bson;
 mod budget;
+mod collations;
 mod collections;
 mod commands;
 mod connections;

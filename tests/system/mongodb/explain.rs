@@ -144,7 +144,7 @@ async fn a_plan_has_the_stages_of_mongodb() {
         }
     }
     connection.run("bson", doc! { "explain": { "delete": "items", "deletes": [] } }).await.error(code::BAD_VALUE);
-    for command in [insert(doc! {}), doc! { "distinct": "items", "key": "a", "collation": { "locale": "fr" } }] {
+    for command in [insert(doc! {}), doc! { "distinct": "items", "key": "a", "unheardOf": 1 }] {
         assert!(!connection.run("bson", doc! { "explain": command }).await.is_ok());
     }
 }

@@ -38,6 +38,12 @@ impl Call {
         &self.chain[method][0]
     }
 
+    /// The collation of the cursor or of the options; null if there is none.
+    pub fn collation(&self) -> &Value {
+        let options = self.chain[&self.method].as_array().and_then(|arguments| arguments.last());
+        options.and_then(|options| options.get("collation")).unwrap_or(self.cursor("collation"))
+    }
+
     pub fn writes(&self) -> bool {
         !matches!(self.method.as_str(), "find" | "countDocuments" | "distinct" | "aggregate" | "getIndexes")
     }

@@ -65,7 +65,7 @@ fn without_cursor(call: &Call, reply: Reply) -> Outcome {
 fn command(call: &Call) -> Value {
     let collection = &call.collection;
     let [first, mut second, options] = [0, 1, 2].map(|position| call.argument(position));
-    without_nulls(match call.method.as_str() {
+    let mut command = match call.method.as_str() {
         "find" => json!({
             "find": collection, "filter": first, "projection": call.projection(), "sort": call.cursor("sort"),
             "skip": call.cursor("skip"), "limit": call.cursor("limit"), "hint": call.cursor("hint"),
@@ -104,5 +104,10 @@ fn command(call: &Call) -> Value {
         }
         "getIndexes" => json!({ "listIndexes": collection }),
         other => panic!("scripts do not support {other}"),
-    })
+    };
+    let statement = ["/updates/0", "/deletes/0"].into_iter().find(|path| command.pointer(path).is_some());
+    if call.method != "createIndex" && !call.collation().is_null() {
+        command.pointer_mut(statement.unwrap_or("")).unwrap()["collation"] = call.collation().clone();
+    }
+    without_nulls(command)
 }

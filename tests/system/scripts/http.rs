@@ -29,11 +29,12 @@ fn request(node: &Node, db: &str, call: &Call) -> Option<RequestBuilder> {
         |method: &str, name: &str| node.request(method, &format!("/api/{name}?db={db}&col={}", call.collection));
     let [first, second, options] = [0, 1, 2].map(|position| call.argument(position));
     let by_id = |method: &str| Some(route(method, "doc").query(&[("id", sole(&first, "_id")?.as_str()?)]));
+    let collation = Vec::from_iter(call.collation().as_object().map(|_| ("collation", call.collation().to_string())));
     let upserts = options["upsert"] == true;
     Some(match call.method.as_str() {
         "find" => node.request("POST", "/api/query").body(query(db, call, false).to_string()),
-        "countDocuments" => route("GET", "count").query(&[("filter", first.to_string())]),
-        "aggregate" => route("POST", "aggregate").body(first.to_string()),
+        "countDocuments" => route("GET", "count").query(&collation).query(&[("filter", first.to_string())]),
+        "aggregate" => route("POST", "aggregate").query(&collation).body(first.to_string()),
         "insertOne" => route("POST", "doc").header("If-None-Match", "*").body(first.to_string()),
         "insertMany" => route("POST", "docs").body(first.to_string()),
         "replaceOne" if upserts => by_id("PUT")?.body(second.to_string()),
@@ -43,7 +44,7 @@ fn request(node: &Node, db: &str, call: &Call) -> Option<RequestBuilder> {
             let index = without_nulls(json!({
                 "db": db, "col": call.collection, "keys": first.as_object()?.iter().collect::<Vec<_>>(),
                 "name": second["name"], "unique": second["unique"], "sparse": second["sparse"],
-                "filter": second["partialFilterExpression"],
+                "filter": second["partialFilterExpression"], "collation": call.collation(),
             }));
             node.request("POST", "/api/index").body(index.to_string())
         }
@@ -55,7 +56,7 @@ fn query(db: &str, call: &Call, explains: bool) -> Value {
     without_nulls(json!({
         "db": db, "col": call.collection, "filter": call.argument(0), "fields": call.projection(),
         "sort": call.cursor("sort"), "offset": call.cursor("skip"), "hint": call.cursor("hint"),
-        "limit": call.cursor("limit").as_u64().unwrap_or(0), "explain": explains,
+        "limit": call.cursor("limit").as_u64().unwrap_or(0), "explain": explains, "collation": call.collation(),
     }))
 }
 

@@ -33,10 +33,13 @@ macro_rules! scripts {
 
 scripts!(
     changed_collection,
+    collations,
     computed_projections,
     counts,
     deletes,
     finds,
+    functions,
+    graphs,
     groups,
     index_names,
     inserts,

@@ -8,12 +8,12 @@ use crate::dialect::operation::{Condition, Index, IndexChoice};
 use crate::dialect::parameters::Dollars;
 use crate::dialect::relaxed::{self, Dates, Position};
 use crate::dialect::text::{Place, Reader};
-use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::index::EXTENDED_OPTIONS;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::names::shown;
 use crate::document::value::{Kind, Value};
+use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result};
 
 /// Unsupported methods, each with its replacement.
@@ -155,6 +155,11 @@ impl Call {
         Ok(Options { place, json, model: self.model })
     }
 
+    /// The next argument, if there is one, as options that have only a collation.
+    pub fn collation(&mut self) -> Result<Option<Collation>> {
+        self.options(&["collation"])?.collation()
+    }
+
     pub fn documents(&mut self) -> Result<Vec<Vec<u8>>> {
         let (kinds, wanted): (&[Kind], _) = match &*self.method {
             "insertOne" => (&[Kind::Object], "a document"),
@@ -254,6 +259,11 @@ impl Options {
     pub fn read<T>(&self, name: &str, wanted: &str, read: impl FnOnce(Value<'_>) -> Option<T>) -> Result<Option<T>> {
         let Some(json) = self.model.value(&self.json).member(name) else { return Ok(None) };
         read(json).map(Some).ok_or_else(|| self.place.error(format!("{name} takes {wanted}")))
+    }
+
+    pub fn collation(&self) -> Result<Option<Collation>> {
+        let given = self.model.value(&self.json).member("collation");
+        given.map_or(Ok(None), Collation::parse).map_err(|error| self.place.named_in(error))
     }
 
     pub fn truth(&self, name: &str) -> Result<bool> {

@@ -9,13 +9,13 @@ use collections::DATABASE_METHODS;
 
 use super::operation::{Find, Statement};
 use super::text::Reader;
-use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::Kind;
+use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{FindProjection, Pipeline, Scan};
 
@@ -37,7 +37,7 @@ static METHODS: &[Entry<Method>] = &[
     entry("distinct", "`(path, filter?)`: the distinct values, with array elements one by one", distinct),
     entry("aggregate", "`(pipeline)`: the results of the [stages](#pipeline-stages)", |call, collection| {
         let (_, json) = call.value(&[Kind::Array], "a list of stages")?;
-        Ok(Statement::aggregate(&collection, Pipeline::parse(&json, call.model)?))
+        Ok(Statement::aggregate(&collection, Pipeline::parse(&json, call.model)?).with_collation(call.collation()?))
     }),
     entry("insertOne", "`(document)`", insert),
     entry("insertMany", "`([document, …])`: inserts all of them or none", insert),
@@ -92,6 +92,16 @@ static METHODS: &[Entry<Method>] = &[
 
 static CURSOR_METHODS: &[Entry<CursorMethod>] = &[
     entry("sort", "`({path: 1 or -1, …})`", sort),
+    entry(
+        "collation",
+        "`({locale, …})`: the [collation](../guide/collations.md). Other methods that search take it as the option `collation`",
+        |call, find| {
+            let collation = call.parsed(Collation::parse)?;
+            find.scan.collation =
+                collation.ok_or_else(|| call.place.error("collation takes an object such as {locale: \"en\"}"))?;
+            Ok(None)
+        },
+    ),
     entry("skip", "`(n)`", |call, find| {
         find.scan.offset = call.count()?;
         Ok(None)
@@ -246,17 +256,19 @@ fn find(call: &mut Call, collection: CollectionName) -> Result<Statement> {
         scan: Scan { limit: (call.method == "findOne").then_some(1), ..Scan::new(collection.as_str(), call.filter()?) },
         fields: call.parsed(FindProjection::of_json)?.unwrap_or_else(|| FindProjection::whole(call.model)),
         is_one: call.method == "findOne",
-    })))
+    }))
+    .with_collation(call.collation()?))
 }
 
 fn count(call: &mut Call, collection: CollectionName) -> Result<Statement> {
-    Ok(Statement::Count(Scan::new(collection.as_str(), call.filter()?)))
+    Ok(Statement::Count(Scan::new(collection.as_str(), call.filter()?)).with_collation(call.collation()?))
 }
 
 fn distinct(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     let (place, name) = call.text("a path")?;
     let path = Path::parse(&name, call.model).map_err(|error| place.named_in(error))?;
-    Ok(Statement::Distinct { scan: Scan::new(collection.as_str(), call.filter()?), path })
+    Ok(Statement::Distinct { scan: Scan::new(collection.as_str(), call.filter()?), path }
+        .with_collation(call.collation()?))
 }
 
 fn insert(call: &mut Call, collection: CollectionName) -> Result<Statement> {
@@ -266,7 +278,7 @@ fn insert(call: &mut Call, collection: CollectionName) -> Result<Statement> {
 fn delete(call: &mut Call, collection: CollectionName) -> Result<Statement> {
     let condition = call.condition()?;
     let is_many = call.method != "deleteOne" && !(call.method == "remove" && call.is_one()?);
-    Ok(Statement::modify(collection, condition, None, is_many))
+    Ok(Statement::modify(collection, condition, None, is_many).with_collation(call.collation()?))
 }
 
 fn sort(call: &mut Call, find: &mut Find) -> Result<Option<Statement>> {

@@ -22,13 +22,15 @@ const BULK_OPERATIONS: [(&str, &[&str]); 6] = [
 
 /// Parses a filter, the change that the method's name calls for, and options, which may also be among `extra`.
 fn modification(call: &mut Call, extra: &[&'static str]) -> Result<(Modification, Options)> {
-    let (condition, method) = (call.condition()?, call.method.clone());
+    let extra = &[extra, &["collation"]].concat();
+    let (mut condition, method) = (call.condition()?, call.method.clone());
     let (change, options) = match &*method {
         "deleteOne" | "deleteMany" | "findOneAndDelete" => (None, call.options(extra)?),
         _ => change(call, extra).map(|(change, options)| (Some(change), options))?,
     };
     let sort = call.model.value(&options.json).member("sort").map(Sort::of_json).transpose();
     let sort = sort.map_err(|error| options.place.named_in(error))?.unwrap_or_else(|| Sort::by_id(call.model));
+    condition.collation = options.collation()?;
     let (is_many, is_upsert) = (method.ends_with("Many"), options.truth("upsert")?);
     Ok((Modification { condition, change, is_many, is_upsert, sort }, options))
 }

@@ -218,7 +218,7 @@ fn begins_with(text: &str, model: ValueModel) -> Option<Condition> {
     let bound = |comparison, text: &str| {
         let mut json = Vec::with_capacity(text.len() + 2);
         push_string(&mut json, text);
-        Condition::Compare(comparison, Operand::new(model.value(&json)))
+        Condition::Compare(comparison, Operand::binary(model.value(&json)))
     };
     let mut conditions = vec![bound(Comparison::GreaterOrEqual, Some(text).filter(|text| !text.is_empty())?)];
     let mut next: Vec<char> = text.chars().collect();

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::{Aggregate, Groups, Order, Select};
 use crate::dialect::scalar::Scalar;
+use crate::document::Collation;
 use crate::document::path::Path;
 use crate::document::sort::{self, Sort, SortPart};
 use crate::error::Result;
@@ -31,8 +32,7 @@ impl Select {
             })?;
         }
         let paths = scan.sort.parts.clone();
-        let is_ordered =
-            !paths.is_empty() && executor.collections.access(&scan.collection, &scan.filter, &scan.sort)?.is_ordered;
+        let is_ordered = !paths.is_empty() && executor.access(&scan.collection, &scan.filter, &scan.sort)?.is_ordered;
         if !is_ordered {
             scan.sort = Sort::by_id(self.model);
         }
@@ -106,7 +106,12 @@ impl Select {
             Scalar::Field { place, path } => OrderBy::Field(*place, path.clone()),
             scalar => OrderBy::Expression(scalar.lower(self.model)),
         };
-        OrderKey { by, is_descending: term.is_descending, has_nulls_first: term.has_nulls_first }
+        OrderKey {
+            by,
+            is_descending: term.is_descending,
+            has_nulls_first: term.has_nulls_first,
+            collation: Collation::default(),
+        }
     }
 
     fn joins(&self) -> impl Iterator<Item = Join> {

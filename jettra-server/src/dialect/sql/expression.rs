@@ -299,7 +299,7 @@ impl Binder<'_> {
             Expr::Interval(_) => ("INTERVAL", "use DATETIME(x, '+1 day')"),
             Expr::TypedString(_) => ("a typed constant", "dates are text: write '2026-01-31'"),
             Expr::AtTimeZone { .. } => ("AT TIME ZONE", ""),
-            Expr::Collate { .. } => ("COLLATE", "text compares by code point"),
+            Expr::Collate { .. } => ("COLLATE", "text compares by the default collation of the collection"),
             Expr::Array(_) => ("ARRAY", "give the array as a parameter"),
             Expr::Tuple(_) => ("a list in brackets", "compare one by one"),
             Expr::CompoundFieldAccess { .. } | Expr::JsonAccess { .. } => {

@@ -94,7 +94,7 @@ pub(super) fn run(memory: &Memory, text: &str, parameters: &[&str]) -> Result<St
 /// The same in a given memory pool.
 pub(super) fn run_within(pool: &Arc<Pool>, memory: &Memory, text: &str, parameters: &[&str]) -> Result<String> {
     let Statement::Select(select) = parsed(text, parameters)? else { panic!("{text} has no rows") };
-    let executor = Executor { collections: Arc::new(memory.clone()), budget: Budget::new(pool, || Ok(())) };
+    let executor = Executor::new(Arc::new(memory.clone()), Budget::new(pool, || Ok(())));
     let rows = exec::run(select.plan(&executor)?, &executor)?.collect::<Result<Vec<Bytes>>>()?;
     let rows: Vec<String> = rows.iter().map(|row| String::from_utf8(row.to_vec()).unwrap()).collect();
     for row in &rows {

@@ -13,7 +13,7 @@ use crate::document::number::Number;
 use crate::document::numeric::Numeric;
 use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, date_literal, numeric_id};
+use crate::document::{Collation, ValueModel, date_literal, numeric_id};
 use crate::error::{Error, Result, ValueFault};
 
 /// Bytes that all expressions of a request may go through for one document: loops inside loops have to end in a time.
@@ -101,10 +101,17 @@ pub(super) struct Variable<'a> {
     outer: Option<&'a Variable<'a>>,
 }
 
+impl<'a> Variable<'a> {
+    pub fn outermost(value: &'a [u8]) -> Self {
+        Variable { value: Some(value), outer: None }
+    }
+}
+
 /// What is worked on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scope<'a, 'w> {
     pub document: Value<'a>,
+    pub collation: &'a Collation,
     /// The columns of the row after `document`, which is column 0.
     other_columns: &'a [Bytes],
     variables: Option<&'a Variable<'a>>,
@@ -113,12 +120,16 @@ pub(super) struct Scope<'a, 'w> {
 }
 
 impl<'a, 'w> Scope<'a, 'w> {
-    pub fn new(document: Value<'a>, work: &'w Cell<usize>) -> Self {
-        Scope { document, other_columns: &[], variables: None, work }
+    pub fn new(document: Value<'a>, collation: &'a Collation, work: &'w Cell<usize>) -> Self {
+        Scope { document, collation, other_columns: &[], variables: None, work }
     }
 
     pub fn with_columns(self, other_columns: &'a [Bytes]) -> Self {
         Scope { other_columns, ..self }
+    }
+
+    pub fn with_variable(self, variable: &'a Variable<'a>) -> Self {
+        Scope { variables: Some(variable), ..self }
     }
 
     pub fn column(&self, n: usize) -> Option<Value<'a>> {
@@ -179,6 +190,11 @@ impl<'a, 'w> Arguments<'a, 'w> {
             Coercion::Dates => Cow::Owned(date_literal::canonical(self.model().value(value))),
             Coercion::Ids => numeric_id::of(self.model().value(value)),
         }
+    }
+
+    /// The order of two [comparable](Self::comparable) values.
+    pub fn compare(&self, a: &[u8], b: &[u8]) -> std::cmp::Ordering {
+        self.scope.collation.compare(self.model().value(a), self.model().value(b))
     }
 
     /// A value that is neither missing nor null.
@@ -268,7 +284,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
     where
         'a: 'b,
     {
-        Arguments { call: self.call, scope: Scope { variables: Some(variable), ..self.scope } }
+        Arguments { call: self.call, scope: self.scope.with_variable(variable) }
     }
 
     /// `bad_request` with the operator's name before the message, and its place.

@@ -83,7 +83,7 @@ fn extremes<'a>(args: Arguments<'a, '_>, is_descending: bool) -> Result<Evaluate
     let (input, n) = input_and_n(args)?;
     let mut elements = collected(args.model().value(&input))?;
     elements.retain(|element| *element != b"null");
-    ElementOrder::Whole { is_descending }.sort(&mut elements);
+    ElementOrder::Whole { is_descending }.sort(&mut elements, args.scope.collation);
     array(elements.into_iter().take(n))
 }
 
@@ -96,9 +96,7 @@ fn search(
 ) -> Option<usize> {
     let wanted = args.comparable(wanted.as_deref()?);
     let mut elements = array.elements().enumerate().take(range.end).skip(range.start);
-    elements
-        .find(|(_, element)| args.model().value(&args.comparable(element)).equals(args.model().value(&wanted)))
-        .map(|(index, _)| index)
+    elements.find(|(_, element)| args.compare(&args.comparable(element), &wanted).is_eq()).map(|(index, _)| index)
 }
 
 fn contains<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
@@ -120,7 +118,7 @@ fn sorted<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let mut elements = collected(args.model().value(&input))?;
     // Sorting reads each element about log n times.
     args.scope.note(input.len() * elements.len().max(1).ilog2() as usize / 4)?;
-    order.sort(&mut elements);
+    order.sort(&mut elements, args.scope.collation);
     array(elements)
 }
 

@@ -32,9 +32,7 @@ fn conditional<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 /// A missing value comes before null. In a `bson` database it equals `undefined`.
 fn compared(args: Arguments<'_, '_>) -> Result<Ordering> {
     Ok(match (args.value(0)?, args.value(1)?) {
-        (Some(a), Some(b)) => {
-            args.model().value(&args.comparable(&a)).compare(args.model().value(&args.comparable(&b)))
-        }
+        (Some(a), Some(b)) => args.compare(&args.comparable(&a), &args.comparable(&b)),
         (a, b) if args.model().is_bson() => {
             let kind =
                 |value: Evaluated<'_>| value.map_or(Kind::Undefined, |value| args.model().value(&value).kind()) as u8;

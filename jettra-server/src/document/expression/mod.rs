@@ -59,7 +59,7 @@ use super::place::{Place, Together};
 use super::sort::ElementOrder;
 use super::steps::StepBudget;
 use super::value::Kind;
-use crate::document::{Value, ValueModel};
+use crate::document::{Collate, Collation, Value, ValueModel};
 use crate::error::{Error, Result};
 
 /// A value as checked, compact JSON; `None` is missing.
@@ -72,6 +72,7 @@ pub struct Expression {
     node: Node,
     /// With which others it was parsed.
     together: Arc<Together>,
+    collation: Collation,
     model: ValueModel,
 }
 
@@ -127,10 +128,22 @@ enum Coercion {
     Ids,
 }
 
+impl Collate for Expression {
+    fn collate(&mut self, collation: &Collation) {
+        self.collation = collation.clone();
+        self.node.sort_constants(self.model, collation);
+    }
+}
+
 impl Expression {
     /// The value model of the documents that it applies to.
     pub fn model(&self) -> ValueModel {
         self.model
+    }
+
+    /// The collation of its comparisons.
+    pub fn collation(&self) -> &Collation {
+        &self.collation
     }
 
     /// Parses an expression (checked, compact JSON) that stands at `at`.
@@ -138,11 +151,26 @@ impl Expression {
     /// # Errors
     /// `bad_request`, with the place as `at`.
     pub(crate) fn parse(json: Value<'_>, at: &Place) -> Result<Expression> {
+        Expression::parse_with(json, &[], at)
+    }
+
+    /// Parses the expression of `$redact`, for [`Expression::evaluate_nested`].
+    pub(crate) fn parse_nested(json: Value<'_>, at: &Place) -> Result<Expression> {
+        Expression::parse_with(json, &["ROOT"], at)
+    }
+
+    fn parse_with(json: Value<'_>, variables: &[&str], at: &Place) -> Result<Expression> {
         let loops = at.together.loops.load(Ordering::Relaxed);
-        let node = parse::node(json, at)?;
+        let node = parse::node(json, variables, at)?;
         // Those inside each other are one.
         at.together.loops.fetch_min(loops + 1, Ordering::Relaxed);
-        Ok(Expression { json: json.into(), node, together: Arc::clone(&at.together), model: at.model })
+        Ok(Expression {
+            json: json.into(),
+            node,
+            together: Arc::clone(&at.together),
+            collation: Collation::default(),
+            model: at.model,
+        })
     }
 
     /// Whether it is `{"$meta":…}`.
@@ -161,6 +189,7 @@ impl Expression {
             node: Node::Path(FieldPath::of_document(text, model)?),
             json: json.into(),
             together: Arc::default(),
+            collation: Collation::default(),
             model,
         })
     }
@@ -192,10 +221,21 @@ impl Expression {
         Ok(self.evaluate_row(row)?.is_some_and(|value| &*value == b"true"))
     }
 
+    /// Its value for an object inside the document `root`.
+    pub(crate) fn evaluate_nested(&self, object: &[u8], root: &[u8]) -> Result<Option<Vec<u8>>> {
+        let (work, root) = (self.initial_work(), arguments::Variable::outermost(root));
+        let scope = Scope::new(self.model.value(object), &self.collation, &work).with_variable(&root);
+        Ok(self.node.evaluate(scope)?.map(Cow::into_owned))
+    }
+
+    /// A work counter that leaves this expression its share of the limit.
+    fn initial_work(&self) -> Cell<usize> {
+        Cell::new(arguments::MOST_WORK - arguments::MOST_WORK / self.together.loops.load(Ordering::Relaxed).max(1))
+    }
+
     fn evaluate_in<'a>(&'a self, document: &'a [u8], other_columns: &'a [Bytes]) -> Result<Evaluated<'a>> {
-        let share = arguments::MOST_WORK / self.together.loops.load(Ordering::Relaxed).max(1);
-        let work = Cell::new(arguments::MOST_WORK - share);
-        self.node.evaluate(Scope::new(self.model.value(document), &work).with_columns(other_columns))
+        let work = self.initial_work();
+        self.node.evaluate(Scope::new(self.model.value(document), &self.collation, &work).with_columns(other_columns))
     }
 
     /// Whether its value counts as true: all do but false, null, zero and what is missing.
@@ -209,11 +249,12 @@ impl Expression {
     /// Like [`Expression::is_true`] inside `apply`: it stops when its work exceeds the budget.
     pub(super) fn is_true_within(&self, document: &[u8], budget: &StepBudget) -> Result<bool> {
         // Steps for each byte that the operators go through. Matching is linear in the size of the patterns.
-        let byte_steps = 32 + self.together.regexes.load(Ordering::Relaxed) as u64 / 256;
+        let collating = if self.collation.is_simple() { 0 } else { super::collation::COLLATION_SCANS };
+        let byte_steps = 32 + collating + self.together.regexes.load(Ordering::Relaxed) as u64 / 256;
         let affordable = usize::try_from(budget.available() / byte_steps).unwrap_or(usize::MAX);
         let start = arguments::MOST_WORK.saturating_sub(affordable);
         let work = Cell::new(start);
-        let value = self.node.evaluate(Scope::new(self.model.value(document), &work));
+        let value = self.node.evaluate(Scope::new(self.model.value(document), &self.collation, &work));
         budget.charge(((work.get() - start + self.json.len()) as u64).saturating_mul(byte_steps))?;
         Ok(value?.is_some_and(|value| is_true(self.model.value(&value))))
     }

@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering;
 use super::arguments::{MANY, Operator, Scope, Takes, Yields};
 use super::path::{FieldPath, Start};
 use super::{Call, Coercion, Node, Prepared, operators, patterns};
-use crate::document::ValueModel;
 use crate::document::date_literal;
 use crate::document::metadata::Meta;
 use crate::document::names::shown_in;
@@ -16,6 +15,7 @@ use crate::document::pattern::literal_parts;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
+use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result};
 
 /// Operators inside each other.
@@ -27,12 +27,13 @@ const MAX_VARIABLES: usize = 32;
 const LITERAL: &str = "$literal";
 
 /// Parses an expression.
-pub(super) fn node(json: Value<'_>, at: &Place) -> Result<Node> {
+pub(super) fn node(json: Value<'_>, variables: &[&str], at: &Place) -> Result<Node> {
     let limit = at.limits.expression_bytes;
     if json.len() > limit && !at.is_bound {
         return Err(at.error(format!("the expression has {} bytes; the limit is {limit}", json.len())));
     }
-    Parser { nodes: 0, depth: at.depth, variables: Vec::new() }.node(json, at)
+    let variables = variables.iter().map(|name| ((*name).to_owned(), false)).collect();
+    Parser { nodes: 0, depth: at.depth, variables }.node(json, at)
 }
 
 struct Parser {
@@ -95,8 +96,13 @@ impl Parser {
         };
         let (name, path) = variable.split_once('.').map_or((variable, None), |(name, path)| (name, Some(path)));
         let mut is_date = false;
+        let is_redaction = self.variables.first().is_some_and(|(outermost, _)| outermost == "ROOT");
         let start = match name {
-            "ROOT" | "CURRENT" => Start::Document,
+            "CURRENT" => Start::Document,
+            "ROOT" if !is_redaction => Start::Document,
+            "KEEP" | "PRUNE" | "DESCEND" if is_redaction && path.is_none() => {
+                return Ok(Node::Literal(format!("\"{}\"", name.to_ascii_lowercase()).into_bytes().into()));
+            }
             "REMOVE" if path.is_none() => return Ok(Node::Missing),
             "NOW" if path.is_none() => {
                 let now_ms = at.together.now_ms.get_or_init(crate::sys::clock::now_ms);
@@ -335,7 +341,7 @@ fn constant(node: Node, is_constant: bool, model: ValueModel) -> Result<Node> {
     if !is_constant {
         return Ok(node);
     }
-    let value = node.evaluate(Scope::new(model.value(b"null"), &Cell::new(0)))?.map(Cow::into_owned);
+    let value = node.evaluate(Scope::new(model.value(b"null"), Collation::SIMPLE, &Cell::new(0)))?.map(Cow::into_owned);
     Ok(value.map_or(Node::Missing, |value| Node::Literal(value.into())))
 }
 

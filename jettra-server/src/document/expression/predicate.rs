@@ -44,7 +44,7 @@ impl Predicate {
 impl Expression {
     /// The expression as a condition.
     pub fn predicate(&self) -> Predicate {
-        self.node.predicate(false, Scope::new(self.model.value(b"{}"), &Cell::new(0)))
+        self.node.predicate(false, Scope::new(self.model.value(b"{}"), &self.collation, &Cell::new(0)))
     }
 
     /// The path, if the expression is a field of the document.

@@ -38,10 +38,12 @@ impl Set {
     fn insert(&mut self, args: Arguments<'_, '_>, element: &[u8]) -> Result<bool> {
         args.scope.note(Self::LOOKUP_COST)?;
         let before = self.elements.len();
-        self.elements.entry(args.model().value(&args.comparable(element)).order_key()).or_insert_with(|| {
-            self.bytes += element.len();
-            element.into()
-        });
+        self.elements.entry(args.scope.collation.key(args.model().value(&args.comparable(element)))).or_insert_with(
+            || {
+                self.bytes += element.len();
+                element.into()
+            },
+        );
         compose::check_count(self.elements.len())?;
         compose::check_length(self.bytes)?;
         Ok(self.elements.len() > before)

@@ -47,11 +47,7 @@ fn extreme<'a>(args: Arguments<'a, '_>, wanted: Ordering) -> Result<Evaluated<'a
     let mut best: Option<(Vec<u8>, Vec<u8>)> = None;
     each(args, |value| {
         let comparable = args.comparable(&value);
-        if value != b"null"
-            && best
-                .as_ref()
-                .is_none_or(|(_, best)| args.model().value(&comparable).compare(args.model().value(best)) == wanted)
-        {
+        if value != b"null" && best.as_ref().is_none_or(|(_, best)| args.compare(&comparable, best) == wanted) {
             best = Some((value.to_vec(), comparable.into_owned()));
         }
         args.scope.note(best.as_ref().map_or(0, |(_, best)| best.len()))

@@ -1,6 +1,7 @@
 //! The cost of evaluating a filter inside `apply`: an upper estimate that ignores short-circuiting.
 
 use super::{Condition, DateCondition, ElementTest, Filter, Operand, Test};
+use crate::document::collation::COLLATION_SCANS;
 use crate::document::path::Path;
 use crate::document::steps::{Shape, StepBudget};
 use crate::error::Result;
@@ -31,6 +32,8 @@ impl Cost {
     /// A binary search among operands.
     fn of_operands(operands: &[Operand]) -> Cost {
         let comparisons = u64::from(usize::BITS - operands.len().leading_zeros());
+        let is_collated = operands.iter().any(|operand| !operand.collation.is_simple());
+        let comparisons = comparisons * if is_collated { COLLATION_SCANS } else { 1 };
         let longest = operands.iter().map(|operand| operand.bytes().len() as u64).max().unwrap_or(0);
         let depth = operands.iter().map(|operand| Shape::of(operand.bytes()).depth).max().unwrap_or(0);
         Cost { walks: 1, scans: 1 + comparisons * (1 + depth), per_value: comparisons * (COMPARE_STEPS + longest) }

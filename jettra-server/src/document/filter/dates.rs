@@ -63,7 +63,7 @@ impl DateCondition {
 
 /// Sorts operands and removes duplicates.
 pub(crate) fn sorted(mut operands: Vec<Operand>) -> Vec<Operand> {
-    operands.sort_by(|a, b| a.value().compare(b.value()));
-    operands.dedup_by(|a, b| a.value().equals(b.value()));
+    operands.sort_by(|a, b| a.compare(b.value()));
+    operands.dedup_by(|a, b| a.equals(b.value()));
     operands
 }

@@ -63,11 +63,11 @@ impl Condition {
         let json = |condition: &Condition| Test::At(any_path(model), condition.clone()).to_json();
         match (self, wanted) {
             (_, Condition::Exists(true)) => self.excludes_missing(model),
-            (Condition::Equal(value), Condition::Equal(wanted)) => value.value().equals(wanted.value()),
+            (Condition::Equal(value), Condition::Equal(wanted)) => value.equals(wanted.value()),
             (Condition::Equal(value), Condition::In(wanted)) => contains(wanted, value),
             (Condition::In(values), Condition::In(wanted)) => values.iter().all(|value| contains(wanted, value)),
             (Condition::In(values), Condition::Equal(wanted)) => {
-                !values.is_empty() && values.iter().all(|value| value.value().equals(wanted.value()))
+                !values.is_empty() && values.iter().all(|value| value.equals(wanted.value()))
             }
             // Elements of an array are looked at one by one, so a value inside a range implies the range.
             (Condition::Equal(value), Condition::Compare(comparison, bound)) if !value.is_null() => {
@@ -121,7 +121,7 @@ fn any_path(model: ValueModel) -> Path {
 }
 
 fn contains(values: &[Operand], value: &Operand) -> bool {
-    values.iter().any(|one| one.value().equals(value.value()))
+    values.iter().any(|one| one.equals(value.value()))
 }
 
 /// Whether what passes `own value` passes `wanted bound`; both look the same way.
@@ -130,7 +130,7 @@ fn is_inside(own: Comparison, value: &Operand, wanted: Comparison, bound: &Opera
     if !value.kind().is_comparable(bound.kind()) || is_nan(value) != is_nan(bound) {
         return false;
     }
-    match value.value().compare(bound.value()) {
+    match value.compare(bound.value()) {
         Ordering::Equal => wanted.takes_equal() || !own.takes_equal(),
         order => order.is_lt() == own.is_below(),
     }

@@ -4,6 +4,7 @@
 //! whatever passes one filter passes another, `show` writes it as JSON again.
 
 mod bits;
+mod collate;
 mod cost;
 mod dates;
 mod implies;
@@ -41,7 +42,7 @@ use super::number::Number;
 use super::numeric::Numeric;
 use super::path::Path;
 use super::value::{self, Kind};
-use crate::document::{Value, ValueModel};
+use crate::document::{Collation, Value, ValueModel};
 use crate::error::Result;
 
 /// A filter, parsed.
@@ -128,6 +129,10 @@ pub(crate) enum Comparison {
 pub(crate) struct Operand {
     bytes: Box<[u8]>,
     model: ValueModel,
+    /// Simple unless the value has a string.
+    collation: Collation,
+    /// Whether it keeps the simple collation in every query.
+    is_binary: bool,
 }
 
 /// A type by its name.
@@ -216,17 +221,17 @@ impl Filter {
 
     /// Whether it looks for a regular expression.
     pub fn has_regex(&self) -> bool {
-        self.test.has(|condition| matches!(condition, Condition::Regex(_)))
+        self.test.has(&|condition| matches!(condition, Condition::Regex(_)))
     }
 
     /// Whether it has a condition that no command carries to `apply`.
     pub fn has_local_condition(&self) -> bool {
-        self.test.has(Condition::is_local) || self.has_search()
+        self.test.has(&Condition::is_local) || self.has_search()
     }
 
     /// Whether it has a date literal outside `$expr`.
     pub fn has_date(&self) -> bool {
-        self.test.has(|condition| matches!(condition, Condition::Date(_)))
+        self.test.has(&|condition| matches!(condition, Condition::Date(_)))
     }
 
     /// Whether it works an expression out, which may fail.
@@ -294,7 +299,7 @@ impl Test {
     }
 
     /// Whether `wanted` accepts a condition at any depth.
-    fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
+    fn has(&self, wanted: &dyn Fn(&Condition) -> bool) -> bool {
         match self {
             Test::All(tests) | Test::Any(tests) => tests.iter().any(|test| test.has(wanted)),
             Test::Not(test) => test.has(wanted),
@@ -320,10 +325,11 @@ type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(Value<'a>) -> bool) -> bool + 'f;
 impl Condition {
     /// Whether only the node that runs a request evaluates it.
     fn is_local(&self) -> bool {
-        matches!(self, Condition::Regex(_) | Condition::Bits(_) | Condition::Within(_))
+        !self.suits(Collation::SIMPLE)
+            || matches!(self, Condition::Regex(_) | Condition::Bits(_) | Condition::Within(_))
     }
 
-    fn has(&self, wanted: fn(&Condition) -> bool) -> bool {
+    fn has(&self, wanted: &dyn Fn(&Condition) -> bool) -> bool {
         match self {
             Condition::All(conditions) | Condition::Any(conditions) => {
                 conditions.iter().any(|condition| condition.has(wanted))
@@ -463,8 +469,8 @@ impl ElementTest {
     /// Whether `apply` can evaluate it: it has no local condition and no `$expr`.
     pub fn is_replicable(&self) -> bool {
         match self {
-            ElementTest::Value(condition) => !condition.has(Condition::is_local) && !condition.has_expression(),
-            ElementTest::Object(test) => !test.has(Condition::is_local) && !test.has_expression(),
+            ElementTest::Value(condition) => !condition.has(&Condition::is_local) && !condition.has_expression(),
+            ElementTest::Object(test) => !test.has(&Condition::is_local) && !test.has_expression(),
         }
     }
 
@@ -531,7 +537,7 @@ fn truncated(number: Value<'_>) -> Option<i64> {
 }
 
 fn is_in(operands: &[Operand], value: Value<'_>) -> bool {
-    operands.binary_search_by(|operand| operand.value().compare(value)).is_ok()
+    operands.binary_search_by(|operand| operand.compare(value)).is_ok()
 }
 
 /// Whether a number is NaN, which is neither less nor greater than another.
@@ -541,7 +547,20 @@ pub(crate) fn is_nan(number: &[u8]) -> bool {
 
 impl Operand {
     pub fn new(value: Value<'_>) -> Operand {
-        Operand { bytes: value.into(), model: value.model() }
+        Operand { bytes: value.into(), model: value.model(), collation: Collation::default(), is_binary: false }
+    }
+
+    /// An operand that is always compared by code points, such as the prefix of a pattern.
+    pub fn binary(value: Value<'_>) -> Operand {
+        Operand { is_binary: true, ..Operand::new(value) }
+    }
+
+    pub fn collation(&self) -> &Collation {
+        &self.collation
+    }
+
+    fn compare(&self, value: Value<'_>) -> Ordering {
+        self.collation.compare(self.value(), value)
     }
 
     pub fn value(&self) -> Value<'_> {
@@ -561,7 +580,7 @@ impl Operand {
     }
 
     fn equals(&self, value: Value<'_>) -> bool {
-        self.value().equals(value)
+        self.collation.equals(self.value(), value)
     }
 }
 
@@ -582,7 +601,7 @@ impl Comparison {
             (_, Kind::MinKey | Kind::MaxKey) => true,
             (kind, other) => kind.is_comparable(other),
         };
-        is_comparable && self.accepts(value.compare(operand.value()))
+        is_comparable && self.accepts(operand.compare(value).reverse())
     }
 
     /// Whether a value with this order relative to the operand passes.

@@ -82,7 +82,7 @@ impl Test {
 
     /// Whether it has `$geoWithin` or `$geoIntersects`.
     pub fn has_region(&self) -> bool {
-        self.has(|condition| matches!(condition, Condition::Within(_)))
+        self.has(&|condition| matches!(condition, Condition::Within(_)))
     }
 
     /// Replaces its search.

@@ -68,7 +68,8 @@ impl Pattern {
     /// # Errors
     /// `too_large` where that could take minutes: there is no stopping in the middle.
     pub fn finds(&self, text: &str) -> Result<bool> {
-        if self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
+        let is_metered = matches!(self.matcher, Matcher::Backtracking(_));
+        if !is_metered && self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
             return Err(Error::too_large(format!(
                 "a text of {} bytes is too long for a regular expression as large as {}: use a simpler one",
                 text.len(),

@@ -101,6 +101,10 @@ impl Needed {
     /// Whether an index can be asked for it: it has every value at the path.
     pub fn is_served_by(&self, index: &IndexDefinition) -> bool {
         let is_on_path = matches!(&index.keys[..], [part] if part.path.text() == self.field);
-        is_on_path && index.special.is_none() && index.filter.is_none() && (!self.is_unique || index.unique)
+        is_on_path
+            && index.special.is_none()
+            && index.filter.is_none()
+            && index.collation().is_simple()
+            && (!self.is_unique || index.unique)
     }
 }

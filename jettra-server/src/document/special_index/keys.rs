@@ -1,5 +1,6 @@
 //! The parts of key generation that the special indexes share.
 
+use crate::document::Collation;
 use crate::document::filter::{Condition, Test};
 use crate::document::index_fault::IndexFault;
 use crate::document::index_key::{self, MAX_KEYS, Missing};
@@ -52,7 +53,10 @@ pub struct Partition(pub Vec<SortPart>);
 impl Partition {
     /// The key prefixes of a document. Without fields there is one, which is empty.
     pub(super) fn of_document(&self, document: Value<'_>) -> Result<Vec<Vec<u8>>> {
-        Ok(index_key::of(&self.0, document, Missing::IsNull, MAX_KEYS)?.iter().map(|key| digest(key)).collect())
+        Ok(index_key::of(&self.0, document, Missing::IsNull, Collation::SIMPLE, MAX_KEYS)?
+            .iter()
+            .map(|key| digest(key))
+            .collect())
     }
 
     /// The key prefix of all documents that satisfy `conjuncts`, if these have an equality on each field. If the fields
@@ -61,6 +65,7 @@ impl Partition {
         let mut key = Vec::new();
         for part in &self.0 {
             let operand = conjuncts.iter().find_map(|test| match test {
+                _ if !test.suits(Collation::SIMPLE) => None,
                 Test::At(path, Condition::Equal(operand)) if *path == part.path => Some(operand),
                 Test::At(path, Condition::In(list)) if *path == part.path && list.len() == 1 => list.first(),
                 _ => None,

@@ -246,6 +246,7 @@ impl Change {
 
 impl Action {
     fn outcome<'a>(&'a self, old: Option<Value<'a>>, context: Context<'a>) -> Result<Outcome<'a>> {
+        let collation = &context.update.collation;
         let set = |value: &'a [u8]| Ok(Outcome::Set(Cow::Borrowed(value)));
         let set_if = |is_better: bool, value| if is_better { set(value) } else { Ok(Outcome::Kept) };
         match (self, old) {
@@ -261,17 +262,21 @@ impl Action {
             }
             (Action::Multiply { .. }, None) => set(b"0"),
             (Action::Bits(operations), old) => with_bits(old.unwrap_or(context.update.model.value(b"0")), operations),
-            (Action::Least(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_lt()), &limit.value),
-            (Action::Greatest(limit), old) => set_if(old.is_none_or(|old| limit.compare(old).is_gt()), &limit.value),
+            (Action::Least(limit), old) => {
+                set_if(old.is_none_or(|old| limit.compare(old, collation).is_lt()), &limit.value)
+            }
+            (Action::Greatest(limit), old) => {
+                set_if(old.is_none_or(|old| limit.compare(old, collation).is_gt()), &limit.value)
+            }
             (Action::MovedFrom(path), _) => {
                 path.value(context.document).map(Value::bytes).map_or(Ok(Outcome::Kept), set)
             }
             (Action::Now { in_ms }, _) => {
                 now(context.time, *in_ms, context.update.model).map(Cow::Owned).map(Outcome::Set)
             }
-            (Action::Push(push), old) => push.outcome(array(old, context.update.model)?),
-            (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old, context.update.model)?)),
-            (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old), context.update.model)?),
+            (Action::Push(push), old) => push.outcome(array(old, context.update.model)?, collation),
+            (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old, context.update.model)?, collation)),
+            (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old), context.update.model)?, collation),
             (Action::Pop { first }, Some(old)) => Ok(arrays::popped(
                 array(Some(old), context.update.model)
                     .map_err(|error| caused_by(error, ValueFault::TypeMismatch, context.update.model))?,

@@ -5,11 +5,11 @@ use std::collections::{HashMap, HashSet};
 
 use super::{MAX_OPERANDS, Outcome};
 use crate::document::compose::ArrayWriter;
-use crate::document::date_literal;
 use crate::document::extended::is_dbref_field;
 use crate::document::filter::{ElementTest, Place, quoted};
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
+use crate::document::{Collate, Collation, ValueModel, date_literal};
 use crate::error::Result;
 
 /// What `$push` adds, and what it does with the array then.
@@ -53,7 +53,11 @@ impl Push {
         Ok(push)
     }
 
-    pub fn outcome<'a>(&'a self, old: Value<'a>) -> Result<Outcome<'a>> {
+    pub fn sorts(&self) -> bool {
+        self.order.is_some()
+    }
+
+    pub fn outcome<'a>(&'a self, old: Value<'a>, collation: &Collation) -> Result<Outcome<'a>> {
         if self.position.is_none() && self.order.is_none() && self.slice.is_none() {
             return Ok(appended(&old, self.values.iter().map(|value| &**value)));
         }
@@ -61,7 +65,7 @@ impl Push {
         let position = self.position.map_or(all.len(), |position| place(position, all.len()));
         all.splice(position..position, self.values.iter().map(|value| old.model().value(value)));
         if let Some(order) = &self.order {
-            order.sort(&mut all);
+            order.sort(&mut all, collation);
         }
         let kept = match self.slice {
             None => 0..all.len(),
@@ -117,15 +121,15 @@ fn appended<'a>(old: &[u8], values: impl Iterator<Item = &'a [u8]>) -> Outcome<'
 /// What `$addToSet` adds where no equal element is there: each value once, with the bytes of its order.
 #[derive(Debug, Clone)]
 pub(super) struct Addition {
-    values: Box<[Box<[u8]>]>,
+    values: Vec<Box<[u8]>>,
     places: HashMap<Vec<u8>, usize>,
     /// Whether a value was written with a date literal, so that date strings compare as instants.
     has_date: bool,
 }
 
 /// Bytes that are equal for values that `$addToSet` treats as equal.
-fn set_key(value: Value<'_>, has_date: bool) -> Vec<u8> {
-    if has_date { value.model().value(&date_literal::canonical(value)).order_key() } else { value.order_key() }
+fn set_key(value: Value<'_>, has_date: bool, collation: &Collation) -> Vec<u8> {
+    if has_date { collation.key(value.model().value(&date_literal::canonical(value))) } else { collation.key(value) }
 }
 
 impl Addition {
@@ -133,29 +137,36 @@ impl Addition {
         let has_date = date_literal::occurs_in(json);
         let stored = has_date.then(|| date_literal::stored(json)).transpose().map_err(|message| at.error(message))?;
         let json = stored.as_deref().map_or(json, |stored| at.model.value(stored));
-        let mut values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
+        let values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
         if json.member("$each").is_some()
             && let Some((other, _)) = json.members().find(|(name, _)| name.starts_with('$') && name != "$each")
         {
             return Err(at.below(&other).error(format!("$addToSet supports only $each, not {other}")));
         }
-        let mut places = HashMap::new();
+        let mut addition = Addition { values, places: HashMap::new(), has_date };
+        addition.index(at.model, Collation::SIMPLE);
+        Ok(addition)
+    }
+
+    /// Computes the keys of the values, and keeps the first of equal ones.
+    pub fn index(&mut self, model: ValueModel, collation: &Collation) {
+        let Addition { values, places, has_date } = self;
+        places.clear();
         values.retain(|value| {
             let place = places.len();
             let mut is_new = false;
-            places.entry(set_key(at.model.value(value), has_date)).or_insert_with(|| {
+            places.entry(set_key(model.value(value), *has_date, collation)).or_insert_with(|| {
                 is_new = true;
                 place
             });
             is_new
         });
-        Ok(Addition { values: values.into(), places, has_date })
     }
 
-    pub fn outcome<'a>(&'a self, old: Value<'a>) -> Outcome<'a> {
+    pub fn outcome<'a>(&'a self, old: Value<'a>, collation: &Collation) -> Outcome<'a> {
         let mut are_there = vec![false; self.values.len()];
         for element in old.elements() {
-            let key = set_key(element, self.has_date);
+            let key = set_key(element, self.has_date, collation);
             if let Some(is_there) = self.places.get(&key).and_then(|place| are_there.get_mut(*place)) {
                 *is_there = true;
             }
@@ -172,6 +183,7 @@ pub(super) enum Removal {
     Passing(Box<ElementTest>),
     /// The values of `$pullAll`, by [`set_key`].
     Among {
+        list: Vec<u8>,
         keys: HashSet<Vec<u8>>,
         has_date: bool,
     },
@@ -198,19 +210,28 @@ impl Removal {
         }
         let has_date = date_literal::occurs_in(json);
         let values = date_literal::stored(json).map_err(|message| at.error(message))?;
-        Ok(Removal::Among {
-            keys: at.model.value(&values).elements().map(|value| set_key(value, has_date)).collect(),
-            has_date,
-        })
+        let mut removal = Removal::Among { list: values, keys: HashSet::new(), has_date };
+        removal.collate(at.model, Collation::SIMPLE);
+        Ok(removal)
     }
 
-    pub fn outcome<'a>(&self, old: Value<'_>) -> Result<Outcome<'a>> {
+    pub fn collate(&mut self, model: ValueModel, collation: &Collation) {
+        match self {
+            Removal::Equal(_) => {}
+            Removal::Passing(test) => test.collate(collation),
+            Removal::Among { list, keys, has_date } => {
+                *keys = model.value(list).elements().map(|value| set_key(value, *has_date, collation)).collect();
+            }
+        }
+    }
+
+    pub fn outcome<'a>(&self, old: Value<'_>, collation: &Collation) -> Result<Outcome<'a>> {
         let (mut out, mut is_changed) = (Vec::with_capacity(old.len()), false);
         let mut array = ArrayWriter::new(&mut out);
         for element in old.elements() {
             let is_removed = match self {
-                Removal::Equal(value) => old.model().value(value).equals(element),
-                Removal::Among { keys, has_date } => keys.contains(&set_key(element, *has_date)),
+                Removal::Equal(value) => collation.equals(old.model().value(value), element),
+                Removal::Among { keys, has_date, .. } => keys.contains(&set_key(element, *has_date, collation)),
                 Removal::Passing(test) => test.holds(element, true)?,
             };
             is_changed |= is_removed;

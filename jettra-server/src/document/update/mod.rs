@@ -5,13 +5,14 @@
 //!
 //! - `parse`: from JSON to what happens at which place
 //! - `apply`: from a document to the next one
-//! - `computed`: assignments whose values are expressions
+//! - `computed`: assignments whose values are expressions; `collate`: collations
 //! - `arrays`: the operators on arrays; `time`: the value of `$currentDate`
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
 
 mod apply;
 mod arrays;
 mod changes;
+mod collate;
 mod computed;
 mod parse;
 mod positional;
@@ -40,7 +41,7 @@ use super::numeric::Numeric;
 use super::path::Path;
 use super::steps::Shape;
 use super::{compose, date_literal};
-use crate::document::{Value, ValueModel};
+use crate::document::{Collation, Value, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
@@ -54,6 +55,7 @@ pub struct Update {
     /// The expressions of [`Action::Computed`], with their paths.
     assignments: Vec<(Path, Expression)>,
     array_filters: ArrayFilters,
+    collation: Collation,
     /// The length of the update and its array filters, as a measure of the work for one array element.
     bytes: usize,
     /// Whether all of its operators are among those that `apply` evaluates.
@@ -146,13 +148,13 @@ struct Limit {
 
 impl Limit {
     /// The order of the operand relative to the stored value.
-    fn compare(&self, stored: Value<'_>) -> std::cmp::Ordering {
+    fn compare(&self, stored: Value<'_>, collation: &Collation) -> std::cmp::Ordering {
         let model = stored.model();
         let own = model.value(&self.value);
         if self.has_date {
             model.value(&date_literal::canonical(own)).compare(model.value(&date_literal::canonical(stored)))
         } else {
-            own.compare(stored)
+            collation.compare(own, stored)
         }
     }
 }
@@ -210,6 +212,7 @@ impl Update {
             form,
             assignments: Vec::new(),
             array_filters: ArrayFilters::default(),
+            collation: Collation::default(),
             bytes: 0,
             has_replicated_operators: true,
             rejects_dbref_paths: false,

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::expression::is_variable;
 use crate::document::filter::{Filter, Test};
@@ -11,6 +10,7 @@ use crate::document::names::shown_in;
 use crate::document::path::Path;
 use crate::document::place::{Place, quoted};
 use crate::document::value::{Kind, Value};
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
 
 const MAX_ARRAY_FILTERS: usize = 100;
@@ -18,6 +18,12 @@ const MAX_ARRAY_FILTERS: usize = 100;
 /// The `arrayFilters` of an update, by identifier.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ArrayFilters(BTreeMap<String, Filter>);
+
+impl Collate for ArrayFilters {
+    fn collate(&mut self, collation: &Collation) {
+        self.0.values_mut().for_each(|filter| filter.collate(collation));
+    }
+}
 
 impl ArrayFilters {
     /// Parses checked, compact JSON such as `[{"line.n":{"$gt":1}}]`.

@@ -20,11 +20,11 @@ use crate::service::query::{CountSpec, FindSpec, NEWEST};
 use crate::service::{Namespace, violations};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], query),
+    route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "collation?", "explain?", "at?", "tx?"], query),
     route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], query_of_body, BodyKind::strict::<Body>()),
-    route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "explain?", "at?", "tx?"], explained),
-    route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "explain?", "at?", "tx?"], counted),
-    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "explain?", "tx?"], aggregate, BodyKind::Data),
+    route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "collation?", "explain?", "at?", "tx?"], explained),
+    route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "collation?", "explain?", "at?", "tx?"], counted),
+    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "collation?", "explain?", "tx?"], aggregate, BodyKind::Data),
     route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], check_rules, BodyKind::Data),
 ];
 
@@ -41,6 +41,7 @@ struct Body {
     offset: Option<usize>,
     after: Option<String>,
     hint: Option<String>,
+    collation: Option<Box<RawValue>>,
     explain: Option<bool>,
 }
 
@@ -54,6 +55,7 @@ pub(super) fn find_spec(query: &Query) -> Result<FindSpec> {
         offset: query.parsed("offset", "a non-negative number")?,
         after: query.non_empty("after"),
         hint: query.non_empty("hint"),
+        collation: query.non_empty("collation"),
         at: snapshot(query)?,
     })
 }
@@ -89,6 +91,7 @@ async fn query_of_body(app: &Arc<App>, request: Request) -> Result<Response> {
         offset: body.offset,
         after: body.after,
         hint: body.hint,
+        collation: body.collation.map(|collation| collation.get().to_owned()),
         at: snapshot(&request.query)?,
     };
     find(app, &request, namespace, spec, body.explain.unwrap_or(false)).await
@@ -116,7 +119,7 @@ async fn find(app: &App, request: &Request, namespace: Namespace, spec: FindSpec
 async fn counted(app: &Arc<App>, request: Request) -> Result<Response> {
     let (parameters, namespace) = (&request.query, request.query.namespace()?);
     let (filter, hint) = (parameters.non_empty("filter"), parameters.non_empty("hint"));
-    let spec = CountSpec { filter, hint, at: snapshot(parameters)? };
+    let spec = CountSpec { filter, hint, collation: parameters.non_empty("collation"), at: snapshot(parameters)? };
     if parameters.flag("explain")? {
         return Response::query_output(queries::explain_count(&app.service, &request.context, namespace, spec).await?);
     }
@@ -127,7 +130,15 @@ async fn counted(app: &Arc<App>, request: Request) -> Result<Response> {
 async fn aggregate(app: &Arc<App>, request: Request) -> Result<Response> {
     let (namespace, explains) = (request.query.namespace()?, request.query.flag("explain")?);
     Response::query_output(
-        queries::aggregate(&app.service, &request.context, namespace, &request.body, explains).await?,
+        queries::aggregate(
+            &app.service,
+            &request.context,
+            namespace,
+            &request.body,
+            request.query.non_empty("collation"),
+            explains,
+        )
+        .await?,
     )
 }
 

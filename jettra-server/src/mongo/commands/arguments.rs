@@ -3,7 +3,7 @@
 use bson::{RawBsonRef, RawDocument};
 
 use crate::document::json::MAX_DEPTH;
-use crate::document::{Filter, Sort, ValueModel};
+use crate::document::{Collation, Filter, Sort, ValueModel};
 use crate::error::Result;
 use crate::mongo::decode::Target;
 use crate::mongo::fields::Fields;
@@ -45,6 +45,11 @@ impl Parser {
         // The directions are BSON numbers in either model.
         Ok(Sort::of_query(ValueModel::Bson.value(&json))?.in_model(self.model))
     }
+}
+
+/// The field `collation`; `None` for the default of the collection.
+pub fn collation(fields: &Fields<'_>) -> Result<Option<Collation>> {
+    fields.json("collation", Target::Bson)?.map_or(Ok(None), |json| Collation::parse(ValueModel::Bson.value(&json)))
 }
 
 /// The cost of parsing a command, or one statement of a bulk write.

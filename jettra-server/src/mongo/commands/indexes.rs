@@ -5,7 +5,9 @@ use std::time::Instant;
 use bson::RawBsonRef;
 use serde_json::{Value, json};
 
+use super::arguments::collation;
 use crate::dialect::Index;
+use crate::document::Collation;
 use crate::document::DocumentId;
 use crate::document::compose::ObjectWriter;
 use crate::document::index::EXTENDED_OPTIONS;
@@ -81,12 +83,15 @@ pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
 }
 
 /// `None` stands for the index on `_id`.
-fn definition(fields: &Fields<'_>, model: ValueModel) -> Result<Option<IndexDefinition>> {
+fn definition(fields: &Fields<'_>, model: ValueModel, default: &Collation) -> Result<Option<IndexDefinition>> {
     fields.check_known("an index", |name| OPTIONS.contains(&name) || EXTENDED_OPTIONS.contains(&name))?;
     let keys = keys(fields, "key")?;
     if matches!(&keys.0[..], [key] if key.path == "_id" && key.is_ordinary())
         || (!keys.0.is_empty() && fields.text("name")? == Some(PRIMARY))
     {
+        if collation(fields)?.is_some_and(|own| own != *default) {
+            return Err(Error::bad_request("the _id index must have the collation of its collection"));
+        }
         return check_primary(fields).map(|()| None);
     }
     let filter = fields.json("partialFilterExpression", Target::query(model))?;
@@ -121,15 +126,19 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
     let (specifications, model) = (request.documents("indexes")?, request.ensure_database(&namespace.0).await?);
-    let wanted =
-        specifications.into_iter().map(|index| definition(&Fields::of(index)?, model)).collect::<Result<Vec<_>>>()?;
     let before = existing(request, &request.context, &namespace).await?;
+    let default = request.service.cluster.state()?.collation(&namespace.0, namespace.1.as_str());
+    let wanted = specifications
+        .into_iter()
+        .map(|index| definition(&Fields::of(index)?, model, &default))
+        .collect::<Result<Vec<_>>>()?;
     let is_new = !request.service.cluster.state()?.list_collections(&namespace.0).contains(&namespace.1);
     let mut context = request.context.clone();
     if !context.has_timeout {
         context.call.deadline = Instant::now() + limits::TIMEOUT;
     }
-    for mut definition in wanted.into_iter().flatten() {
+    for definition in wanted.into_iter().flatten() {
+        let mut definition = definition.with_default_collation(default.clone())?;
         let renamed = |other: &&IndexDefinition| {
             other.name != definition.name
                 && IndexDefinition { name: definition.name.clone(), ..(*other).clone() } == definition
@@ -156,6 +165,8 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
             );
             return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
         }
+        // The default has been applied, and must not replace the simple collation.
+        definition.declared_collation.get_or_insert_default();
         build(request, &context, &namespace, &definition).await?;
     }
     let after = existing(request, &context, &namespace).await?;

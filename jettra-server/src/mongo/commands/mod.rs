@@ -64,23 +64,23 @@ macro_rules! commands {
 
 commands! {
     "find", Read, read::find,
-        ["filter", "sort", "projection", "skip", "limit", "batchSize", "singleBatch", "hint", "let", "allowDiskUse",
+        ["filter", "sort", "projection", "skip", "limit", "batchSize", "singleBatch", "hint", "collation", "let", "allowDiskUse",
          "allowPartialResults", "noCursorTimeout", "oplogReplay", "tailable", "awaitData"],
         "A cursor reads one snapshot. It closes after 10 idle minutes, even with `noCursorTimeout`";
     "insert", Write, write::insert, ["documents", "ordered", "bypassDocumentValidation"], "";
     "update", Write, write::update, ["updates", "ordered", "let", "bypassDocumentValidation"],
-        "A statement takes `q`, `u`, `upsert`, `multi`, `arrayFilters`, `sort` and `hint`";
-    "delete", Write, write::delete, ["deletes", "ordered", "let", "bypassDocumentValidation"], "A statement takes `q`, `limit` and `hint`";
+        "A statement takes `q`, `u`, `upsert`, `multi`, `arrayFilters`, `sort`, `hint` and `collation`";
+    "delete", Write, write::delete, ["deletes", "ordered", "let", "bypassDocumentValidation"], "A statement takes `q`, `limit`, `hint` and `collation`";
     "findAndModify", Write, write::find_and_modify,
-        ["query", "sort", "update", "remove", "new", "fields", "upsert", "arrayFilters", "hint", "let",
+        ["query", "sort", "update", "remove", "new", "fields", "upsert", "arrayFilters", "hint", "collation", "let",
          "bypassDocumentValidation"], "";
     "getMore", Read, read::get_more, ["collection", "batchSize"], "";
     "killCursors", Read, read::kill_cursors, ["cursors"], "";
     "aggregate", Read, explain::aggregate_or_explain,
-        ["pipeline", "cursor", "explain", "hint", "let", "allowDiskUse", "bypassDocumentValidation"],
+        ["pipeline", "cursor", "explain", "hint", "collation", "let", "allowDiskUse", "bypassDocumentValidation"],
         "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents` or `$indexStats`";
-    "count", Read, read::count, ["query", "skip", "limit", "hint", "fields"], "";
-    "distinct", Read, read::distinct, ["key", "query", "hint"], "";
+    "count", Read, read::count, ["query", "skip", "limit", "hint", "collation", "fields"], "";
+    "distinct", Read, read::distinct, ["key", "query", "hint", "collation"], "";
     "explain", Other, explain::explain, ["verbosity"],
         "For `find`, `count`, `distinct`, `aggregate`, `findAndModify`, and one statement of `update` or `delete`. It runs the search at every verbosity, and writes nothing";
     "commitTransaction", EndTransaction, transactions::commit, ["recoveryToken"], "Works on any node";

@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 
-use super::arguments::{Parser, admit};
+use super::arguments::{Parser, admit, collation};
 use super::hint::{Hint, hinted_index, hinted_scan};
 use super::{activity, change_stream, statistics, tailable};
 use crate::dialect::{Find, Operation, Statement};
@@ -52,6 +52,7 @@ pub fn parse_find(parser: &Parser, collection: &CollectionName, fields: &Fields<
     let projection = FindProjection::of_json(parser.model.value(&projection))?;
     let scan = Scan {
         sort: hint.order_or(parser.sort(fields)?),
+        collation: collation(fields)?,
         offset: fields.count("skip")?.unwrap_or(0),
         limit: fields.count("limit")?.filter(|limit| *limit > 0),
         ..hinted_scan(collection, filter, hint)
@@ -87,6 +88,11 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let json = cost.run(|| pipeline_json(&parser, fields))?;
     let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
+        Some((name @ ("$changeStream" | "$currentOp" | "$indexStats" | "$collStats"), _))
+            if collation(fields)?.is_some_and(|collation| !collation.is_simple()) =>
+        {
+            return Err(unsupported(&format!("a collation for {name}")));
+        }
         Some((name @ "$changeStream", stage)) => {
             return change_stream::open(request, &stage.nested(name)?, &json, size).await;
         }
@@ -136,7 +142,7 @@ pub fn parse_aggregate(
     if shows_input_order(&pipeline) {
         scan.sort = order;
     }
-    Ok(Operation::Aggregate { scan, pipeline })
+    Ok(Operation::Aggregate { scan, pipeline }.with_collation(collation(fields)?))
 }
 
 /// A pipeline that only counts or sorts its matches does not pay for the order of a hint.
@@ -215,7 +221,12 @@ pub fn parse_count(parser: &Parser, collection: &CollectionName, fields: &Fields
     let offset = fields.count("skip")?.unwrap_or(0);
     let limit =
         fields.integer("limit")?.filter(|limit| *limit != 0).and_then(|limit| limit.unsigned_abs().try_into().ok());
-    Ok(Operation::Count(Scan { offset, limit, ..hinted_scan(collection, parser.filter(fields, "query")?, hint) }))
+    Ok(Operation::Count(Scan {
+        offset,
+        limit,
+        collation: collation(fields)?,
+        ..hinted_scan(collection, parser.filter(fields, "query")?, hint)
+    }))
 }
 
 pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
@@ -235,7 +246,8 @@ pub fn parse_distinct(
     hint: Hint,
 ) -> Result<Statement> {
     let path = Path::parse(fields.text("key")?.ok_or_else(|| missing("key"))?, parser.model)?;
-    Ok(Operation::Distinct { scan: hinted_scan(collection, parser.filter(fields, "query")?, hint), path })
+    Ok(Operation::Distinct { scan: hinted_scan(collection, parser.filter(fields, "query")?, hint), path }
+        .with_collation(collation(fields)?))
 }
 
 /// The JSON of a result that must fit into one reply.

@@ -6,6 +6,7 @@ use jettra_client::wire::ErrorCode;
 use tokio::sync::Mutex;
 
 use crate::dialect::Find;
+use crate::document::Collate;
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
 use crate::mongo::failure::{Cause, fail};
@@ -70,10 +71,13 @@ impl TailableCursor {
             let next = Scan { offset: 0, limit: Some(wanted), ..scan.clone() };
             let found =
                 tail::poll(request.service, &request.context, &self.namespace, (&next, self.position), until).await?;
+            let default = request.service.cluster.state()?.collation(&self.namespace.0, self.namespace.1.as_str());
+            let filter = scan.collated(&default).filter.clone();
+            fields.collate(scan.collation.as_ref().unwrap_or(&default));
             for (position, document) in &found.documents {
                 if scan.offset > 0 {
                     scan.offset -= 1;
-                } else if batch.add(&fields.apply(document.clone(), &scan.filter)?, scan.filter.model())? {
+                } else if batch.add(&fields.apply(document.clone(), &filter)?, scan.filter.model())? {
                     scan.limit = scan.limit.map(|limit| limit - 1);
                 } else {
                     return Ok(true);

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bson::{RawBsonRef, RawDocument};
 
-use super::arguments::{Parser, admit, parse_cost};
+use super::arguments::{Parser, admit, collation, parse_cost};
 use super::hint::hinted_index;
 use super::timestamps;
-use crate::dialect::{BulkOperation, BulkOperations, Change, Modification, Operation};
+use crate::dialect::{BulkOperation, BulkOperations, Change, Condition, Modification, Operation};
 use crate::document::ValueModel;
 use crate::document::extended::id;
 use crate::error::{Error, Result};
@@ -26,9 +26,9 @@ use crate::state::Image;
 /// Later errors of one reply have no message, so that the reply stays small.
 const MAX_ERROR_MESSAGES: usize = 1_000;
 /// The fields of a statement of `update`.
-pub const UPDATE_FIELDS: &[&str] = &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint"];
+pub const UPDATE_FIELDS: &[&str] = &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint", "collation"];
 /// The fields of a statement of `delete`.
-pub const DELETE_FIELDS: &[&str] = &["q", "limit", "hint"];
+pub const DELETE_FIELDS: &[&str] = &["q", "limit", "hint", "collation"];
 
 /// Checks the user's rights, and returns the namespace with its value model. `may_insert` creates a missing database.
 async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, Parser)> {
@@ -84,7 +84,7 @@ pub fn parse_update(parser: &Parser, statement: &Fields<'_>) -> Result<Modificat
         return Err(fail(Cause::FAILED_TO_PARSE, "multi cannot be combined with a replacement or a sort"));
     }
     statement.document("q")?.ok_or_else(|| missing("q"))?;
-    let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
+    let (condition, sort) = (condition(parser, statement, "q")?, parser.sort(statement)?);
     Ok(Modification { condition, change: Some(change), is_many, is_upsert: statement.is_set("upsert")?, sort })
 }
 
@@ -102,7 +102,7 @@ pub fn parse_delete(parser: &Parser, statement: &Fields<'_>) -> Result<Modificat
         .filter(|limit| *limit <= 1)
         .ok_or_else(|| fail(Cause::FAILED_TO_PARSE, "limit must be 0 or 1"))?;
     statement.document("q")?.ok_or_else(|| missing("q"))?;
-    let (condition, sort) = (parser.filter(statement, "q")?.into(), parser.sort(statement)?);
+    let (condition, sort) = (condition(parser, statement, "q")?, parser.sort(statement)?);
     Ok(Modification { condition, change: None, is_many: limit == 0, is_upsert: false, sort })
 }
 
@@ -147,8 +147,15 @@ pub fn parse_find_and_modify(parser: &Parser, fields: &Fields<'_>) -> Result<Mod
             "findAndModify takes either update, or remove without upsert and new",
         ));
     }
-    let condition = parser.filter(fields, "query")?.into();
+    let condition = condition(parser, fields, "query")?;
     Ok(Modification { condition, change, is_many: false, is_upsert, sort: parser.sort(fields)? })
+}
+
+/// The filter in the field `name`, with the collation of its statement.
+fn condition(parser: &Parser, fields: &Fields<'_>, name: &str) -> Result<Condition> {
+    let mut condition = Condition::from(parser.filter(fields, name)?);
+    condition.collation = collation(fields)?;
+    Ok(condition)
 }
 
 fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Vec<(Fields<'a>, &'a RawDocument)>> {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::group::Partial;
 use super::row::{self, Rows};
 use crate::document::compose::ObjectWriter;
-use crate::document::order_key;
 use crate::error::Result;
 use crate::query::logical::Group;
 use crate::query::memory::{Record, Reservation, Sorter, pack, unpack};
@@ -43,7 +42,7 @@ fn sort(spec: &Group, input: Rows, memory: Reservation) -> Result<(Sorter, usize
         for expression in &spec.keys {
             let value = expression.evaluate_row(row.columns())?;
             let value = value.as_deref().unwrap_or(b"null");
-            order_key::push(&mut key, Some(value), false, expression.model());
+            expression.collation().push_key(&mut key, Some(value), false, expression.model());
             pack(&mut payload, value);
         }
         for accumulator in &spec.accumulators {

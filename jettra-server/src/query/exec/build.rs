@@ -6,10 +6,10 @@ use bytes::Bytes;
 
 use super::context::{Executor, Sources};
 use super::row::{self, Row, Rows};
-use super::{auto_buckets, distinct, documents, facet, group, join, lookup, sort, unwind};
-use crate::document::ValueModel;
+use super::{auto_buckets, distinct, documents, facet, graph, group, join, lookup, redact, sort, unwind};
 use crate::document::compose::ObjectWriter;
 use crate::document::metadata;
+use crate::document::{Collate, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{Input, Operator, Pipeline, Plan, Scan, Stage};
 use crate::query::memory::Budget;
@@ -43,12 +43,19 @@ pub fn run_on_documents(pipeline: &Pipeline, documents: &[Bytes], budget: Budget
     let model = pipeline.model;
     let collections = Arc::new(Sources(move |_: &str| Ok(Arc::new(Held::new([], model)) as Arc<dyn Source>)));
     let plan = Plan { input: Input::Documents(documents.into()), pipeline: pipeline.clone() };
-    run(plan, &Executor { collections, budget })?.collect()
+    run(plan, &Executor::new(collections, budget))?.collect()
 }
 
 fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
+    let collation = match &mut plan.input {
+        Input::Scan(scan) => scan.collation.get_or_insert_with(|| executor.default_collation(&scan.collection)).clone(),
+        Input::Documents(_) => executor.collation().clone(),
+    };
+    if !collation.is_simple() {
+        plan.pipeline.collate(&collation);
+    }
     optimize(&mut plan);
-    build(plan, executor)
+    build(plan, &Executor { collation: Some(collation), ..executor.clone() })
 }
 
 /// Runs a plan without rewriting it.
@@ -103,8 +110,8 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::Group(spec) => group::run(spec, input, memory)?,
         Operator::AutoBuckets(spec, buckets) => auto_buckets::run(spec, buckets, input, memory)?,
         Operator::Documents(expression) => documents::run(&expression, memory)?,
-        Operator::Distinct => distinct::run(input, model, memory),
-        Operator::Sort { key, limit } => sort::run(key, limit, input, model, memory)?,
+        Operator::Distinct => distinct::run(input, model, executor.collation().clone(), memory),
+        Operator::Sort { key, limit } => sort::run(key, limit, input, model, executor.collation(), memory)?,
         Operator::SortNullRuns { keys, limit } => sort::null_runs(keys, limit, input, model, memory),
         Operator::Skip(count) => {
             Box::new(input.enumerate().filter_map(move |(n, row)| (n >= count || row.is_err()).then_some(row)))
@@ -113,6 +120,8 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::Unwind(spec) => unwind::run(spec, input, memory),
         Operator::Join(spec) => join::run(spec, input, executor.clone(), memory)?,
         Operator::Lookup(spec) => lookup::run(spec, input, executor.clone(), start_nested, memory),
+        Operator::GraphLookup(spec) => graph::run(spec, input, executor.clone(), memory),
+        Operator::Redact(expression) => redact::run(expression, input, memory),
         Operator::Count(name) => {
             let count = input.try_fold(0u64, |count, row| row.map(|_| count + 1))?;
             let mut out = Vec::new();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::row::Rows;
 use super::scan::find;
 use crate::document::path::Path;
-use crate::document::{Filter, Sort};
+use crate::document::{Collate, Collation, Filter, Sort};
 use crate::error::Result;
 use crate::query::logical::{Plan, Scan};
 use crate::query::memory::Budget;
@@ -35,6 +35,11 @@ pub trait Collections: Send + Sync {
     /// As [`find`].
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access>;
 
+    /// See [`Source::collation`].
+    fn collation(&self, _collection: &str) -> Collation {
+        Collation::default()
+    }
+
     /// See [`Source::is_scalar`].
     fn is_scalar(&self, _collection: &str, _path: &Path) -> bool {
         false
@@ -58,6 +63,10 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
         })
     }
 
+    fn collation(&self, collection: &str) -> Collation {
+        (self.0)(collection).map(|source| source.collation()).unwrap_or_default()
+    }
+
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         (self.0)(collection).is_ok_and(|source| source.is_scalar(path))
     }
@@ -68,17 +77,46 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
 pub struct Executor {
     pub collections: Arc<dyn Collections>,
     pub budget: Budget,
+    /// The collation of the running plan, which also applies to the other collections that it reads.
+    pub(super) collation: Option<Collation>,
 }
 
 /// Starts a plan inside an operator.
 pub(super) type StartPlan = fn(Plan, &Executor) -> Result<Rows>;
 
 impl Executor {
+    pub fn new(collections: Arc<dyn Collections>, budget: Budget) -> Executor {
+        Executor { collections, budget, collation: None }
+    }
+
+    pub(super) fn collation(&self) -> &Collation {
+        self.collation.as_ref().unwrap_or(Collation::SIMPLE)
+    }
+
+    /// The collation for a scan of `collection` that names none.
+    pub fn default_collation(&self, collection: &str) -> Collation {
+        self.collation.clone().unwrap_or_else(|| self.collections.collation(collection))
+    }
+
+    /// Plans a scan without running it.
+    ///
+    /// # Errors
+    /// As [`find`].
+    pub fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
+        let (collation, mut filter, mut sort) = (self.default_collation(collection), filter.clone(), sort.clone());
+        filter.collate(&collation);
+        sort.collate(&collation);
+        self.collections.access(collection, &filter, &sort)
+    }
+
     /// The documents of a scan, with their ids.
     ///
     /// # Errors
     /// As [`find`].
     pub fn scan(&self, scan: &Scan) -> Result<Items<Found>> {
+        if scan.collation.is_none() && self.collation.is_some() {
+            return self.collections.scan(&Scan { collation: self.collation.clone(), ..scan.clone() }, &self.budget);
+        }
         self.collections.scan(scan, &self.budget)
     }
 

@@ -6,26 +6,26 @@
 use std::collections::HashSet;
 
 use super::row::{self, Row, Rows};
-use crate::document::ValueModel;
+use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 use crate::query::memory::{Record, Reservation, Sorter};
 
 /// The memory of an entry in the set, beyond its key.
 const ENTRY_BYTES: usize = 64;
 
-pub(super) fn run(mut input: Rows, model: ValueModel, mut memory: Reservation) -> Rows {
+pub(super) fn run(mut input: Rows, model: ValueModel, collation: Collation, mut memory: Reservation) -> Rows {
     let mut seen = Some(HashSet::new());
     row::from_fn(move || {
         while let Some(row) = input.next().transpose()? {
             let Some(keys) = &mut seen else { return Ok(Some(row)) };
-            let key = model.value(row.document()).order_key();
+            let key = collation.key(model.value(row.document()));
             if keys.contains(&key) {
                 continue;
             }
             let fits = memory.try_grow(key.capacity() + ENTRY_BYTES)?;
             keys.insert(key);
             if !fits {
-                input = remaining(&mut input, keys, model, &memory)?;
+                input = remaining(&mut input, keys, model, &collation, &memory)?;
                 seen = None;
                 memory.clear();
             }
@@ -36,11 +36,17 @@ pub(super) fn run(mut input: Rows, model: ValueModel, mut memory: Reservation) -
 }
 
 /// The first row for each value of `input` that is not in `seen`.
-fn remaining(input: &mut Rows, seen: &HashSet<Vec<u8>>, model: ValueModel, memory: &Reservation) -> Result<Rows> {
+fn remaining(
+    input: &mut Rows,
+    seen: &HashSet<Vec<u8>>,
+    model: ValueModel,
+    collation: &Collation,
+    memory: &Reservation,
+) -> Result<Rows> {
     let mut by_value = Sorter::new(memory.sibling(), None);
     for (position, row) in input.enumerate() {
         let row = row?;
-        let key = model.value(row.document()).order_key();
+        let key = collation.key(model.value(row.document()));
         if !seen.contains(&key) {
             let mut payload = position.to_be_bytes().to_vec();
             row.pack(&mut payload);

@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::row::{Row, Rows};
 use crate::document::compose::{self, ObjectWriter};
-use crate::document::order_key;
+
 use crate::error::Result;
 use crate::query::logical::accumulator::State;
 use crate::query::logical::{Group, placed};
@@ -85,13 +85,14 @@ impl Key {
         }
         self.bytes.clear();
         for (key, value) in spec.keys.iter().zip(unpack(&self.values)) {
-            order_key::push(&mut self.bytes, Some(value), false, key.model());
+            key.collation().push_key(&mut self.bytes, Some(value), false, key.model());
         }
         Ok(true)
     }
 }
 
 pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) -> Result<Rows> {
+    spec.check()?;
     let fields = spec.inputs();
     if fields.count().is_some_and(|count| count >= MIN_EXTRACTED_FIELDS) {
         input = Box::new(input.map(move |row| Ok(row?.narrowed(&fields))));

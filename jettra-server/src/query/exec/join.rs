@@ -21,10 +21,11 @@ const MAX_INDEX_LOOKUPS: usize = 1_000;
 /// # Errors
 /// Those of planning a scan.
 pub fn is_indexed(join: &Join, executor: &Executor) -> Result<bool> {
-    // The planner's choice does not depend on the value.
+    // An index that finds a string under the collation finds every value.
     let model = join.filter.model();
-    let (probe, sort) = (join.probe(model.value(b"0")), Sort::by_id(model));
-    Ok(join.field.is_id() || executor.collections.access(join.collection.as_str(), &probe, &sort)?.is_narrowed)
+    let (probe, sort) = (join.probe(model.value(b"\"a\"")), Sort::by_id(model));
+    Ok((join.field.is_id() && executor.collation().is_simple())
+        || executor.access(join.collection.as_str(), &probe, &sort)?.is_narrowed)
 }
 
 pub(super) fn run(join: Arc<Join>, input: Rows, executor: Executor, memory: Reservation) -> Result<Rows> {
@@ -67,13 +68,18 @@ impl Foreign {
         let scan = |filter| self.executor.scan(&Scan::new(join.collection.as_str(), filter));
         if self.lookups == if self.is_indexed { MAX_INDEX_LOOKUPS } else { 0 } {
             let (documents, memory) = (scan(join.filter.clone())?, self.memory.sibling());
-            self.table = JoinTable::build(documents, model, memory, !self.is_indexed, |document, add| {
-                match join.field.value(document) {
+            self.table = JoinTable::build(
+                documents,
+                model,
+                self.executor.collation(),
+                memory,
+                !self.is_indexed,
+                |document, add| match join.field.value(document) {
                     Some(key) if join.is_value_id => add(Some(&numeric_id::of(key)), &document),
                     Some(key) => add(Some(&key), &document),
                     None => Ok(()),
-                }
-            })?;
+                },
+            )?;
         }
         self.lookups += 1;
         Ok(match &self.table {

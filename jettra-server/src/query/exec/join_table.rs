@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::document::{Value, ValueModel, order_key};
+use crate::document::{Collation, Value, ValueModel};
 use crate::error::Result;
 use crate::query::memory::{Reservation, Sorter, Table};
 use crate::query::source::{Found, Items};
@@ -19,12 +19,13 @@ pub(super) type AddEntry<'a> = &'a mut dyn FnMut(Option<&[u8]>, &[u8]) -> Result
 pub(super) struct JoinTable {
     table: Arc<Table>,
     hasher: RandomState,
+    collation: Collation,
     model: ValueModel,
 }
 
-fn hash(hasher: &RandomState, key: Option<&[u8]>, model: ValueModel) -> [u8; 8] {
+fn hash(hasher: &RandomState, key: Option<&[u8]>, model: ValueModel, collation: &Collation) -> [u8; 8] {
     let mut bytes = Vec::new();
-    order_key::push(&mut bytes, key, false, model);
+    collation.push_key(&mut bytes, key, false, model);
     hasher.hash_one(bytes).to_be_bytes()
 }
 
@@ -33,6 +34,7 @@ impl JoinTable {
     pub fn build(
         documents: Items<Found>,
         model: ValueModel,
+        collation: &Collation,
         memory: Reservation,
         may_spill: bool,
         entries: impl Fn(Value<'_>, AddEntry<'_>) -> Result<()>,
@@ -40,18 +42,18 @@ impl JoinTable {
         let (mut sorter, hasher, mut fits) = (Sorter::new(memory, None), RandomState::new(), true);
         for found in documents {
             entries(model.value(&found?.body), &mut |key, data| match may_spill {
-                true => sorter.push(&hash(&hasher, key, model), data),
-                false => sorter.try_push(&hash(&hasher, key, model), data).map(|is_added| fits &= is_added),
+                true => sorter.push(&hash(&hasher, key, model, collation), data),
+                false => sorter.try_push(&hash(&hasher, key, model, collation), data).map(|is_added| fits &= is_added),
             })?;
             if !fits {
                 return Ok(None);
             }
         }
-        Ok(Some(JoinTable { table: Table::new(sorter)?, hasher, model }))
+        Ok(Some(JoinTable { table: Table::new(sorter)?, hasher, model, collation: collation.clone() }))
     }
 
     /// The data of the entries that may have this key, in the order of their documents.
     pub fn candidates(&self, key: Option<&[u8]>) -> Items<Bytes> {
-        self.table.get(hash(&self.hasher, key, self.model))
+        self.table.get(hash(&self.hasher, key, self.model, &self.collation))
     }
 }

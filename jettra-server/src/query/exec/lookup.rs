@@ -98,11 +98,9 @@ impl Foreign {
     fn build_table(&self, Lookup { operands, pipeline }: &Lookup) -> Result<Option<JoinTable>> {
         let model = pipeline.model;
         let is_indexed = |path: &Path| {
-            let probe = Filter::new(Test::At(path.clone(), Condition::Equal(Operand::new(model.value(b"0")))), model);
-            self.executor
-                .collections
-                .access(&operands.from, &probe, &Sort::by_id(model))
-                .map(|access| access.is_narrowed)
+            let probe =
+                Filter::new(Test::At(path.clone(), Condition::Equal(Operand::new(model.value(b"\"a\"")))), model);
+            self.executor.access(&operands.from, &probe, &Sort::by_id(model)).map(|access| access.is_narrowed)
         };
         let is_useful = match (&operands.on, operands.equality.as_ref().and_then(|equality| equality.foreign.as_path()))
         {
@@ -119,7 +117,8 @@ impl Foreign {
             return Ok(None);
         }
         let documents = self.executor.scan(&Scan::new(&operands.from, Filter::all(model)))?;
-        JoinTable::build(documents, model, self.cache_memory.sibling(), true, |document, add| {
+        let collation = self.executor.collation();
+        JoinTable::build(documents, model, collation, self.cache_memory.sibling(), true, |document, add| {
             // A view may have no ids, and a filter finds a missing one as null.
             let id = document.member("_id").unwrap_or(model.value(b"null"));
             let Some(on) = &operands.on else {
@@ -156,7 +155,7 @@ impl Foreign {
                 if !memory.try_grow(id.len() + CANDIDATE_BYTES)? {
                     return Ok(Filter::all(model));
                 }
-                ids.push(Operand::new(model.value(&id)));
+                ids.push(Operand::binary(model.value(&id)));
             }
             Ok(Filter::new(Test::At(Path::parse("_id", model)?, Condition::In(sorted(ids).into())), model))
         };

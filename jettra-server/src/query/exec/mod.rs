@@ -7,6 +7,7 @@
 //! - `build`: from a plan to operators
 //! - `scan`, `documents`, `sort`, `group`, `auto_buckets`, `distinct`, `unwind`, `facet`: the operators of those names
 //! - `join`, `lookup`: the two forms of a join, which share `join_table`
+//! - `graph`: `$graphLookup`; `redact`: `$redact`
 //! - `suspended`: a query between two batches of a cursor
 
 mod auto_buckets;
@@ -15,6 +16,7 @@ mod context;
 mod distinct;
 mod documents;
 mod facet;
+mod graph;
 mod group;
 mod join;
 mod join_table;
@@ -22,6 +24,7 @@ mod lookup;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod model;
+mod redact;
 mod row;
 pub(super) mod scan;
 mod sort;

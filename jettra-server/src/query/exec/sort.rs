@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::row::{self, Row, Rows};
 use crate::document::metadata::Meta;
-use crate::document::{ValueModel, order_key};
+use crate::document::{Collation, ValueModel, order_key};
 use crate::error::Result;
 use crate::query::logical::{OrderKey, SortKey};
 use crate::query::memory::{Reservation, Sorter};
@@ -14,6 +14,7 @@ pub(super) fn run(
     limit: Option<usize>,
     input: Rows,
     model: ValueModel,
+    collation: &Collation,
     memory: Reservation,
 ) -> Result<Rows> {
     let (mut sorter, mut key) = (Sorter::new(memory, limit), Vec::new());
@@ -27,7 +28,7 @@ pub(super) fn run(
                 sort.push_values(&mut key, row.document());
                 order_key::push(&mut key, model.value(row.document()).member("_id").as_deref(), false, model);
             }
-            SortKey::Value => order_key::push(&mut key, Some(row.document()), false, model),
+            SortKey::Value => collation.push_key(&mut key, Some(row.document()), false, model),
             SortKey::Appended => key.extend_from_slice(row.columns().last().map_or(&[], |key| key)),
             SortKey::Random { seed, .. } => key.extend_from_slice(&next_random(seed).to_be_bytes()),
         }

@@ -77,7 +77,7 @@ impl Collections for Store {
 
 fn start(store: &Store, pipeline: &str, pool: &Arc<Pool>) -> Result<Items<Bytes>> {
     let plan = Plan::aggregate("orders", Pipeline::parse(pipeline.as_bytes(), ValueModel::Json)?);
-    super::run(plan, &Executor { collections: Arc::new(store.clone()), budget: Budget::new(pool, || Ok(())) })
+    super::run(plan, &Executor::new(Arc::new(store.clone()), Budget::new(pool, || Ok(()))))
 }
 
 fn run_in(store: &Store, pipeline: &str, pool: &Arc<Pool>) -> Result<Vec<String>> {
@@ -399,7 +399,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (r#"[{"$grup":{}}]"#, "0.$grup", "did you mean $group?"),
         (r#"[{"$out":"x"},{"$limit":1}]"#, "0.$out", "must be the last stage"),
         (r#"[{"$merge":{}}]"#, "0.$merge.into", "a collection name"),
-        (r#"[{"$graphLookup":{}}]"#, "0.$graphLookup", "unknown stage \"$graphLookup\""),
+        (r#"[{"$graphLookup":{}}]"#, "0.$graphLookup", "$graphLookup needs from"),
         (&many, "", "more than 1000 stages"),
         (&lookups, &["0.$lookup.pipeline"; 21].join("."), "more than 20 deep"),
         (r#"[{"$match":{"a":{"$gtt":1}}}]"#, "0.$match.a.$gtt", "did you mean $gt?"),

@@ -6,7 +6,6 @@ use bytes::Bytes;
 
 use super::ranking::{Keep, Rank, Ranking};
 use super::shape::placed;
-use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, MergedObject};
 use crate::document::expression::{Evaluated, Expression};
 use crate::document::field_set::FieldSet;
@@ -16,6 +15,7 @@ use crate::document::sort::Sort;
 use crate::document::statistics::{Deviation, Sum};
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
 
 /// The form of an accumulator's operand, and the state of a new group.
@@ -165,6 +165,13 @@ pub enum Choice {
     Greatest,
 }
 
+impl Collate for Accumulator {
+    fn collate(&mut self, collation: &Collation) {
+        self.expression.collate(collation);
+        self.sort.collate(collation);
+    }
+}
+
 impl Accumulator {
     pub fn parse(json: Value<'_>, at: &Place) -> Result<Accumulator> {
         let mut members = json.members();
@@ -258,7 +265,9 @@ impl Accumulator {
             _ => {}
         }
         match &value {
-            Some(value) if self.is_distinct => key = self.expression.model().value(value).order_key(),
+            Some(value) if self.is_distinct => {
+                key = self.expression.collation().key(self.expression.model().value(value))
+            }
             _ => self.sort.push_values(&mut key, row.first().map_or(&[], |document| document)),
         }
         Ok((key, value))
@@ -307,11 +316,11 @@ impl Accumulator {
             }
             State::Sum(sum) | State::Average(sum) => number.map_or(Ok(()), |number| sum.add(&number))?,
             State::Deviation(deviation, _) => number.into_iter().for_each(|number| deviation.add(&number)),
-            State::One(choice, kept) => return Ok(choice.choose(kept, value)),
+            State::One(choice, kept) => return Ok(choice.choose(kept, value, self.expression.collation())),
             State::All(values) => return Ok(value.map_or(0, |value| append(values, &value))),
             State::Set(values, known) => {
                 let Some(value) = value else { return Ok(0) };
-                let key = value.order_key();
+                let key = self.expression.collation().key(value);
                 let bytes = key.len() + size_of::<Vec<u8>>();
                 return Ok(if known.insert(key) { bytes + append(values, &value) } else { 0 });
             }
@@ -330,6 +339,7 @@ impl Accumulator {
                     value.unwrap_or(self.expression.model().value(b"null")),
                     key,
                     self.count.unwrap_or(1),
+                    self.expression.collation(),
                 ));
             }
         }
@@ -377,7 +387,7 @@ impl Accumulator {
 
 impl Choice {
     /// Replaces the retained value if the new one is preferred, and returns the additional bytes of memory.
-    fn choose(self, kept: &mut Option<Vec<u8>>, value: Option<Value<'_>>) -> usize {
+    fn choose(self, kept: &mut Option<Vec<u8>>, value: Option<Value<'_>>, collation: &Collation) -> usize {
         // As in MongoDB, the least and the greatest are never null.
         let given = value.filter(|value| *value != b"null");
         let is_wanted = match (self, &*kept, given) {
@@ -385,8 +395,8 @@ impl Choice {
             (Choice::Last, ..) => true,
             (_, _, None) => false,
             (_, None, _) => true,
-            (Choice::Least, Some(kept), Some(value)) => value.compare(value.model().value(kept)).is_lt(),
-            (Choice::Greatest, Some(kept), Some(value)) => value.compare(value.model().value(kept)).is_gt(),
+            (Choice::Least, Some(kept), Some(value)) => collation.compare(value, value.model().value(kept)).is_lt(),
+            (Choice::Greatest, Some(kept), Some(value)) => collation.compare(value, value.model().value(kept)).is_gt(),
         };
         if !is_wanted {
             return 0;

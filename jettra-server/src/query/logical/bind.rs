@@ -66,6 +66,11 @@ fn stages(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Res
             "$match" => filter(operand, variables, out),
             "$merge" => merge(operand, variables, out),
             "$facet" => members(operand, out, |_, inner, out| stages(inner, variables, out)),
+            "$graphLookup" => members(operand, out, |name, argument, out| match name {
+                "startWith" => expression(argument, variables, out),
+                "restrictSearchWithMatch" => filter(argument, variables, out),
+                _ => append(out, &argument),
+            }),
             "$lookup" | "$unionWith" => lookup(operand, variables, out),
             _ => expression(operand, variables, out),
         })?;

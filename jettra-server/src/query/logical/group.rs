@@ -11,6 +11,7 @@ use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
 
 type Fields = (Vec<Box<str>>, Vec<Accumulator>);
@@ -37,6 +38,13 @@ struct Buckets {
     has_dates: bool,
     /// Where the stage stands.
     at: Box<str>,
+}
+
+impl Collate for Group {
+    fn collate(&mut self, collation: &Collation) {
+        self.keys.collate(collation);
+        self.accumulators.collate(collation);
+    }
 }
 
 impl Group {
@@ -81,22 +89,10 @@ impl Group {
         let bounds: Box<[Box<[u8]>]> =
             at.model.value(&stored("boundaries")?.unwrap_or_default()).elements().map(Into::into).collect();
         let has_dates = json.member("boundaries").is_some_and(date_literal::occurs_in);
-        let are_bounds = bounds.len() > 1 && bounds.windows(2).all(|pair| {
-            matches!(pair, [a, b] if at.model.value(a).kind().is_comparable(at.model.value(b).kind()) && at.model.value(a).compare(at.model.value(b)).is_lt())
-        });
-        if !are_bounds {
-            return Err(at
-                .below("boundaries")
-                .error("$bucket takes two boundaries or more, of one type, each greater than the one before"));
-        }
         let default: Option<Box<[u8]>> = stored("default")?.map(Into::into);
         let buckets = Buckets { bounds, default, has_dates, at: (&*at.text).into() };
-        if let Some(default) =
-            buckets.default.as_deref().filter(|default| buckets.start(at.model.value(default)).is_some())
-        {
-            return Err(at
-                .below("default")
-                .error(format!("{} lies between the boundaries of $bucket", quoted(default))));
+        if has_dates || !json.member("boundaries").is_some_and(Value::has_string) {
+            buckets.check(at.model, Collation::SIMPLE)?;
         }
         Ok(Group::documents(
             Expression::parse(key, &at.below("groupBy"))?,
@@ -116,6 +112,11 @@ impl Group {
         let key = key.ok_or_else(|| at.error("$bucketAuto needs groupBy, with an expression such as \"$price\""))?;
         let output = json.member("output").filter(|output| *output != b"{}").unwrap_or(at.model.value(COUNT));
         Ok(Group::documents(Expression::parse(key, &at.below("groupBy"))?, None, fields(output, &at.below("output"))?))
+    }
+
+    /// Checks the boundaries of `$bucket`. The order of strings is unknown until the plan has its collation.
+    pub fn check(&self) -> Result<()> {
+        self.buckets.iter().zip(&self.keys).try_for_each(|(buckets, key)| buckets.check(key.model(), key.collation()))
     }
 
     /// The top-level fields that it reads.
@@ -152,7 +153,7 @@ impl Group {
     pub fn key_value<'a>(&'a self, key: &'a Expression, row: &'a [Bytes]) -> Result<Evaluated<'a>> {
         let value = key.evaluate_row(row)?;
         let Some(buckets) = &self.buckets else { return Ok(value) };
-        let start = value.as_deref().and_then(|value| buckets.start(key.model().value(value)));
+        let start = value.as_deref().and_then(|value| buckets.start(key.model().value(value), key.collation()));
         start.or(buckets.default.as_deref()).map(|id| Some(id.into())).ok_or_else(|| {
             let found = value.as_deref().map_or_else(|| "a missing value".to_owned(), quoted);
             Error::bad_request(format!("{found} is outside the boundaries: give $bucket a default"))
@@ -162,11 +163,28 @@ impl Group {
 }
 
 impl Buckets {
+    fn check(&self, model: ValueModel, collation: &Collation) -> Result<()> {
+        let (at, bounds) = (Place::of(&self.at, model), self.bounds.iter().map(|bound| model.value(bound)));
+        if bounds.len() < 2
+            || !bounds.is_sorted_by(|a, b| a.kind().is_comparable(b.kind()) && collation.compare(*a, *b).is_lt())
+        {
+            return Err(at
+                .below("boundaries")
+                .error("$bucket takes two boundaries or more, of one type, each greater than the one before"));
+        }
+        match self.default.as_deref().filter(|default| self.start(model.value(default), collation).is_some()) {
+            Some(default) => {
+                Err(at.below("default").error(format!("{} lies between the boundaries of $bucket", quoted(default))))
+            }
+            None => Ok(()),
+        }
+    }
+
     /// The start of the bucket that a value is in.
-    fn start(&self, value: Value<'_>) -> Option<&[u8]> {
+    fn start(&self, value: Value<'_>, collation: &Collation) -> Option<&[u8]> {
         let canonical = self.has_dates.then(|| date_literal::canonical(value));
         let value = canonical.as_deref().map_or(value, |canonical| value.model().value(canonical));
-        let place = self.bounds.partition_point(|bound| value.model().value(bound).compare(value).is_le());
+        let place = self.bounds.partition_point(|bound| collation.compare(value.model().value(bound), value).is_le());
         let start = self.bounds.get(place.checked_sub(1)?)?;
         (place < self.bounds.len()).then_some(start)
     }

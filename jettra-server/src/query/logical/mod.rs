@@ -5,15 +5,17 @@
 //! - `parse`: the table of pipeline stages; `bind`: variables of `let`
 //! - `shape`, `projection`, `columns`: the fields of a result
 //! - `group`, `accumulator`, `ranking`: groups and their values
-//! - `order`, `join`, `lookup`, `unwind`, `geo_near`: the operands of those stages
+//! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`: the operands of those stages
 //! - `target`: the operands of `$out` and `$merge`
-//! - `redact`: a plan without its values
+//! - `redact`: a plan without its values; `collate`: a plan under a collation
 
 pub(super) mod accumulator;
 pub(super) mod bind;
+mod collate;
 mod columns;
 mod demand;
 mod geo_near;
+mod graph;
 mod group;
 mod join;
 pub(super) mod lookup;
@@ -31,6 +33,7 @@ pub use accumulator::{Accumulator, Summary};
 pub use bind::Variables;
 pub use columns::{Column, Output};
 pub use demand::Demand;
+pub(super) use graph::GraphLookup;
 pub use group::Group;
 pub use join::Join;
 pub use order::{OrderBy, OrderKey, SortKey};

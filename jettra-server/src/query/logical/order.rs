@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::document::expression::{Evaluated, Expression};
 use crate::document::path::Path;
-use crate::document::{Sort, ValueModel, order_key, sort};
+use crate::document::{Collation, Sort, ValueModel, sort};
 use crate::error::Result;
 
 /// What a sort stage orders by.
@@ -26,6 +26,7 @@ pub struct OrderKey {
     pub by: OrderBy,
     pub is_descending: bool,
     pub has_nulls_first: bool,
+    pub collation: Collation,
 }
 
 #[derive(Debug, Clone)]
@@ -48,13 +49,13 @@ impl OrderKey {
         let value: Evaluated<'_> = match &self.by {
             OrderBy::Field(column, path) => row
                 .get(*column)
-                .and_then(|document| sort::extreme(path, model.value(document), self.is_descending))
+                .and_then(|document| sort::extreme(path, model.value(document), self.is_descending, &self.collation))
                 .map(Into::into),
             OrderBy::Expression(expression) => expression.evaluate_row(row)?,
         };
         let value = value.as_deref().filter(|value| !model.value(value).is_null());
         key.push(u8::from(value.is_none() != self.has_nulls_first));
-        order_key::push(key, value, self.is_descending, model);
+        self.collation.push_key(key, value, self.is_descending, model);
         Ok(value.is_none())
     }
 }

@@ -8,6 +8,7 @@ use jettra_client::nearest;
 
 use super::bind::{self, Variable};
 use super::geo_near;
+use super::graph::GraphLookup;
 use super::group::Group;
 use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
@@ -67,6 +68,16 @@ static STAGES: &[Entry<Definition>] = &[
         "$lookup",
         "`{from, as, localField?, foreignField?, let?, pipeline?}`: joins another collection",
         (lookup, joins_beside_id),
+    ),
+    entry(
+        "$graphLookup",
+        "`{from, startWith, connectFromField, connectToField, as, maxDepth?, depthField?, restrictSearchWithMatch?}`: the documents that a recursive search reaches, by depth and `_id`",
+        (graph_lookup, joins_beside_id),
+    ),
+    entry(
+        "$redact",
+        "An expression that yields `$$KEEP`, `$$PRUNE` or `$$DESCEND` for each nested object",
+        (redact, always),
     ),
     entry("$unionWith", "A collection, or `{coll, pipeline?}`: appends its documents", (union, appends_stored)),
     entry("$count", "One document with the number of documents in the named field", (count, never)),
@@ -339,6 +350,14 @@ fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         return Err(at.error("$documents is not supported in $lookup"));
     }
     Ok(vec![Operator::Lookup(Arc::new(Lookup { operands, pipeline }))])
+}
+
+fn graph_lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::GraphLookup(Arc::new(GraphLookup::parse(json, at)?))])
+}
+
+fn redact(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Redact(Arc::new(Expression::parse_nested(json, at)?))])
 }
 
 fn union(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {

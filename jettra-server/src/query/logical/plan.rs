@@ -1,11 +1,13 @@
 //! The plan tree. Operands are shared, so plans are cheap to clone and a running operator can own its part.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::columns::Output;
 use super::demand::Demand;
+use super::graph::GraphLookup;
 use super::group::Group;
 use super::join::Join;
 use super::lookup::LookupOperands;
@@ -19,7 +21,7 @@ use crate::document::filter::quoted;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::metadata;
 use crate::document::path::Path;
-use crate::document::{Filter, Sort, ValueModel};
+use crate::document::{Collate, Collation, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::cursor::Cursor;
 use crate::query::memory::Consumer;
@@ -60,6 +62,8 @@ pub struct Scan {
     pub demand: Demand,
     /// Whether the documents of a search carry their [`metadata`].
     pub has_metadata: bool,
+    /// The collation of the whole query; `None` for the collection's default.
+    pub collation: Option<Collation>,
 }
 
 /// An index, as a statement refers to it.
@@ -126,6 +130,9 @@ pub enum Operator {
     Join(Arc<Join>),
     /// One row with an array of all matches.
     Lookup(Arc<Lookup>),
+    GraphLookup(Arc<GraphLookup>),
+    /// Removes the objects of each document for which an expression yields `$$PRUNE`.
+    Redact(Arc<Expression>),
     /// The number of rows, in a field of this name.
     Count(Arc<str>),
     Facet(Facets),
@@ -137,7 +144,7 @@ pub enum Operator {
 pub type Facets = Arc<[(Box<str>, Pipeline)]>;
 
 /// A `$lookup` stage.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Lookup {
     pub(in crate::query) operands: LookupOperands,
     /// The stages for the foreign documents, with null in place of the variables.
@@ -160,7 +167,18 @@ impl Scan {
             goal: None,
             demand: Demand::Documents,
             has_metadata: false,
+            collation: None,
         }
+    }
+
+    /// The scan with its collation, or else `default`, applied to the filter and the sort.
+    pub fn collated(&self, default: &Collation) -> Cow<'_, Scan> {
+        let (collation, mut scan) = (self.collation.as_ref().unwrap_or(default), Cow::Borrowed(self));
+        if !collation.is_simple() {
+            scan.to_mut().filter.collate(collation);
+            scan.to_mut().sort.collate(collation);
+        }
+        scan
     }
 
     /// The number of matching documents after which the scan ends.
@@ -254,6 +272,7 @@ impl Operator {
                 | Operator::Project(..)
                 | Operator::Output(..)
                 | Operator::Lookup(_)
+                | Operator::GraphLookup(_)
         )
     }
 
@@ -263,6 +282,7 @@ impl Operator {
             Operator::Match(_) | Operator::Sort { key: SortKey::Paths(_), limit: None } => true,
             Operator::Shape(shape) => fields.all(|name| shape.preserves(name)),
             Operator::Lookup(lookup) => fields.all(|name| lookup.operands.into.preserves(name)),
+            Operator::GraphLookup(graph) => fields.all(|name| graph.into.preserves(name)),
             Operator::Unwind(unwind) => {
                 fields.all(|name| unwind.place.iter().chain([&unwind.without]).all(|shape| shape.preserves(name)))
             }

@@ -11,7 +11,7 @@ use crate::document::filter::Place;
 use crate::document::metadata;
 use crate::document::projection::QueryProjection;
 use crate::document::value::Kind;
-use crate::document::{Filter, Value, ValueModel, json};
+use crate::document::{Collate, Collation, Filter, Value, ValueModel, json};
 use crate::error::Result;
 use crate::limits::PARSED_BYTES_PER_BYTE;
 
@@ -30,6 +30,16 @@ enum Form {
     Computed(Shape),
     /// A projection, and the `$meta` fields that are added to its result. They do not make it an inclusion.
     WithMetadata(Box<FindProjection>, Shape),
+}
+
+impl Collate for FindProjection {
+    fn collate(&mut self, collation: &Collation) {
+        match &mut self.form {
+            Form::Paths(paths) => paths.collate(collation),
+            Form::Computed(shape) => shape.collate(collation),
+            Form::WithMetadata(fields, _) => fields.collate(collation),
+        }
+    }
 }
 
 impl FindProjection {

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::document::Value;
-use crate::document::order_key;
+use crate::document::{Collation, Value};
 
 /// What values are ordered by. Ties are in order of arrival.
 #[derive(Clone, Copy)]
@@ -45,13 +44,13 @@ impl Ranking {
     }
 
     /// Offers a value, of which at most `limit` are retained. Returns the additional bytes of memory.
-    pub fn add(&mut self, value: Value<'_>, document_key: &[u8], limit: usize) -> usize {
+    pub fn add(&mut self, value: Value<'_>, document_key: &[u8], limit: usize, collation: &Collation) -> usize {
         let mut key = Vec::new();
         match self.rank {
             Rank::Arrival => {}
             Rank::Ascending | Rank::Descending if value == b"null" => return 0,
-            Rank::Ascending => order_key::push(&mut key, Some(&value), false, value.model()),
-            Rank::Descending => order_key::push(&mut key, Some(&value), true, value.model()),
+            Rank::Ascending => collation.push_key(&mut key, Some(&value), false, value.model()),
+            Rank::Descending => collation.push_key(&mut key, Some(&value), true, value.model()),
             Rank::Document => key = document_key.to_vec(),
         }
         let needed =

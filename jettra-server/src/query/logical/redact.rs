@@ -50,6 +50,7 @@ fn stage(stage: &Stage) -> String {
             words.extend(lookup.operands.on.iter().map(|on| format!("on {}", on.foreign.text())));
             words.extend(nested(&lookup.pipeline));
         }
+        Operator::GraphLookup(graph) => words.push(format!("{} on {}", graph.from, graph.connect_to)),
         Operator::Facet(facets) => words.extend(facets.iter().map(|(_, pipeline)| pipeline.redacted())),
         Operator::Union(plan) => {
             if let Input::Scan(scan) = &plan.input {

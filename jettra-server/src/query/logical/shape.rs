@@ -18,6 +18,7 @@ use crate::document::number::Number;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
+use crate::document::{Collate, Collation};
 use crate::error::{Error, Result};
 use crate::limits;
 
@@ -60,6 +61,18 @@ impl Source<'_> {
     fn append(self, out: &mut Vec<u8>, value: &[u8]) -> Result<()> {
         out.extend_from_slice(value);
         compose::check_object_length(out.len()).map_err(|error| placed(error, self.at))
+    }
+}
+
+impl Collate for Shape {
+    fn collate(&mut self, collation: &Collation) {
+        for (_, part) in &mut self.parts {
+            match part {
+                Part::Gets(value) => value.collate(collation),
+                Part::Inside(shape) => shape.collate(collation),
+                Part::Stays | Part::Goes | Part::GetsGiven => {}
+            }
+        }
     }
 }
 

@@ -98,7 +98,7 @@ pub enum Sortedness {
 impl Access {
     /// A scan of the whole collection.
     pub fn all(sort: &Sort) -> Access {
-        Access::Documents { ids: [ALL_IDS].into(), order: id_order(&sort.parts) }
+        Access::Documents { ids: [ALL_IDS].into(), order: id_order(sort) }
     }
 
     /// The name of the index.
@@ -199,8 +199,8 @@ impl Ties {
 }
 
 /// The direction of a sort that `_id` alone decides.
-pub fn id_order(sort: &[SortPart]) -> Option<Order> {
-    sort.first().map_or(Some(Order::Ascending), |part| part.path.is_id().then(|| direction(part.is_descending)))
+pub fn id_order(sort: &Sort) -> Option<Order> {
+    sort.parts.first().map_or(Some(Order::Ascending), |part| sort.is_id(part).then(|| direction(part.is_descending)))
 }
 
 pub fn direction(is_descending: bool) -> Order {

@@ -6,7 +6,7 @@ use crate::document::filter::{Comparison, Condition, DateCondition, ElementTest,
 use crate::document::filter::{has_null, is_nan};
 use crate::document::path::Path;
 use crate::document::value::Kind;
-use crate::document::{ValueModel, date_literal, order_key};
+use crate::document::{Collation, ValueModel, date_literal, order_key};
 use crate::storage::keys::after_prefix;
 
 /// The conditions on one path that are turned into bounds. Combining them takes quadratic time.
@@ -30,6 +30,7 @@ type Collector<'a> = &'a mut dyn FnMut(Bounds);
 pub struct KeyPath<'a> {
     pub path: &'a Path,
     pub model: ValueModel,
+    pub collation: &'a Collation,
     pub is_multikey: bool,
     /// Whether no document has an array on the path.
     pub is_scalar: bool,
@@ -80,6 +81,9 @@ impl KeyPath<'_> {
         // Below an array, a `bson` index also has the key null for elements that are not objects.
         let is_null_exact = self.is_scalar || self.path.names().len() == 1;
         match condition {
+            _ if !condition.suits(self.collation) => None,
+            // Sort keys have neither the prefixes of strings nor the order of dates.
+            Condition::Regex(_) | Condition::Date(_) if !self.collation.is_simple() => None,
             Condition::Equal(operand) => Some(Bounds::points(std::slice::from_ref(operand), self.model, is_null_exact)),
             Condition::In(operands) if operands.len() <= self.max_values => {
                 Some(Bounds::points(operands, self.model, is_null_exact))
@@ -241,7 +245,7 @@ impl Bounds {
     fn points(operands: &[Operand], model: ValueModel, is_null_exact: bool) -> Bounds {
         let (mut ranges, mut are_exact) = (Vec::new(), true);
         for operand in operands {
-            ranges.push(Range::point(operand.value()));
+            ranges.push(Range::equal_to(operand.value(), operand.collation()));
             if model.is_bson() {
                 // An empty array is indexed as undefined, and a missing field as null.
                 ranges.extend((operand.value() == b"[]").then(|| Range::point(model.value(UNDEFINED))));
@@ -251,7 +255,7 @@ impl Bounds {
             }
             // A whole array is found by its first element.
             if let Some(first) = operand.value().elements().next() {
-                ranges.push(Range::point(first));
+                ranges.push(Range::equal_to(first, operand.collation()));
                 are_exact = false;
             }
         }
@@ -270,7 +274,7 @@ impl Bounds {
         if matches!(operand.kind(), Kind::Array | Kind::MinKey | Kind::MaxKey | Kind::Undefined) {
             return None;
         }
-        let value = operand.value().order_key();
+        let value = operand.collation().key(operand.value());
         let text = String::from_utf8_lossy(operand.bytes()).chars().take(64).collect::<String>();
         let mut range = Range::of_kind(operand.kind(), model);
         if model.is_bson() && operand.kind() == Kind::Number {

@@ -138,6 +138,11 @@ impl<'a> Planner<'a> {
         self.with_request(|request| {
             let first = (0..index.definition.keys.len()).find(|position| request.constrains(index, *position));
             request.obstacle(index).unwrap_or(match first {
+                _ if *index.definition.collation() != request.sort.collation
+                    && (first == Some(0) || index.definition.keys.first().is_some_and(|key| request.sorts_by(key))) =>
+                {
+                    "other_collation"
+                }
                 Some(0) if index.is_multikey => "array_bounds",
                 Some(0) | None => "no_condition",
                 Some(_) => "not_first_path",
@@ -247,7 +252,7 @@ impl<'a> Planner<'a> {
 
 fn by_id(request: Request<'_>) -> Access {
     match id_path::ranges(request.conjuncts, request.sort.model()) {
-        Some(ids) => Access::Documents { ids: ids.into(), order: id_order(&request.sort.parts) },
+        Some(ids) => Access::Documents { ids: ids.into(), order: id_order(request.sort) },
         None => Access::all(request.sort),
     }
 }

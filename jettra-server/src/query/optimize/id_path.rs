@@ -6,7 +6,7 @@ use super::access::IdRange;
 use crate::document::extended::id;
 use crate::document::filter::{Comparison, Condition, Operand, Test, is_nan};
 use crate::document::value::Kind;
-use crate::document::{DocumentId, ValueModel};
+use crate::document::{Collation, DocumentId, ValueModel};
 
 /// A position between ids.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,11 +37,12 @@ pub(super) fn ranges(conjuncts: &[&Test], model: ValueModel) -> Option<Vec<IdRan
 
 fn intervals(condition: &Condition, model: ValueModel) -> Option<Intervals> {
     match condition {
+        _ if !condition.suits(Collation::SIMPLE) => None,
         Condition::Equal(operand) => Some(points(std::slice::from_ref(operand), model)),
         Condition::In(operands) => Some(points(operands, model)),
         Condition::Compare(comparison, operand) => Some(vec![compared(*comparison, operand, model)?]),
         Condition::All(parts) => parts.iter().filter_map(|part| intervals(part, model)).reduce(intersection),
-        Condition::Not(negated) => {
+        Condition::Not(negated) if negated.suits(Collation::SIMPLE) => {
             let Condition::Compare(comparison, operand) = &**negated else { return None };
             let (from, to) = compared(*comparison, operand, model)?;
             Some(vec![(Cut::Start, from), (to, Cut::End)])

@@ -1,11 +1,11 @@
 //! Conditions on paths that follow from `$expr`, so that indexes can serve it. The expression is still evaluated.
 
-use crate::document::ValueModel;
 use crate::document::expression::Predicate;
 use crate::document::extended::UNDEFINED;
 use crate::document::filter::{Comparison, Condition, Operand, Test, sorted};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
+use crate::document::{Collate, ValueModel};
 
 pub struct Implied<'a> {
     pub model: ValueModel,
@@ -18,7 +18,11 @@ impl Implied<'_> {
     pub fn by(&self, test: &Test) -> Option<Test> {
         match test {
             Test::Schema(_) => None,
-            Test::Expression(expression) => self.by_predicate(expression.predicate()),
+            Test::Expression(expression) => {
+                let mut implied = self.by_predicate(expression.predicate())?;
+                implied.collate(expression.collation());
+                Some(implied)
+            }
             Test::All(tests) => all(tests.iter().filter_map(|test| self.by(test))),
             Test::Any(tests) => tests.iter().map(|test| self.by(test)).collect::<Option<_>>().map(Test::Any),
             Test::Search(_) => None,

@@ -6,8 +6,8 @@ use super::range::Range;
 use crate::document::filter::{Condition, Filter, Test, implies, needs_one_of};
 use crate::document::index_contents::Contents;
 use crate::document::index_key::KEPT;
-use crate::document::order_key;
 use crate::document::sort::{Sort, SortPart};
+use crate::document::{Collation, order_key};
 use crate::query::source::Index;
 use crate::storage::keys::after_prefix;
 
@@ -47,7 +47,7 @@ impl Request<'_> {
             Some("not_ready")
         } else if definition.hidden {
             Some("hidden")
-        } else if definition.filter.as_ref().is_some_and(|partial| !implies(self.conjuncts, partial)) {
+        } else if definition.filter.as_ref().is_some_and(|partial| !self.implies(partial, definition.collation())) {
             Some("filter_not_implied")
         } else if definition.sparse
             && !definition.keys.is_empty()
@@ -59,10 +59,17 @@ impl Request<'_> {
         }
     }
 
+    /// Whether every match satisfies the filter of a partial index that has this collation.
+    fn implies(&self, partial: &Filter, collation: &Collation) -> bool {
+        let is_comparable = |test: &&Test| test.suits(collation) || !partial.test.compares_strings();
+        implies(&Vec::from_iter(self.conjuncts.iter().copied().filter(is_comparable)), partial)
+    }
+
     fn key_path<'i>(&self, index: &'i Index, position: usize) -> KeyPath<'i> {
         KeyPath {
             path: &index.definition.keys[position].path,
             model: self.sort.model(),
+            collation: index.definition.collation(),
             is_multikey: index.is_multikey,
             is_scalar: !index.contents.has(Contents::ARRAYS),
             max_values: if position == 0 { self.max_values } else { self.max_values.min(MAX_LATER_VALUES) },
@@ -148,11 +155,13 @@ impl Request<'_> {
 
     /// The regular expressions that can reject an entry without its document.
     fn patterns(&self, index: &Index) -> impl Iterator<Item = KeyFilter> {
-        self.conjuncts.iter().filter(|_| !index.is_multikey).filter_map(|test| {
-            let Test::At(path, Condition::Regex(pattern)) = test else { return None };
-            let position = index.definition.keys.iter().position(|part| part.path == *path)?;
-            Some(KeyFilter { position, test: KeyTest::Matches(pattern.clone()) })
-        })
+        self.conjuncts.iter().filter(|_| !index.is_multikey && index.definition.collation().is_simple()).filter_map(
+            |test| {
+                let Test::At(path, Condition::Regex(pattern)) = test else { return None };
+                let position = index.definition.keys.iter().position(|part| part.path == *path)?;
+                Some(KeyFilter { position, test: KeyTest::Matches(pattern.clone()) })
+            },
+        )
     }
 
     /// The better of two ways to get the order: to read the ranges one after the other, or to merge one stream for
@@ -181,19 +190,25 @@ impl Request<'_> {
         let (fixed, keys) = index.definition.keys.split_at(constant);
         let is_fixed = |part: &&SortPart| !index.is_multikey && fixed.iter().any(|key| key.path == part.path);
         // No path after `_id` matters.
-        let wanted = self.sort.parts.iter().take_while(|part| !part.path.is_id()).filter(|part| !is_fixed(part));
-        let ids_descend = self.sort.parts.iter().any(|part| part.path.is_id() && part.is_descending);
+        let wanted = self.sort.parts.iter().take_while(|part| !self.sort.is_id(part)).filter(|part| !is_fixed(part));
+        let ids_descend = self.sort.parts.iter().any(|part| self.sort.is_id(part) && part.is_descending);
         let is_backward = wanted.clone().next().map_or(ids_descend, |part| part.is_descending)
             != keys.first().is_some_and(|key| key.is_descending);
         let descends = |key: &SortPart| key.is_descending != is_backward;
-        let pairs = keys.iter().zip(wanted.clone());
+        let collation = index.definition.collation();
+        let pairs = keys.iter().zip(wanted.clone()).filter(|_| *collation == self.sort.collation);
         let sorted =
             pairs.take_while(|(key, part)| key.path == part.path && descends(key) == part.is_descending).count();
+        // Under its own collation, a sort that names `_id` has checked that the ids keep their order.
+        let has_id_order = collation.is_simple()
+            || (*collation == self.sort.collation
+                && !self.sort.is_natural()
+                && self.sort.parts.iter().any(|part| self.sort.is_id(part)));
         let ties = match keys.get(sorted) {
             _ if sorted < wanted.count() => self.is_limited.then_some(Ties::SortDocuments)?,
             None if is_backward == ids_descend => Ties::InOrder,
             None => Ties::Reversed,
-            Some(key) if key.path.is_id() && descends(key) == ids_descend => Ties::InOrder,
+            Some(key) if key.path.is_id() && has_id_order && descends(key) == ids_descend => Ties::InOrder,
             Some(_) => Ties::SortIds(direction(ids_descend)),
         };
         // A hint may name an index that begins with `_id` for a sort by its paths.

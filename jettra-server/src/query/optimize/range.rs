@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use crate::document::date::{DAY, Moment};
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, order_key};
+use crate::document::{Collation, ValueModel, order_key};
 use crate::storage::keys::after_prefix;
 
 /// Values from one on and before another.
@@ -24,8 +24,13 @@ impl Range {
 
     /// One value.
     pub fn point(value: Value<'_>) -> Range {
+        Range::equal_to(value, Collation::SIMPLE)
+    }
+
+    /// The values that equal one under a collation.
+    pub fn equal_to(value: Value<'_>, collation: &Collation) -> Range {
         let text = String::from_utf8_lossy(value.bytes()).chars().take(64).collect::<String>();
-        let from = value.order_key();
+        let from = collation.key(value);
         Range { to: after_prefix(&from), from, shown: [format!("[{text}"), format!("{text}]")] }
     }
 

@@ -114,7 +114,7 @@ impl Collections for Plain {
 
 fn check(memory: &Arc<Memory>, plan: &Plan) -> std::result::Result<(), TestCaseError> {
     let run = |plan: &Plan, collections: Arc<dyn Collections>| {
-        run_as_written(plan.clone(), &Executor { collections, budget: Budget::standalone(|| Ok(())) }).unwrap()
+        run_as_written(plan.clone(), &Executor::new(collections, Budget::standalone(|| Ok(())))).unwrap()
     };
     let (expected, mut seen) = (run(plan, Arc::new(Plain(memory.clone()))), BTreeSet::new());
     for omitted in (0..=RULES.len()).rev() {

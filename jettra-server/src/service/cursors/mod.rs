@@ -19,6 +19,7 @@ use super::context::{Context, Namespace};
 use super::query::view::{self, Scope};
 use super::shared::Service;
 use super::{access, documents};
+use crate::document::Collation;
 use crate::document::ValueModel;
 use crate::error::{Cause, Error, Result};
 use crate::query::exec::Resumable;
@@ -76,13 +77,16 @@ pub(super) async fn open(
             .stages
             .iter()
             .all(|stage| matches!(&stage.operator, Operator::Project(fields, _) if !fields.is_computed()))
+        && scan.collation.as_ref().is_none_or(Collation::is_simple)
         && let Some(id) = scan.filter.only_id()
     {
-        if let Some(found) = documents::get_stored(service, context, namespace.clone(), id).await?.document {
-            sink(&plan.pipeline.transform(found.body)?, model)?;
-            return Ok(None);
-        }
-        if service.cluster.state()?.check_stored(&namespace.0, &namespace.1).is_ok() {
+        let found = documents::get_stored(service, context, namespace.clone(), id).await?.document;
+        // The catalog is current only after the read.
+        let options = service.cluster.state()?.collection_options(&namespace.0, namespace.1.as_str());
+        if options.is_none_or(|options| options.view.is_none() && options.collation.is_simple()) {
+            if let Some(found) = found {
+                sink(&plan.pipeline.transform(found.body)?, model)?;
+            }
             return Ok(None);
         }
     }

@@ -26,8 +26,7 @@ pub(super) fn report(view: &View, statement: Statement) -> Result<Vec<u8>> {
 }
 
 fn search(view: &View, collection: &CollectionName, modification: &Modification) -> Result<Vec<u8>> {
-    let condition = modification.condition.resolved(&view.executor)?;
-    condition.check_names(collection, &|filter, sample| view.executor.exists(collection.as_str(), filter, sample))?;
+    let condition = modification.prepared_condition(collection, &view.executor)?;
     query::explain(&view.database, &view.executor.budget, view.pin.rev(), |executor| {
         let mut matched = 0;
         for found in executor.scan(&modification.scan(collection, &condition))? {

@@ -7,7 +7,7 @@ use super::outcome::Outcome;
 use crate::dialect::Operation;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
-use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::document::{Collate, CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::query::exec;
 use crate::query::logical::{FindProjection, Input, Operator, Pipeline, Plan, Scan};
@@ -102,7 +102,8 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
         Operation::ListIndexes { collection } => rows(move |view| {
             let source = view.database.source(collection.as_str());
             let primary = Bytes::from_static(br#"{"name":"_id","key":{"_id":1}}"#);
-            let indexes = std::iter::once(primary).chain(source.indexes().iter().map(describe));
+            let indexes = std::iter::once(primary)
+                .chain(source.indexes().iter().filter(|index| !index.definition.is_built_in()).map(describe));
             Ok(Plan { input: Input::Documents(indexes.collect()), pipeline: Pipeline::empty(source.model()) })
         }),
         operation => operation.into_plan().map(|plan| rows(|_| Ok(plan)))?,
@@ -120,6 +121,8 @@ fn value<T: AsRef<[u8]>>(json: impl FnOnce(&View) -> Result<T> + Send + 'static)
 /// Writes one page. The token for the next page precedes the rows, so the page is first read to its end.
 fn write_page(sink: &mut Sink<Head>, view: &View, scan: Scan, fields: FindProjection) -> Result<(), QueryError> {
     let Some(limit) = scan.limit else { return view.write_plan(sink, Plan::find(scan, fields)) };
+    let collation = scan.collation.clone().unwrap_or_else(|| view.executor.default_collation(&scan.collection));
+
     // One document beyond the limit shows whether there is a next page.
     let mut results =
         view.executor.scan(&Scan { limit: Some(limit.saturating_add(1)), has_metadata: true, ..scan.clone() })?.fuse();
@@ -131,12 +134,17 @@ fn write_page(sink: &mut Sink<Head>, view: &View, scan: Scan, fields: FindProjec
             buffered.push(found.body.clone());
         }
     }
-    let next = results.next().transpose()?.and(last).map(|last| view.database.cursor_after(&scan, limit, &last));
+    let next = results
+        .next()
+        .transpose()?
+        .and(last)
+        .map(|last| view.database.cursor_after(&scan.collated(&collation), limit, &last));
     let next = next.transpose()?.map(|cursor| cursor.token(&scan.filter, &scan.sort));
     drop(results);
     // A page that did not fit into the buffer is read again.
     let mut plan = Plan::find(scan, fields);
     if bytes <= BUFFERED_BYTES {
+        plan.pipeline.collate(&collation);
         plan.input = Input::Documents(buffered.into());
     }
     view.write_rows(sink, exec::run(plan, &view.executor)?, next)

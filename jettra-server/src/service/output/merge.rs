@@ -16,7 +16,7 @@ use crate::document::place::quoted;
 use crate::document::sort::SortPart;
 use crate::document::update::Update;
 use crate::document::value::Kind;
-use crate::document::{Filter, IdentifiedDocument, Value};
+use crate::document::{Collation, Filter, IdentifiedDocument, Value};
 use crate::error::{Cause, CollectionFault, Error, Result};
 use crate::query::exec::Executor;
 use crate::query::logical::{Merge, Pipeline, Scan, WhenMatched, WhenNotMatched};
@@ -129,7 +129,7 @@ impl Batch<'_> {
     fn add(&mut self, row: &Bytes) -> Result<Option<usize>> {
         let (model, new) = (self.writer.model, self.writer.document(row)?);
         let values = self.key(model.value(&new.json))?;
-        let key: Vec<_> = values.iter().map(|value| value.order_key()).collect();
+        let key: Vec<_> = values.iter().map(|value| self.collation().key(*value)).collect();
         // A generated id must not replace that of a matched document.
         let result = model.value(if model.value(row).member("_id").is_some() { &new.json } else { row });
         if let Some(&n) = self.by_key.get(&key) {
@@ -157,6 +157,13 @@ impl Batch<'_> {
         Ok(Some(bytes))
     }
 
+    /// The collation under which keys are unique.
+    fn collation(&self) -> &Collation {
+        let mut indexes = self.stored.indexes().iter().map(|index| &index.definition);
+        let unique = indexes.find(|index| self.index.as_ref().map_or(index.is_built_in(), |name| *name == index.name));
+        unique.map_or(Collation::SIMPLE, |index| index.collation())
+    }
+
     fn key<'v>(&self, document: Value<'v>) -> Result<Vec<Value<'v>>> {
         let value = |path: &Path| {
             let value = path.names().try_fold(document, |value, name| value.member(name));
@@ -171,13 +178,15 @@ impl Batch<'_> {
 
     /// The stored document with a key, and its revision.
     fn find(&self, new: &IdentifiedDocument, key: &[Value<'_>]) -> Result<Option<(u64, Bytes)>> {
-        if self.index.is_none() {
+        if self.index.is_none() && self.collation().is_simple() {
             return self.stored.document_with_rev(new.id.as_str()).map_err(internal);
         }
         let equal =
             |(path, value): (&Path, &Value<'_>)| Test::At(path.clone(), filter::Condition::Equal(Operand::new(*value)));
         let filter = Filter::new(Test::All(self.merge.on.iter().zip(key).map(equal).collect()), self.writer.model);
-        let found = self.executor.scan(&Scan::new(self.writer.namespace.1.as_str(), filter))?.next().transpose()?;
+        let scan =
+            Scan { collation: Some(self.collation().clone()), ..Scan::new(self.writer.namespace.1.as_str(), filter) };
+        let found = self.executor.scan(&scan)?.next().transpose()?;
         found.map_or(Ok(None), |found| self.stored.document_with_rev(&found.id).map_err(internal))
     }
 

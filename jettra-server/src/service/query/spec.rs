@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::{CollectionName, Filter, Sort, ValueModel};
+use crate::document::{Collation, CollectionName, Filter, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::{FindProjection, IndexChoice, Scan};
@@ -27,6 +27,9 @@ pub struct FindSpec {
     pub after: Option<String>,
     /// The name of the index to use.
     pub hint: Option<String>,
+    /// A collation as JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub collation: Option<String>,
     /// The revision to read, or [`NEWEST`](crate::service::snapshots::NEWEST) to open a snapshot for later pages.
     pub at: Option<u64>,
 }
@@ -36,6 +39,9 @@ pub struct FindSpec {
 pub struct CountSpec {
     pub filter: Option<String>,
     pub hint: Option<String>,
+    /// A collation as JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub collation: Option<String>,
     pub at: Option<u64>,
 }
 
@@ -51,7 +57,8 @@ impl FindSpec {
         let limit = usize::try_from(self.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
         let after = self.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
         let (offset, hint) = (self.offset.unwrap_or(0), self.hint.map(IndexChoice::Name));
-        Ok((Scan { sort, offset, limit, after, hint, ..Scan::new(collection.as_str(), filter) }, fields))
+        let collation = Collation::of_text(self.collation.as_deref())?;
+        Ok((Scan { sort, collation, offset, limit, after, hint, ..Scan::new(collection.as_str(), filter) }, fields))
     }
 }
 

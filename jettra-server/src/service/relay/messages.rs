@@ -143,6 +143,8 @@ pub enum Operation {
         db: String,
         col: String,
         pipeline: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        collation: Option<String>,
     },
     /// Requires [`EXPLAIN_RELAY`](crate::feature::EXPLAIN_RELAY).
     ExplainCount {
@@ -155,6 +157,8 @@ pub enum Operation {
         db: String,
         col: String,
         pipeline: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        collation: Option<String>,
     },
     Statement {
         db: String,

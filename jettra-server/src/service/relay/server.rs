@@ -64,17 +64,19 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         Operation::Count { db, col, spec } => {
             encode(&queries::count(service, context, namespace(&db, &col)?, spec).await?)
         }
-        Operation::Aggregate { db, col, pipeline } => {
+        Operation::Aggregate { db, col, pipeline, collation } => {
             let namespace = namespace(&db, &col)?;
-            let rows = queries::aggregate(service, context, namespace, pipeline.as_bytes(), false).await?;
+            let rows = queries::aggregate(service, context, namespace, pipeline.as_bytes(), collation, false).await?;
             encode(&collect(service, rows, collector).await?)
         }
         Operation::ExplainCount { db, col, spec } => {
             let plan = queries::explain_count(service, context, namespace(&db, &col)?, spec).await?;
             encode(&collect(service, plan, collector).await?)
         }
-        Operation::ExplainAggregate { db, col, pipeline } => {
-            let plan = queries::aggregate(service, context, namespace(&db, &col)?, pipeline.as_bytes(), true).await?;
+        Operation::ExplainAggregate { db, col, pipeline, collation } => {
+            let plan =
+                queries::aggregate(service, context, namespace(&db, &col)?, pipeline.as_bytes(), collation, true)
+                    .await?;
             encode(&collect(service, plan, collector).await?)
         }
         Operation::Statement { db, text, parameters } => {

@@ -1,5 +1,7 @@
 //! The filter of a change stream.
 
+use jettra_client::wire::ErrorCode;
+
 use crate::document::filter::Place;
 use crate::document::{Filter, ValueModel};
 use crate::error::Result;
@@ -22,9 +24,12 @@ impl WatchFilter {
         Ok(WatchFilter { json: parse(ValueModel::Json)?, bson: parse(ValueModel::Bson)? })
     }
 
-    /// Whether a document matches. None does if the filter is invalid in its model.
+    /// Whether a document matches. None does if the filter is invalid in its model. A stream has no event for an error, so
+    /// a document that exceeds a work limit is delivered instead of being dropped unseen.
     pub fn matches(&self, document: &[u8], model: ValueModel) -> bool {
         let filter = if model.is_json() { &self.json } else { &self.bson };
-        filter.as_ref().is_some_and(|filter| filter.matches(document).unwrap_or(false))
+        filter
+            .as_ref()
+            .is_some_and(|filter| filter.matches(document).unwrap_or_else(|error| error.code() == ErrorCode::TooLarge))
     }
 }

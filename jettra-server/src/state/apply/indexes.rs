@@ -151,6 +151,9 @@ pub(super) fn delete_index(
         named = called(IndexBy::Field);
     }
     for index in &named {
+        if index.definition.is_built_in() {
+            return Err(Error::conflict("the _id index is built in and cannot be dropped").into());
+        }
         if index.definition.special.is_none() {
             rules::check_drop(stage, db.as_str(), col.as_str(), Some(&index.definition.field()))?;
         }

@@ -64,6 +64,12 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
     if search.filter.has_local_condition() || update.as_ref().is_some_and(|update| !update.is_replicable()) {
         return Err(declined());
     }
+    // The proposer may not have known the default collation of the collection.
+    if !stage.core.catalog.collation(command.db.as_str(), command.col.as_str()).is_simple()
+        && (search.filter.test.compares_strings() || update.as_ref().is_some_and(Update::compares_values))
+    {
+        return Err(declined());
+    }
     let found = search.first(stage, command)?;
     let action = match (&found, &update, &command.upsert_id) {
         (Some((id, _)), None, _) => Some(Action::Delete { id: id.clone() }),

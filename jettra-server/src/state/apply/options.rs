@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::{catalog, index_changes, rules, size_limits};
 use crate::document::options::CollectionOptions;
-use crate::document::{CollectionName, DatabaseName, json};
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
 use crate::error::{CollectionFault, Error};
 use crate::state::command::{CollectionAction, IndexChange};
 use crate::state::model::{Answer, AnswerOrHalt, CatalogDoc, StoredOptions, id_text, made_at};
@@ -51,6 +51,9 @@ fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str) -> Result<bo
     if existed && options_json(stage, collection) != options.json() {
         let message = format!("collection {db}.{name} already exists with other options: alter or drop it");
         return Err(CollectionFault::Exists.error(message).into());
+    }
+    if !existed && options.view.is_none() && !options.collation.is_simple() {
+        super::indexes::create(stage, db, name, &IndexDefinition::of_collated_ids(&options.collation, model)?)?;
     }
     store(stage, (db, name), collection, options)?;
     Ok(!existed)

@@ -271,7 +271,11 @@ fn has(stage: &Stage<'_>, db: &str, col: &str, path: &str, value: &[u8]) -> Resu
     let index = indexes.iter().find(|index| {
         let definition = &index.definition;
         let is_on_path = matches!(&definition.keys[..], [part] if part.path.text() == path);
-        index.is_ready() && is_on_path && definition.special.is_none() && definition.filter.is_none()
+        index.is_ready()
+            && is_on_path
+            && definition.special.is_none()
+            && definition.filter.is_none()
+            && definition.collation().is_simple()
     });
     let Some(index) = index else {
         let message =

@@ -13,6 +13,7 @@ use super::halt::Halt;
 use super::index::{Index, IndexState};
 use super::options::StoredOptions;
 use super::{staging_name, system};
+use crate::document::Collation;
 use crate::document::ValueModel;
 use crate::document::index_contents::Contents;
 use crate::document::names::SYSTEM_DATABASE;
@@ -213,6 +214,11 @@ impl Catalog {
 
     pub fn options(&self, collection: CollectionId) -> Option<&StoredOptions> {
         self.options.get(&collection)
+    }
+
+    /// The default collation of a collection.
+    pub fn collation(&self, database: &str, name: &str) -> Collation {
+        self.options_of(database, name).map(|options| options.collation.clone()).unwrap_or_default()
     }
 
     /// The options of a collection by its name, if it has some.

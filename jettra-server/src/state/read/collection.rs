@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use super::documents::{Doc, DocScan};
 use super::near::Near;
 use super::positions::PositionReader;
+use crate::document::Collation;
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -49,6 +50,11 @@ impl State {
     /// The options of a collection, if it has some.
     pub(crate) fn collection_options(&self, db: &DatabaseName, col: &str) -> Option<Arc<CollectionOptions>> {
         self.view().core.catalog.options_of(db.as_str(), col).cloned()
+    }
+
+    /// The default collation of a collection.
+    pub(crate) fn collation(&self, db: &DatabaseName, col: &str) -> Collation {
+        self.view().core.catalog.collation(db.as_str(), col)
     }
 
     /// Fails if the collection is a view.

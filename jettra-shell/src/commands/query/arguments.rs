@@ -6,8 +6,20 @@ use crate::commands::relaxed;
 use crate::failure::Failure;
 
 /// What may follow the filter. The dashes may be left out.
-pub const OPTIONS: &[&str] =
-    &["--explain", "--fields", "--hint", "--limit", "--offset", "--sort", "fields", "hint", "limit", "offset", "sort"];
+pub const OPTIONS: &[&str] = &[
+    "--collation",
+    "--explain",
+    "--fields",
+    "--hint",
+    "--limit",
+    "--offset",
+    "--sort",
+    "fields",
+    "hint",
+    "limit",
+    "offset",
+    "sort",
+];
 
 /// A query as it is typed after `find` and `explain`.
 pub struct Query<'a> {
@@ -51,6 +63,7 @@ impl<'a> Query<'a> {
                 }
                 "sort" => options.sort(relaxed::json(value)),
                 "fields" => options.fields(relaxed::json(value)),
+                "collation" => options.collation(relaxed::json(value)),
                 "hint" => options.hint(*value),
                 _ => return Err(Failure::Usage(usage)),
             };

@@ -149,6 +149,7 @@ fn reason(why: &str) -> &str {
         "higher_cost" => "another plan needed less work",
         "does_not_sort" => "the index does not provide the sort order",
         "hint_names_other" => "the hint names another index",
+        "other_collation" => "the index has another collation than the query",
         "array_bounds" => "array values prevent using both range bounds",
         words => words,
     }

@@ -1,4 +1,4 @@
-//! `find <col> [filter] [--sort S] [--fields F] [--limit N] [--offset N] [--hint INDEX] [--explain]`
+//! `find <col> [filter] [--sort S] [--fields F] [--limit N] [--offset N] [--hint INDEX] [--collation C] [--explain]`
 
 use super::arguments::{OPTIONS, Query};
 use super::explain;
@@ -11,7 +11,7 @@ use crate::shell::Shell;
 pub const COMMAND: Command = Command {
     name: "find",
     aliases: &[],
-    usage: "find <col> [filter] [--sort S] [--fields F] [--limit N] [--offset N] [--hint INDEX] [--explain]",
+    usage: "find <col> [filter] [--sort S] [--fields F] [--limit N] [--offset N] [--hint INDEX] [--collation C] [--explain]",
     help: "list the documents that match a filter such as {born: {$lt: 1900}}; sorted by _id unless --sort is given \
            (born:desc,name), and limited to 100 unless --limit is given (0 means all)",
     arguments: &[Argument::Collection, Argument::OneOf(OPTIONS)],

@@ -13,7 +13,7 @@ use crate::document::expression::arguments::{Arguments, MANY, owned, truth};
 use crate::document::expression::{Evaluated, Node, bson_casts};
 use crate::document::filter::is_nan;
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, numeric_id};
+use crate::document::{Collation, ValueModel, numeric_id};
 use crate::error::Result;
 
 /// Requires [`Parameter::Relation`].
@@ -57,8 +57,8 @@ impl Constants {
         Constants { values, has_null }
     }
 
-    fn has(&self, value: Value<'_>) -> bool {
-        self.values.binary_search_by(|constant| value.model().value(constant).compare(value)).is_ok()
+    fn has(&self, value: Value<'_>, collation: &Collation) -> bool {
+        self.values.binary_search_by(|constant| collation.compare(value.model().value(constant), value)).is_ok()
     }
 }
 
@@ -86,7 +86,9 @@ impl Relation {
                 (order.is_some() || matches!(self, Relation::Equal | Relation::NotEqual)).then(|| self.accepts(order))
             }
             (Kind::Number, Kind::Number) if is_nan(&a.value) != is_nan(&b.value) => Some(self.accepts(None)),
-            (kind, other) => Some(self.accepts(kind.is_comparable(other).then(|| a.value.compare(b.value)))),
+            (kind, other) => {
+                Some(self.accepts(kind.is_comparable(other).then(|| a.collation.compare(a.value, b.value))))
+            }
         }
     }
 
@@ -116,13 +118,14 @@ pub(crate) fn typed_text(value: Value<'_>) -> Option<Vec<u8>> {
 pub(super) struct Side<'a> {
     value: Value<'a>,
     is_field: bool,
+    collation: &'a Collation,
 }
 
 impl<'a> Side<'a> {
     /// The side for `value`, the result of argument `n`; `None` if that is NULL.
-    pub fn of(args: Arguments<'_, '_>, n: usize, value: &'a Evaluated<'_>) -> Option<Side<'a>> {
+    pub fn of(args: Arguments<'a, '_>, n: usize, value: &'a Evaluated<'_>) -> Option<Side<'a>> {
         let is_field = matches!(args.node(n), Some(Node::Field(..)));
-        Some(Side { value: args.model().value(value.as_deref()?), is_field })
+        Some(Side { value: args.model().value(value.as_deref()?), is_field, collation: args.scope.collation })
     }
 
     /// Compares this side with argument `n`.
@@ -163,8 +166,9 @@ fn among<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Parameter::Constants(constants) = args.call.parameter() else { return unprepared(args) };
     let one = args.value(0)?;
     let Some(one) = Side::of(args, 0, &one) else { return Ok(None) };
-    let has_typed = || typed_text(one.value).is_some_and(|typed| constants.has(args.model().value(&typed)));
-    if constants.has(one.value) || (!one.is_field && has_typed()) {
+    let has_typed =
+        || typed_text(one.value).is_some_and(|typed| constants.has(args.model().value(&typed), one.collation));
+    if constants.has(one.value, one.collation) || (!one.is_field && has_typed()) {
         return truth(true);
     }
     let mut result = (!constants.has_null).then_some(false);

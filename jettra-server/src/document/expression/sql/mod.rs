@@ -31,7 +31,7 @@ use super::arguments::{Arguments, Operator, Run, Takes, list};
 use super::{Call, Coercion, Evaluated, Expression, Node, Prepared};
 use crate::document::path::Path;
 use crate::document::table::Entry;
-use crate::document::{Value, ValueModel};
+use crate::document::{Collation, Value, ValueModel};
 use crate::error::{Error, Result};
 use operands::Strict;
 
@@ -107,7 +107,24 @@ impl Term {
     }
 
     pub fn into_expression(self, model: ValueModel) -> Expression {
-        Expression { json: Box::default(), node: self.0, together: Arc::default(), model }
+        Expression {
+            json: Box::default(),
+            node: self.0,
+            together: Arc::default(),
+            collation: Collation::default(),
+            model,
+        }
+    }
+}
+
+impl Node {
+    /// Restores the order of the constants of each `IN`, which is searched by bisection.
+    pub(super) fn sort_constants(&mut self, model: ValueModel, collation: &Collation) {
+        let Node::Sql(call) = self else { return };
+        if let Prepared::Sql(Parameter::Constants(constants)) = &mut call.prepared {
+            constants.values.sort_by_cached_key(|value| collation.key(model.value(value)));
+        }
+        call.arguments.iter_mut().flatten().for_each(|node| node.sort_constants(model, collation));
     }
 }
 

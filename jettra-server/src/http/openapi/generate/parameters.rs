@@ -83,6 +83,7 @@ pub fn shared() -> Vec<Parameter> {
         integer("limit", 20, "The maximum number of documents; 0 means all. The default is 100."),
         integer("offset", 0, "The number of results to skip."),
         text("after", "ada", "The `X-Jettra-Next` header of the previous page or, in `_id` order, an `_id`."),
+        text("collation", r#"{"locale":"en","strength":2}"#, "The order and equality of strings, as JSON. By default that of the collection."),
         text("hint", "city", "The name of the index to use."),
         flag("explain", false, "Return the plan and the cost instead of the documents."),
         text(

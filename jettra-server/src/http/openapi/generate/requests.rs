@@ -29,6 +29,8 @@ pub struct QueryRequest {
     after: Option<String>,
     /// The name of the index to use.
     hint: Option<String>,
+    /// The order and equality of strings, such as `{"locale":"en","strength":2}`. By default that of the collection.
+    collation: Option<JsonObject>,
     /// Return the plan and the cost instead of the documents.
     explain: Option<bool>,
 }

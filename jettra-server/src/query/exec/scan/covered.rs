@@ -80,6 +80,9 @@ impl Runs {
     }
 
     fn of(reader: &Reader, planner: &Planner<'_>, index: &Index, paths: &[Path]) -> Option<Runs> {
+        if *index.definition.collation() != reader.scan.sort.collation {
+            return None;
+        }
         let position = |path: &Path| index.definition.keys.iter().position(|key| key.path == *path);
         let mut positions = paths.iter().map(position).collect::<Option<Vec<_>>>()?;
         positions.sort_unstable();

@@ -16,7 +16,9 @@ mod reader;
 mod search;
 mod unordered;
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use self::covered::Runs;
@@ -27,13 +29,16 @@ use self::reader::{FETCH_COST, Hit, Reader, items};
 use self::unordered::Collector;
 use super::sort::next_random;
 use crate::document::Sort;
+use crate::document::extended::id;
 use crate::document::index::PRIMARY;
+use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::logical::{Demand, Scan};
 use crate::query::memory::Budget;
 use crate::query::optimize::access::Access;
 use crate::query::optimize::candidates::Planner;
 use crate::query::source::{Found, Items, Source};
+use crate::storage::Order;
 
 /// A larger sample is taken from a scan.
 const MAX_SAMPLE: u64 = 10_000;
@@ -76,6 +81,7 @@ pub(in crate::query) fn start(
     scan: &Scan,
     budget: &Budget,
 ) -> Result<(Items<Found>, Choice)> {
+    let scan = &*collated(&**source, scan)?;
     search::check_sort(scan)?;
     let Some(condition) = scan.filter.test.search() else { return start_in_order(source, scan, budget) };
     let (reader, hits, path) = search::start(source, scan, condition, budget)?;
@@ -132,6 +138,20 @@ fn start_planned(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Resu
         None => (reader.clone(), hits(reader, &path)?),
     };
     Ok(page(reader, hits, path, losers))
+}
+
+/// The scan under its collation. The stored order still serves a sort by `_id` if no id can contain a string.
+pub(in crate::query) fn collated<'a>(source: &dyn Source, scan: &'a Scan) -> Result<Cow<'a, Scan>> {
+    let mut scan = scan.collated(&source.collation());
+    if !scan.sort.collation.is_simple()
+        && !scan.sort.is_natural()
+        && scan.sort.parts.iter().any(|part| part.path.is_id())
+    {
+        let [from, to] = [Kind::String, Kind::Array].map(|kind| id::class(kind).to_string());
+        let first = || source.documents(Bound::Included(&from), Bound::Excluded(&to), Order::Ascending).next();
+        scan.to_mut().sort.has_collated_ids = source.model().is_json() || first().transpose()?.is_some();
+    }
+    Ok(scan)
 }
 
 /// Runs a scan on a given path.

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 
-use crate::document::sort::{SortPart, extreme};
-use crate::document::{Filter, order_key};
+use crate::document::Filter;
+use crate::document::sort::SortPart;
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
 use crate::query::memory::{Budget, Consumer, Reservation, Sorter, pack, unpack};
-use crate::query::optimize::access::{Access, IdRange, id_order, single_id};
+use crate::query::optimize::access::{Access, IdRange, direction, id_order, single_id};
 use crate::query::source::{Found, Items, Source};
 use crate::storage::Order;
 
@@ -128,14 +128,14 @@ impl Reader {
 
     /// The direction of the scan's order, if that is by `_id`.
     pub fn id_order(&self) -> Option<Order> {
-        id_order(&self.scan.sort.parts)
+        id_order(&self.scan.sort)
     }
 
     /// The paths of the sort before `_id`, and the direction of the ids that break their ties.
     pub fn sorted_paths(&self) -> (&[SortPart], Order) {
         let parts = &self.scan.sort.parts;
-        let (paths, rest) = parts.split_at(parts.iter().take_while(|part| !part.path.is_id()).count());
-        (paths, id_order(rest).unwrap_or(Order::Ascending))
+        let (paths, rest) = parts.split_at(parts.iter().take_while(|part| !self.scan.sort.is_id(part)).count());
+        (paths, direction(rest.first().is_some_and(|id| id.is_descending)))
     }
 
     pub fn charge(&self, cost: u64) -> Result<()> {
@@ -237,14 +237,7 @@ impl Reader {
         if self.id_order().is_none() {
             let Some(body) = self.fetch(hit)? else { return Ok(false) };
             let document = self.scan.sort.model().value(body);
-            for SortPart { path, is_descending } in self.sorted_paths().0 {
-                order_key::push(
-                    key,
-                    extreme(path, document, *is_descending).as_deref(),
-                    *is_descending,
-                    document.model(),
-                );
-            }
+            self.sorted_paths().0.iter().for_each(|part| part.push_value(key, document, &self.scan.sort.collation));
         }
         push_id(key, &hit.id, self.sorted_paths().1);
         Ok(true)

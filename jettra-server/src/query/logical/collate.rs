@@ -1,0 +1,75 @@
+//! Gives a collation to the stages of a plan. Nested plans receive it when they start.
+
+use std::sync::Arc;
+
+use super::{Column, Operator, OrderBy, OrderKey, Output, Pipeline, SortKey};
+use crate::document::{Collate, Collation};
+
+impl Collate for Pipeline {
+    fn collate(&mut self, collation: &Collation) {
+        self.stages.iter_mut().for_each(|stage| stage.operator.collate(collation));
+    }
+}
+
+impl Collate for Operator {
+    fn collate(&mut self, collation: &Collation) {
+        match self {
+            Operator::Match(filter) => filter.collate(collation),
+            Operator::Where(expression)
+            | Operator::Replace(expression)
+            | Operator::Redact(expression)
+            | Operator::Documents(expression) => expression.collate(collation),
+            Operator::Shape(shape) => shape.collate(collation),
+            Operator::Project(projection, filter) => {
+                projection.collate(collation);
+                filter.collate(collation);
+            }
+            Operator::Output(output, keys) => {
+                output.collate(collation);
+                Arc::make_mut(keys).collate(collation);
+            }
+            Operator::Group(group) | Operator::AutoBuckets(group, _) => group.collate(collation),
+            Operator::Sort { key: SortKey::Paths(sort), .. } => sort.collate(collation),
+            Operator::SortNullRuns { keys, .. } => Arc::make_mut(keys).collate(collation),
+            Operator::Join(join) => {
+                let join = Arc::make_mut(join);
+                join.value.collate(collation);
+                join.condition.collate(collation);
+            }
+            Operator::Lookup(lookup) => {
+                Arc::make_mut(lookup).operands.variables.iter_mut().for_each(|(_, value)| value.collate(collation));
+            }
+            Operator::GraphLookup(graph) => Arc::make_mut(graph).start.collate(collation),
+            // These compare nothing, or take the collation from their executor.
+            Operator::Sort { .. }
+            | Operator::Values(_)
+            | Operator::Distinct
+            | Operator::Skip(_)
+            | Operator::Limit(_)
+            | Operator::Unwind(_)
+            | Operator::Count(_)
+            | Operator::Facet(_)
+            | Operator::Union(_) => {}
+        }
+    }
+}
+
+impl Collate for Output {
+    fn collate(&mut self, collation: &Collation) {
+        let Output::Columns(columns) = self else { return };
+        for column in columns {
+            if let Column::Named(_, value) = column {
+                value.collate(collation);
+            }
+        }
+    }
+}
+
+impl Collate for OrderKey {
+    fn collate(&mut self, collation: &Collation) {
+        self.collation = collation.clone();
+        if let OrderBy::Expression(expression) = &mut self.by {
+            expression.collate(collation);
+        }
+    }
+}
