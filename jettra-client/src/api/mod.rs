@@ -26,6 +26,7 @@ mod streams;
 mod transaction;
 mod transfer;
 mod typed;
+mod undo;
 mod users;
 mod versions;
 mod watch;

@@ -25,7 +25,7 @@ use crate::wire::{
 };
 
 /// How long a file may take.
-const LONG: Duration = Duration::from_secs(24 * 60 * 60);
+pub(super) const LONG: Duration = Duration::from_secs(24 * 60 * 60);
 /// Bytes that are read of it at once.
 const PIECE: usize = 256 << 10;
 

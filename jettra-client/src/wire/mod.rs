@@ -17,6 +17,7 @@ mod index;
 mod query;
 mod rules;
 mod transaction;
+mod undo;
 mod user;
 mod watch;
 
@@ -41,6 +42,7 @@ pub use index::{IndexDetails, IndexReport, IndexState, IndexView, TtlReport};
 pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation, PlanReport, RejectedPlan, ScanPlan};
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
+pub use undo::{PastPoint, Undo};
 pub use user::{UserInfo, WhoAmI};
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 

@@ -12,7 +12,7 @@ use jettra_client::wire::{BackupMade, BackupPolicy};
 use serde_json::Map;
 use tempfile::TempPath;
 
-use super::access::{ADMINISTER, Grant};
+use super::access::{ADMINISTER, CHANGE_SCHEMA, Grant};
 use super::admin;
 use super::context::Context;
 use super::restore::{self, RestoreOptions, Restored};
@@ -238,11 +238,11 @@ pub async fn restore_upload(
     Ok((name, restored))
 }
 
-/// The number of documents that each running restore has written.
+/// The number of documents that each running restore or undo has written, in the databases that the user sees.
 pub fn restores_in_progress(service: &Service, context: &Context) -> Result<Vec<u64>> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(CHANGE_SCHEMA)?;
     let (state, mut counts) = (service.cluster.state()?, Vec::new());
-    for database in state.list_databases() {
+    for database in state.list_databases().into_iter().filter(|database| context.principal.sees(&database.name)) {
         let Ok(db) = DatabaseName::parse(&database.name) else { continue };
         let is_staging = database.name.starts_with(RESTORING);
         let mut collections = state.list_collections(&db);

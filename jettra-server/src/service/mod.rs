@@ -8,7 +8,7 @@
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
-//! - [`import`], [`export`], [`backups`], [`restore`]: bulk data, written through `bulk_load`
+//! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage
@@ -54,6 +54,7 @@ pub mod stream;
 pub mod tail;
 pub mod transactions;
 mod ttl_report;
+pub mod undo;
 pub mod update_many;
 mod update_one;
 mod update_sequence;

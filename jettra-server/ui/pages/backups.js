@@ -7,6 +7,7 @@ import { button, confirm, failure, openDialog, prompt } from "../dialog.js";
 import { fill, h, keyed, say, setText } from "../dom.js";
 import { ago, bytes, count, counted } from "../format.js";
 import { saveBlob } from "../show.js";
+import { undoDialog } from "./undo.js";
 
 const REFRESH_MS = 3000;
 // A backup may take as long as it needs.
@@ -21,7 +22,7 @@ export function backupsPage(main) {
   const mayUse = session.may("admin");
   fill(main, h("section", { class: "panel stack", "aria-labelledby": "backups-title", id: "backups" },
     h("div", { class: "panel-head" }, h("h1", { id: "backups-title", tabindex: "-1" }, "Backups"),
-      mayUse ? h("div", { class: "row" }, button("Restore from a file", () => file.click()), button("New backup", make, "primary")) : h("span", { class: "muted" }, "This page requires the admin role.")),
+      mayUse ? h("div", { class: "row" }, button("Undo", () => undoDialog()), button("Restore from a file", () => file.click()), button("New backup", make, "primary")) : h("span", { class: "muted" }, "This page requires the admin role.")),
     h("p", { class: "muted" }, "A backup is a snapshot of one or all databases at a single revision. Store copies on another machine to survive a disk failure."),
     h("div", { class: "row" }, plan, mayUse ? button("Schedule", schedule) : null),
     file, trouble, outcome,

@@ -90,6 +90,7 @@ pub const TABLE: &[Command] = &[
     backup::fetch_backup::COMMAND,
     backup::verify_backup::COMMAND,
     backup::restore::COMMAND,
+    backup::undo::COMMAND,
     backup::drop_backup::COMMAND,
     documents::history::COMMAND,
     documents::show_version::COMMAND,

@@ -277,6 +277,7 @@ async fn files(api: &mut Api, node: &Node) {
     let file = text(&api.call(node, "createBackup", with("db", "shop")).await["file"]);
     api.examples(node, "listBackups").await;
     api.call(node, "listBackups", with("detail", "true")).await;
+    api.call(node, "undo", body(json!({"db": "shop", "at": "0s", "as": "undone"}))).await;
     api.call(node, "verifyBackup", with("file", &file)).await;
     api.call(node, "restoreBackup", body(json!({"file": file, "db": "copy", "from": "shop", "ttl": false}))).await;
     let backup = api.send(node, "downloadBackup", with("file", &file)).await.bytes;

@@ -11,7 +11,7 @@ fn basic(name: &str, password: &str) -> String {
 }
 
 /// Routes that touch no database, or what all see of every one. A new route is one of them, or says which database it touches.
-const OF_NO_DATABASE: [&str; 17] = [
+const OF_NO_DATABASE: [&str; 18] = [
     "DELETE /api/operations",
     "GET /api/cluster",
     "GET /api/cluster/doctor",
@@ -21,6 +21,7 @@ const OF_NO_DATABASE: [&str; 17] = [
     "GET /api/federated",
     "GET /api/federated/config",
     "GET /api/federated/node-leader",
+    "GET /api/restore",
     "GET /api/whoami",
     "GET /federated/node-leader",
     "GET /federated/status",
@@ -51,6 +52,7 @@ fn filled(operation: &Value, path: &str) -> (String, Value) {
         "/api/cols/rename" => json!({ "database": "other", "oldName": "c", "newName": "d" }),
         "/api/index" => json!({ "database": "other", "collection": "c", "field": "a" }),
         "/api/restore-version" => json!({ "db": "other", "col": "c", "id": "x", "version": "1_1" }),
+        "/api/undo" => json!({ "db": "other", "col": "c", "at": "0s", "as": "d" }),
         "/api/batch" => json!({ "operations": [{ "op": "delete", "db": "other", "col": "c", "id": "x" }] }),
         "/api/command" => json!({ "command": "SELECT * FROM c" }),
         "/api/aggregate" => json!([]),

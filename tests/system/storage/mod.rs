@@ -10,3 +10,5 @@ mod history;
 mod restart;
 mod restore;
 mod schedule;
+mod unattended;
+mod undo;

@@ -42,7 +42,17 @@ async fn work(with_pictures: bool) {
         browser.pictures("backups", false).await;
     }
 
+    let before = node.patch("/api/doc?db=shop&col=orders&id=b", "{}").await.ok()["rev"].to_string();
     node.delete("/api/doc?db=shop&col=orders&id=a").await.ok();
+    browser.press("#backups", "Undo").await;
+    browser.shows("dialog", "oldest restorable time").await;
+    for (field, text) in [("db", "shop"), ("col", "orders"), ("at", &before), ("as", "earlier")] {
+        browser.fill(&format!("#undo-{field}"), text).await;
+    }
+    browser.press("dialog", "Restore").await;
+    browser.shows("#undo-outcome", "Restored 2 documents as earlier").await;
+    browser.press("dialog", "Close").await;
+    browser.is_gone("dialog").await;
     browser.press("#backups tbody", "Restore").await;
     browser.press("dialog", "Restore").await;
     browser.shows("#backups .callout", "Restored shop: 2 documents").await;

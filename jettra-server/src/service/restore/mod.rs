@@ -2,7 +2,7 @@
 //! the end. Until then the old one serves, and whatever ends it before leaves that as it was.
 //!
 //! - `options`: the options and the result of a restore
-//! - `mod`: reads a JettraDB backup; `legacy`: reads a JettraDBVM backup
+//! - `mod`: reads a JettraDB backup; `legacy`: reads a JettraDBVM backup; `window`: reads the recovery window
 //! - `target`: where either is written; `expected`: what must be there at the end; `cleanup`: what failed restores leave
 //! - `capped`: the order of capped collections
 
@@ -12,6 +12,7 @@ mod expected;
 mod legacy;
 mod options;
 mod target;
+mod window;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -24,6 +25,7 @@ pub use self::cleanup::clean_up_periodically;
 pub(super) use self::cleanup::new_staging_name;
 pub use self::options::{RestoreOptions, Restored, parse_point_in_time};
 use self::target::Target;
+pub(super) use self::window::from_window;
 use crate::backup::file::Backup;
 use crate::cluster::Call;
 use crate::document::names::shown;
@@ -32,7 +34,7 @@ use crate::document::{CollectionName, DocumentId, IdentifiedDocument, IndexDefin
 use crate::error::{Error, Result};
 use crate::legacy::walk::OldBackup;
 use crate::service::shared::Service;
-use crate::state::{Past, RULES, Saved, Wanted, When, made_at};
+use crate::state::{Past, Saved, Wanted, When, made_at};
 use crate::storage::keys::CollectionId;
 
 /// Restores what is wished of the backup at `path`. Blocks.
@@ -113,16 +115,11 @@ pub(super) fn restore(
             return Err(out_of_text(why));
         }
     };
-    let finished = target.finish()?;
-    let mut restored =
-        Restored { documents: finished.report.count, ttl_left_out: finished.ttl_left_out, ..Restored::default() };
+    let mut restored = Restored::from(target.finish()?);
     if options.collection.is_none() && past.is_some_and(|past| !past.knows_all_drops()) {
         restored.warning = Some(
             "the backup does not record all drops since the restore point: any collection dropped since then is missing",
         );
-    }
-    for rules in finished.skipped_rules {
-        restored.skip(&format!("{RULES}/{}", rules.id), &rules.why);
     }
     Ok(restored)
 }

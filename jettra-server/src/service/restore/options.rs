@@ -45,6 +45,8 @@ pub struct RestoreOptions {
     pub at: Option<When>,
     /// Whether TTL indexes are restored.
     pub keeps_ttl: bool,
+    /// Whether an existing database is an error instead of being replaced.
+    pub(in crate::service) only_new: bool,
     /// The idempotency key of the final step.
     pub(in crate::service) key: Option<RequestKey>,
 }
@@ -79,7 +81,15 @@ impl RestoreOptions {
             (None, None) => None,
         };
         let at = at.map(parse_point_in_time).transpose()?;
-        Ok(RestoreOptions { db, from, collection, at, keeps_ttl: keeps_ttl.unwrap_or(true), key: None })
+        Ok(RestoreOptions {
+            db,
+            from,
+            collection,
+            at,
+            keeps_ttl: keeps_ttl.unwrap_or(true),
+            only_new: false,
+            key: None,
+        })
     }
 }
 

@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use super::capped::CappedDocuments;
 use super::cleanup;
 use super::expected::Expected;
-use super::options::RestoreOptions;
+use super::options::{RestoreOptions, Restored};
 use crate::cluster::{AssumedModels, Call, Consistency};
 use crate::document::options::CollectionOptions;
 use crate::document::rule::{Needed, Rules};
@@ -50,6 +50,17 @@ pub(super) struct Finished {
     pub ttl_left_out: Vec<String>,
 }
 
+impl From<Finished> for Restored {
+    fn from(finished: Finished) -> Self {
+        let mut restored =
+            Restored { documents: finished.report.count, ttl_left_out: finished.ttl_left_out, ..Restored::default() };
+        for rules in finished.skipped_rules {
+            restored.skip(&format!("{RULES}/{}", rules.id), &rules.why);
+        }
+        restored
+    }
+}
+
 /// A restore in progress. All methods block.
 pub(super) struct Target {
     service: Arc<Service>,
@@ -73,6 +84,7 @@ pub(super) struct Target {
     ids: HashSet<(CollectionName, String)>,
     saved: u64,
     keeps_ttl: bool,
+    only_new: bool,
     finished: Finished,
     /// Identifies a retry of the last step.
     key: Option<RequestKey>,
@@ -131,6 +143,7 @@ impl Target {
             ids: HashSet::new(),
             saved: 0,
             keeps_ttl: options.keeps_ttl,
+            only_new: options.only_new,
             finished: Finished::default(),
             key: options.key.clone(),
             model,
@@ -410,7 +423,7 @@ impl Target {
         }
         let staging = self.staging.clone();
         if self.service.cluster.state()?.feature_level() >= feature::VERIFIED_RESTORES {
-            return Ok(Op::FinishRestore { staging, fingerprint: contents.fingerprint() });
+            return Ok(Op::FinishRestore { staging, fingerprint: contents.fingerprint(), only_new: self.only_new });
         }
         Ok(match staging {
             Staging::Database { from, to } => Op::RenameDatabase { from, to, replaces: true },

@@ -97,12 +97,20 @@ pub(super) fn rename_database(
 }
 
 /// Gives a staging area its final name, unless it has changed since the restoring node verified it.
-pub(super) fn finish_restore(stage: &mut Stage<'_>, staging: &Staging, fingerprint: &str) -> Result<Answer> {
+pub(super) fn finish_restore(
+    stage: &mut Stage<'_>,
+    staging: &Staging,
+    fingerprint: &str,
+    only_new: bool,
+) -> Result<Answer> {
     let contents = staging.contents(&stage.core.catalog, |collection| stage.stats(collection));
     if contents.is_none_or(|contents| contents.fingerprint() != fingerprint) {
         return Err(staging.changed("after its verification").into());
     }
     match staging {
+        Staging::Database { to, .. } if only_new && stage.core.catalog.database(to.as_str()).is_some() => {
+            Err(Error::conflict(format!("a database {to} exists already; choose another name")).into())
+        }
         Staging::Database { from, to } => rename_database(stage, from, to, true),
         Staging::Collection { db, from, to } => rename_collection(stage, db, from, to),
     }

@@ -143,7 +143,9 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::CreateDatabase { name, engine, model } => catalog::create_database(stage, name, engine.as_deref(), *model),
         Op::DeleteDatabase { name } => catalog::delete_database(stage, name),
         Op::RenameDatabase { from, to, replaces } => catalog::rename_database(stage, from, to, *replaces),
-        Op::FinishRestore { staging, fingerprint } => catalog::finish_restore(stage, staging, fingerprint),
+        Op::FinishRestore { staging, fingerprint, only_new } => {
+            catalog::finish_restore(stage, staging, fingerprint, *only_new)
+        }
         Op::CreateCollection { db, name } => catalog::create_collection(stage, db, name),
         Op::DeleteCollection { db, name } => catalog::delete_collection(stage, db, name),
         Op::Collection { db, name, action } => options::run(stage, (db, name), action),

@@ -127,9 +127,11 @@ fn op(record: &Record<'_>) -> Result<Op> {
             to: record.database("to")?,
             replaces: record.find("replace") == Some(b"true"),
         },
-        "finish_restore" => {
-            Op::FinishRestore { staging: staging(record)?, fingerprint: record.text("fingerprint")?.into_owned() }
-        }
+        "finish_restore" => Op::FinishRestore {
+            staging: staging(record)?,
+            fingerprint: record.text("fingerprint")?.into_owned(),
+            only_new: record.find("only_new") == Some(b"true"),
+        },
         "create_collection" => Op::CreateCollection { db: record.database("db")?, name: record.collection("name")? },
         "delete_collection" => Op::DeleteCollection { db: record.database("db")?, name: record.collection("name")? },
         "collection" => Op::Collection {

@@ -212,7 +212,7 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
                 object.raw("replace", b"true");
             }
         }
-        Op::FinishRestore { staging, fingerprint } => {
+        Op::FinishRestore { staging, fingerprint, only_new } => {
             let (db, from, to) = match staging {
                 Staging::Database { from, to } => (None, from.as_str(), to.as_str()),
                 Staging::Collection { db, from, to } => (Some(db.as_str()), from.as_str(), to.as_str()),
@@ -221,6 +221,9 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             object.text("from", from);
             object.text("to", to);
             object.text("fingerprint", fingerprint);
+            if *only_new {
+                object.raw("only_new", b"true");
+            }
         }
         Op::CreateCollection { db, name } | Op::DeleteCollection { db, name } => {
             object.text("db", db.as_str());

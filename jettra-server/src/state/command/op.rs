@@ -89,6 +89,8 @@ pub enum Op {
         staging: Staging,
         /// See [`StagingContents::fingerprint`](crate::state::StagingContents::fingerprint).
         fingerprint: String,
+        /// Whether an existing database is an error instead of being replaced.
+        only_new: bool,
     },
     /// `create_collection`: fine where it exists; creates the database too.
     CreateCollection {

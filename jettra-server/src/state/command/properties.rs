@@ -137,6 +137,7 @@ impl Op {
             }
             Op::ClusterEvent(event) if event.kind == EventKind::Backup => return feature::SCHEDULE,
             Op::Load { .. } => return feature::BULK,
+            Op::FinishRestore { only_new: true, .. } => return feature::HISTORY,
             Op::FinishRestore { .. } => return feature::VERIFIED_RESTORES,
             Op::Audit(_) => return feature::AUDIT,
             Op::RotateTokenKey { .. } => return feature::TOKEN_KEY,

@@ -202,6 +202,7 @@ fn commands() -> Vec<Command> {
             Op::FinishRestore {
                 staging: Staging::Database { from: "staging".parse().unwrap(), to: db() },
                 fingerprint: "00ff".into(),
+                only_new: false,
             },
             Op::FinishRestore {
                 staging: Staging::Collection {
@@ -210,6 +211,7 @@ fn commands() -> Vec<Command> {
                     to: "users".parse().unwrap(),
                 },
                 fingerprint: "00ff".into(),
+                only_new: false,
             },
             Op::CreateDatabase { name: db(), engine: None, model: ValueModel::Bson },
             Op::Amend {

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::{CLUSTER_DOC, Halt, Stats, system};
+use super::{CLUSTER_DOC, Halt, Meta, Stats, Window, system};
 use crate::storage::keys::CollectionId;
 
 /// What an effect does. The numbers are stored.
@@ -28,6 +28,8 @@ pub enum EffectKind {
     Leave = 4,
     /// Changes nothing; the data is the [`checksum`] of a collection or index after the revision.
     Check = 5,
+    /// Sets the recovery window, which a purge or the release of a dropped collection may have shortened.
+    SetWindow = 6,
 }
 
 /// One effect of a revision.
@@ -37,6 +39,13 @@ pub struct Effect {
     pub target: CollectionId,
     pub id: String,
     pub data: Bytes,
+}
+
+impl Effect {
+    /// The window of an [`EffectKind::SetWindow`].
+    pub fn window(&self) -> Option<Window> {
+        (self.kind == EffectKind::SetWindow).then(|| Window::decode(&self.data)).flatten()
+    }
 }
 
 /// The redo record of one revision.
@@ -71,9 +80,9 @@ impl Redo {
 }
 
 fn take_effect(rest: &mut Bytes) -> Option<Effect> {
-    use EffectKind::{Check, Enter, Leave, Remove, Save};
+    use EffectKind::{Check, Enter, Leave, Remove, Save, SetWindow};
     let number = rest.try_get_u8().ok()?;
-    let kind = [Save, Remove, Enter, Leave, Check].into_iter().find(|kind| *kind as u8 == number)?;
+    let kind = [Save, Remove, Enter, Leave, Check, SetWindow].into_iter().find(|kind| *kind as u8 == number)?;
     let target = CollectionId(rest.try_get_u64().ok()?);
     let (id, data) = (usize::from(rest.try_get_u16().ok()?), rest.try_get_u32().ok()? as usize);
     if rest.len() < id + data {
@@ -128,14 +137,21 @@ impl RedoWriter {
         self.bytes.truncate(self.savepoint);
     }
 
-    /// The complete record. `stats` are those after the revision.
-    pub fn finish(mut self, time_ms: u64, stats: impl Fn(CollectionId) -> Stats) -> Bytes {
+    /// The complete record. `meta` and `stats` are those after the revision.
+    pub fn finish(mut self, meta: &Meta, stats: impl Fn(CollectionId) -> Stats) -> Bytes {
+        if let Some(window) =
+            meta.window.as_ref().filter(|_| self.targets.first().copied().is_some_and(system::is_system))
+        {
+            let mut encoded = Vec::new();
+            window.encode(&mut encoded);
+            self.push(EffectKind::SetWindow, system::RETENTION, "", &encoded);
+        }
         // The digest of the settings includes the cluster's key, which backups omit.
         for target in std::mem::take(&mut self.targets).into_iter().filter(|target| *target != system::SETTINGS) {
             self.push(EffectKind::Check, target, "", &checksum(stats(target)));
         }
         if let Some(time) = self.bytes.first_chunk_mut() {
-            *time = time_ms.to_be_bytes();
+            *time = meta.time_ms.to_be_bytes();
         }
         self.bytes.into_boxed_slice().into()
     }
@@ -143,7 +159,7 @@ impl RedoWriter {
 
 fn is_backed_up(target: CollectionId, id: &str) -> bool {
     match target {
-        system::CATALOG | system::DROPS => true,
+        system::CATALOG | system::DROPS | system::RETENTION => true,
         system::SETTINGS => id != CLUSTER_DOC,
         other => !system::is_system(other),
     }

@@ -11,7 +11,8 @@ use crate::document::{DatabaseName, DocumentId};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::machine::State;
-use crate::state::model::{AnswerOrHalt, Content, Envelope, Halt, Kept, RestorePoint, When, system};
+use crate::state::model::options::{id_prefix, position_in};
+use crate::state::model::{AnswerOrHalt, Content, Envelope, Halt, Kept, Lives, RestorePoint, When, system};
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
@@ -87,11 +88,6 @@ impl AsOf {
         databases.find(|(_, database)| database.id == id).map(|(name, _)| name.clone())
     }
 
-    /// The number of documents that a collection has now, or had when it was dropped.
-    pub fn estimated_count(&self, collection: CollectionId) -> u64 {
-        self.pin.view().stats.get(collection).count
-    }
-
     /// The documents of a collection: first those that still exist, then those that were deleted since.
     ///
     /// # Errors
@@ -106,6 +102,39 @@ impl AsOf {
         }
         let documents = self.clone().surviving(collection).chain(self.clone().deleted(collection));
         Ok(documents.filter_map(|found| found.map_err(failed).transpose()))
+    }
+
+    /// The revision that inserted a document of a capped collection, and its position under `order` if it still has it.
+    ///
+    /// # Errors
+    /// As [`Self::documents`].
+    pub fn insertion(
+        &self,
+        collection: CollectionId,
+        order: CollectionId,
+        document: &Doc,
+    ) -> Result<(u64, Option<u64>)> {
+        let (store, id, rev) = (self.state.store(), document.id.as_str(), self.pin.rev());
+        let find = || -> std::result::Result<_, AnswerOrHalt> {
+            let version = Versions::of(store, collection, id).written_at(document.rev)?;
+            let created =
+                version.ok_or_else(|| self.unavailable(collection, "its retention has removed a version"))?.created;
+            // The entries of a dropped collection may be partly deleted.
+            if self.pin.view().core.catalog.options(collection).is_some() {
+                for entry in store.scan_prefix(&keys::entry(order, &id_prefix(id), "")) {
+                    let (key, lives) = entry.map_err(Halt::from)?;
+                    if Lives::decode(&lives)?
+                        .spans
+                        .iter()
+                        .any(|(since, gone)| *since == created && (*gone == 0 || *gone > rev))
+                    {
+                        return Ok((created, Some(position_in(&key)?)));
+                    }
+                }
+            }
+            Ok((created, None))
+        };
+        find().map_err(failed)
     }
 
     fn surviving(self, collection: CollectionId) -> impl Iterator<Item = Found> {

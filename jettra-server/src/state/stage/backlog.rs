@@ -18,7 +18,7 @@ impl Stage<'_> {
         if !self.redo.is_started() {
             return;
         }
-        let record = std::mem::take(&mut self.redo).finish(self.now_ms(), |target| self.stats(target));
+        let record = std::mem::take(&mut self.redo).finish(&self.meta, |target| self.stats(target));
         for (part, n) in record.chunks(PART_BYTES).zip(0..) {
             self.run.create(keys::backlog(self.rev, n), record.slice_ref(part));
         }

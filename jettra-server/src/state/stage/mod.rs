@@ -242,11 +242,11 @@ impl<'a> Stage<'a> {
     /// Adds what the entry has staged to the run.
     pub fn commit(&mut self) {
         self.add_to_run();
-        self.finish_redo();
         let archived = std::mem::take(&mut self.window_bytes);
         self.advance_window(archived + self.recorded_bytes);
         let most = self.change_bytes();
         self.meta.changes.add(self.rev, std::mem::take(&mut self.recorded_bytes), most);
+        self.finish_redo();
     }
 
     fn add_to_run(&mut self) {

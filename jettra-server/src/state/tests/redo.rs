@@ -49,6 +49,7 @@ fn every_backup_and_the_records_after_it_equal_every_later_backup() {
         Op::DeleteCollection { db: database("db"), name: collection("d") },
         Op::Batch(vec![put("a", &large), put("b", &large)]),
         Op::DeleteDatabase { name: database("db") },
+        Op::History(HistoryOp::Purge { db: None, col: None }),
     ];
     let mut replica = recording();
     let mut copies = vec![restored(&replica.state)];
@@ -64,6 +65,7 @@ fn every_backup_and_the_records_after_it_equal_every_later_backup() {
             backlog(&replica, before).iter().for_each(|redo| copy.replay(redo).unwrap());
             assert_eq!((copy.digests(), copy.applied()), (expected.digests(), expected.applied()), "after {before}");
             copy.verify().unwrap();
+            assert_eq!(copy.oldest_restorable(), replica.state.oldest_restorable());
         }
         copies.push(expected);
     }

@@ -8,6 +8,20 @@ use crate::document::IndexDefinition;
 const STAGING: &str = "restoring.1.0123456789abcdef";
 
 #[test]
+fn an_undo_never_replaces_a_database() {
+    let mut replica = Replica::at_level(feature::HISTORY);
+    replica.save(STAGING, "c", "a", "{}");
+    replica.save("live", "c", "old", "{}");
+    for (to, code) in [("live", Some(ErrorCode::Conflict)), ("free", None)] {
+        let staging = Staging::Database { from: database(STAGING), to: database(to) };
+        let fingerprint = replica.state.staging_contents(&staging).unwrap().fingerprint();
+        let finished = replica.run(Op::FinishRestore { staging, fingerprint, only_new: true });
+        assert_eq!(finished.err().map(|error| error.code()), code);
+    }
+    assert!(replica.body("live", "c", "old").is_some() && replica.body("free", "c", "a").is_some());
+}
+
+#[test]
 fn a_restore_is_not_finished_if_its_staging_database_changed_after_the_verification() {
     let index = |json: &str| {
         let definition = Box::new(IndexDefinition::parse(json.as_bytes()).unwrap());
@@ -34,7 +48,7 @@ fn a_restore_is_not_finished_if_its_staging_database_changed_after_the_verificat
         if let Some(change) = &change {
             replica.run(change.clone()).unwrap();
         }
-        let finished = replica.run(Op::FinishRestore { staging, fingerprint });
+        let finished = replica.run(Op::FinishRestore { staging, fingerprint, only_new: false });
         assert_eq!(
             finished.err().map(|error| error.code()),
             change.as_ref().map(|_| ErrorCode::Conflict),

@@ -1,13 +1,11 @@
 //! Rolls a restored backup forward with redo records. No node may use the state meanwhile.
 
-use std::collections::BTreeSet;
-
 use crate::state::machine::State;
-use crate::state::model::{Catalog, Effect, EffectKind, Halt, Note, Redo, Stats, checksum, system};
+use crate::state::model::{Effect, EffectKind, Halt, Note, Redo, Stats, Window, checksum, system};
 use crate::state::read::Saved;
 use crate::state::stage::Stage;
 use crate::state::view::View;
-use crate::storage::keys::CollectionId;
+use crate::storage::keys;
 
 impl State {
     /// Applies the record of the next revision, and verifies the digests that it states. Blocks.
@@ -22,7 +20,7 @@ impl State {
             Ok(())
         })?;
         if effects.iter().any(|effect| system::is_system(effect.target)) {
-            self.reload_catalog()?;
+            self.reload_catalog(effects.iter().find_map(Effect::window))?;
         }
         let view = self.view();
         let mut checks = effects.iter().filter(|effect| effect.kind == EffectKind::Check);
@@ -44,20 +42,21 @@ impl State {
     }
 
     /// Reads the catalog and the settings again, and releases the collections and indexes that are gone.
-    fn reload_catalog(&self) -> Result<(), Halt> {
+    fn reload_catalog(&self, window: Option<Window>) -> Result<(), Halt> {
         let core = View::load(self.store())?.core;
         self.staged(|stage| {
-            let gone = |ids: fn(&Catalog) -> BTreeSet<CollectionId>| &ids(&stage.core.catalog) - &ids(&core.catalog);
-            let collections =
-                gone(Catalog::collection_ids).into_iter().map(|id| (id, Note::Collection { collection: id }));
-            let indexes = gone(Catalog::entry_ids).into_iter().map(|id| (id, Note::Index { index: id }));
+            let collections = &stage.core.stored_collections() - &core.stored_collections();
+            let collections = collections.into_iter().map(|id| (id, Note::Collection { collection: id }));
+            let indexes = &stage.core.catalog.entry_ids() - &core.catalog.entry_ids();
+            let indexes = indexes.into_iter().map(|id| (id, Note::Index { index: id }));
             // The first batch of this revision numbered its notes from 0.
             for ((id, note), n) in collections.chain(indexes).zip(u32::MAX / 2..) {
-                stage.create(crate::storage::keys::garbage(stage.rev, n), note.encode());
+                stage.create(keys::garbage(stage.rev, n), note.encode());
                 stage.set_stats(id, Stats::default());
             }
             stage.core = core;
             stage.commit();
+            stage.meta.window = window.or(stage.meta.window.take());
             Ok(())
         })
     }
@@ -72,6 +71,6 @@ fn stage_effect(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &Effec
         EffectKind::Remove => stage.remove(*target, id).map(drop),
         EffectKind::Enter => stage.enter(*target, data, id),
         EffectKind::Leave => stage.leave(*target, data, id),
-        EffectKind::Check => Ok(()),
+        EffectKind::Check | EffectKind::SetWindow => Ok(()),
     }
 }

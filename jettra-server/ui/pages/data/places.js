@@ -5,6 +5,7 @@ import { button, failure, prompt } from "../../dialog.js";
 import { copyButton, fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
 import { live } from "../../live.js";
+import { undoDialog } from "../undo.js";
 import { editRules } from "./rules.js";
 import { collections, count, databases, href, isBson, isReserved, LOCAL } from "./store.js";
 
@@ -84,6 +85,7 @@ export function databaseView(db, context) {
       button("New collection", () => newCollection(db, context), "primary"),
       isBson(db) ? null : button("Rules", () => editRules(db, context)),
       button("Rename", () => rename(context, db, "/api/dbs/rename", {}, (name) => [name])),
+      button("Undo", () => undoDialog({ db }).then(() => context.refresh())),
       button("Drop", () => drop(context, db, "all its collections", "/api/dbs", { name: db }, []))], isBson(db) ? "Choose a collection. This is a bson database: its documents are Extended JSON." : "Choose a collection.");
   }
   if (!known || known.some((name) => name !== SYSTEM)) return panel(null, "Choose a database or a collection.");
@@ -94,6 +96,7 @@ export function databaseView(db, context) {
 
 export const collectionActions = (place, context) => (isReserved(place.db, place.col) ? null : [
   button("Rename", () => rename(context, place.col, "/api/cols/rename", { database: place.db }, (name) => [place.db, name])),
+  button("Undo", () => undoDialog(place).then(() => context.refresh())),
   button("Drop", () => drop(context, place.col, "all its documents", "/api/cols", { database: place.db, collection: place.col }, [place.db]))]);
 
 function badName(name) {

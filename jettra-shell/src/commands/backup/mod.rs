@@ -7,4 +7,5 @@ pub mod restore;
 pub mod schedule_backups;
 pub mod show_backup_schedule;
 pub mod show_backups;
+pub mod undo;
 pub mod verify_backup;

@@ -1,4 +1,4 @@
-//! Creates, lists, downloads, verifies, deletes and restores backups.
+//! Creates, lists, downloads, verifies, deletes and restores backups, and restores from the recovery window.
 
 pub(super) mod peers;
 mod range;
@@ -6,7 +6,7 @@ mod schedule;
 
 use std::sync::Arc;
 
-use jettra_client::wire::BackupPolicy;
+use jettra_client::wire::{BackupPolicy, Undo};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -22,9 +22,9 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::http::upload::Upload;
-use crate::service::access::ADMINISTER;
-use crate::service::backups;
+use crate::service::access::{ADMINISTER, CHANGE_SCHEMA};
 use crate::service::restore::{RestoreOptions, Restored};
+use crate::service::{self, backups};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/backup", Access::Role(ADMINISTER), Plain, ["db?"], create),
@@ -35,7 +35,8 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], schedule::get),
     route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set, BodyKind::strict::<BackupPolicy>()),
     route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore, BodyKind::strict::<RestoreBody>()),
-    route!(GET "/api/restore", Access::Role(ADMINISTER), Plain, [], restoring),
+    route!(POST "/api/undo" of "db", Access::Role(CHANGE_SCHEMA), Write, [], undo, BodyKind::strict::<Undo>()),
+    route!(GET "/api/restore", Access::Role(CHANGE_SCHEMA), Plain, [], restoring),
     route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], upload, BodyKind::Data),
 ];
 
@@ -122,6 +123,13 @@ async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
     match peers::locate_or_fetch(&app.service, &request, &file).await? {
         Location::Local(backup) => restored(None, backup.restore(&app.service, &request.context, options).await?),
         Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
+    }
+}
+
+async fn undo(app: &Arc<App>, request: Request) -> Result<Response> {
+    match service::undo::undo(&app.service, &request.context, request.json()?).await? {
+        Some(result) => restored(None, result),
+        None => Response::status_only("restored"),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Imports, exports and backups.
 
 use jettra_client::import::ImportReport;
-use jettra_client::wire::{BackupMade, BackupPolicy, BackupStatus, BackupVerified, StatusAnswer};
+use jettra_client::wire::{BackupMade, BackupPolicy, BackupStatus, BackupVerified, StatusAnswer, Undo};
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
@@ -108,7 +108,12 @@ pub fn backups() -> Vec<Operation> {
             .body::<RestoreRequest>(json!({"file": BACKUP_FILE, "db": "shop_copy", "from": "shop"}))
             .returns::<RestoreResponse>(restored.clone())
             .statuses(&[404, 422]),
-        operation("GET /api/restore", "listRestores", "List the restores in progress")
+        operation("POST /api/undo", "undo", "Restore a database or a collection from the recovery window")
+            .describe("The copy gets a new name. Only an administrator can restore from a dropped database.")
+            .body::<Undo>(json!({"db": "shop", "col": "users", "at": "10m", "as": "users_before"}))
+            .returns::<RestoreResponse>(restored.clone())
+            .statuses(&[404, 422]),
+        operation("GET /api/restore", "listRestores", "List the restores and undos in progress")
             .returns::<Vec<RestoreProgress>>(json!([{"documents": 120_000}])),
         operation("POST /api/restore/upload", "uploadAndRestoreBackup", "Upload a backup and restore from it")
             .parameter(name("db", "shop_copy", "The database to replace, or the one that receives `col`."))

@@ -1,0 +1,120 @@
+//! Undo from the recovery window.
+
+use jettra_client::JettraClient;
+use jettra_client::wire::Undo;
+use serde_json::{Value, json};
+
+use crate::common::{Cluster, Node};
+
+pub async fn documents(node: &Node, db: &str, col: &str) -> Value {
+    node.get(&format!("/api/query?db={db}&col={col}&limit=0")).await.ok()
+}
+
+/// A revision that follows every acknowledged write.
+pub async fn revision(node: &Node) -> u64 {
+    node.post("/api/doc?db=marks&col=c", "{}").await.ok()["rev"].as_u64().unwrap()
+}
+
+pub async fn command(node: &Node, db: &str, text: &str) -> Value {
+    node.post(&format!("/api/command?db={db}"), json!({ "command": text })).await.ok()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn updates_deletes_and_drops_are_undone_exactly_through_a_follower_in_both_models() {
+    let cluster = Cluster::start(2).await;
+    let node = &cluster.nodes[cluster.followers().await[0]];
+    for db in ["json", "bson"] {
+        node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
+        let early = revision(node).await;
+        node.post("/api/index", json!({ "database": db, "collection": "c", "field": "n", "unique": true })).await.ok();
+        let all: Value = (0..1_200).map(|n| json!({ "_id": format!("d{n}"), "n": n })).collect();
+        node.post(&format!("/api/docs?db={db}&col=c"), all).await.ok();
+        command(node, db, "db.c.deleteMany({n: {$lt: 100}})").await;
+        let (at, expected) = (revision(node).await, documents(node, db, "c").await);
+        let undo = async |at: u64, name: &str| {
+            node.post("/api/undo", json!({ "db": db, "col": "c", "at": at, "as": name })).await
+        };
+
+        command(node, db, "db.c.updateMany({n: {$lt: 700}}, {$set: {wrong: true}})").await;
+        command(node, db, "db.c.deleteMany({n: {$gt: 500}})").await;
+        command(node, db, "db.c.insertMany([{_id: 'd1', n: -1}, {_id: 'd600', n: -2}])").await;
+        assert_eq!(undo(at, "before").await.ok()["documents"], 1_100);
+        assert_eq!(documents(node, db, "before").await, expected);
+        undo(at, "c").await.error("conflict");
+        undo(early, "x").await.error("not_found");
+        undo(at + 1_000_000, "x").await.error("bad_request");
+
+        node.delete(&format!("/api/cols?database={db}&collection=c")).await.ok();
+        undo(at, "c").await.ok();
+        assert_eq!(documents(node, db, "c").await, expected);
+
+        let whole = json!({ "db": db, "at": at, "as": db });
+        node.post("/api/undo", &whole).await.error("conflict");
+        node.delete(&format!("/api/dbs?name={db}")).await.ok();
+        for _attempt in 0..2 {
+            node.send(node.request("POST", "/api/undo").header("Idempotency-Key", db).body(whole.to_string()))
+                .await
+                .ok();
+        }
+        assert_eq!((documents(node, db, "c").await, documents(node, db, "before").await), (expected, json!([])));
+        node.post(&format!("/api/doc?db={db}&col=c"), json!({ "n": 100 })).await.error("conflict");
+    }
+    assert_eq!(node.get("/api/restore").await.ok(), json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn undo_needs_present_rights_and_an_administrator_for_a_dropped_database() {
+    let node = Node::standalone(json!({})).await;
+    for db in ["own", "other", "reused", "moved", "old"] {
+        node.post(&format!("/api/doc?db={db}&col=c"), "{}").await.ok();
+    }
+    let at = revision(&node).await;
+    node.delete("/api/dbs?name=reused").await.ok();
+    for (from, to) in [("moved", "hidden"), ("old", "new")] {
+        node.post("/api/dbs/rename", json!({ "oldName": from, "newName": to })).await.ok();
+    }
+    node.post("/api/doc?db=reused&col=c", "{}").await.ok();
+    let allowed = ["own", "reused", "moved", "new", "copy"];
+    node.post(
+        "/api/users",
+        json!({ "username": "eva", "password": "long enough", "role": "owner", "allowed_dbs": allowed }),
+    )
+    .await
+    .ok();
+    node.post("/api/change-password", json!({ "newPassword": "long enough" })).await.ok();
+    let request = |user, method, path| node.anonymous(method, path).basic_auth::<&str, _>(user, Some("long enough"));
+    for (user, mut body, status) in [
+        ("eva", json!({ "db": "other", "col": "c", "as": "x", "into": "own" }), 403),
+        ("eva", json!({ "db": "own", "col": "c", "as": "x", "into": "other" }), 403),
+        ("eva", json!({ "db": "own", "as": "elsewhere" }), 403),
+        ("eva", json!({ "db": "reused", "col": "c", "as": "x" }), 403),
+        ("eva", json!({ "db": "moved", "col": "c", "as": "x", "into": "own" }), 403),
+        ("eva", json!({ "db": "own", "col": "c", "as": "x" }), 200),
+        ("eva", json!({ "db": "new", "as": "copy" }), 200),
+        ("admin", json!({ "db": "reused", "col": "c", "as": "x" }), 200),
+    ] {
+        body["at"] = at.into();
+        let response = node.send(request(user, "POST", "/api/undo").body(body.to_string())).await;
+        assert_eq!(response.status, status, "{body}: {}", response.body);
+    }
+    assert_eq!(node.send(request("eva", "GET", "/api/count?db=copy&col=c")).await.ok()["count"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_client_restores_the_options_and_the_order_of_a_capped_collection() {
+    let node = Node::standalone(json!({})).await;
+    command(&node, "d", "db.createCollection('log', {capped: true, size: 100000, max: 3, validator: {n: {$gt: 0}}})").await;
+    command(&node, "d", "db.log.insertOne({_id: 'z', n: 1})").await;
+    command(&node, "d", "db.log.insertMany([{_id: 'y', n: 2}, {_id: 'x', n: 3}])").await;
+    let at = revision(&node).await;
+    command(&node, "d", "db.log.insertOne({_id: 'w', n: 4})").await;
+    let client = JettraClient::builder().url(node.url()).build().unwrap();
+    assert_eq!(client.undo(&Undo::collection("d", "log", at, "copy")).await.unwrap().documents, 3);
+
+    node.post("/api/doc?db=d&col=copy", json!({ "n": 0 })).await.error("validation_failed");
+    for evicted in ["z", "y", "x"] {
+        node.get(&format!("/api/doc?db=d&col=copy&id={evicted}")).await.ok();
+        node.post("/api/doc?db=d&col=copy", json!({ "n": 9 })).await.ok();
+        node.get(&format!("/api/doc?db=d&col=copy&id={evicted}")).await.error("not_found");
+    }
+}
