@@ -78,16 +78,23 @@ fn remaining_copies(state: &State, rev: u64) -> Vec<RemainingCopy> {
         "deleted once later writes push entry {} beyond LogRetainEntries or LogRetainBytes",
         state.index_of(rev)
     );
+    let settings = state.settings();
     let mut copies = Vec::new();
     for member in state.members() {
         copies.push(copy("store", Some(&member.id), "DataDir/state", store));
         copies.push(copy("log", Some(&member.id), "DataDir/log", &log));
+        if settings.is_backup_continuous() {
+            let backlog =
+                "changes that are not archived yet stay in the store: purge again once the archive is current";
+            copies.push(copy("archive", Some(&member.id), "the backlog in DataDir/state", backlog));
+        }
     }
     let results = "ids and returned documents are kept for retries, and evicted after requestMs or sessionMs";
     copies.push(copy("results", None, "stored results of writes", results));
-    let settings = state.settings();
     if !settings.backup_to.is_empty() {
         copies.push(copy("archive", None, &settings.backup_to, "delete the objects from before the purge"));
+    } else if settings.backup_every_ms > 0 {
+        copies.push(copy("archive", None, "BackupDir/_archive_*", "delete any segments from before the purge"));
     }
     copies
 }

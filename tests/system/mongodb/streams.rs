@@ -41,6 +41,30 @@ async fn a_stream_that_starts_at_the_time_of_a_write_begins_with_that_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stream_that_lags_behind_a_busy_document_and_a_drop_loses_nothing() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("shop", doc! { "create": "items" }).await.ok();
+    let stream = watch(&mut connection, "items", doc! {}).await;
+    let first = doc! { "_id": 1, "n": 0, "pad": "x".repeat(1_000) };
+    connection.run("shop", insert(first.clone())).await.ok();
+    for _ in 0..101 {
+        connection.run("shop", update(1, doc! { "$inc": { "n": 1 } })).await.ok();
+    }
+    let stats = connection.run("shop", doc! { "collStats": "items" }).await.ok();
+    assert!((1_000..20_000).contains(&stats.get_i32("historySize").unwrap()), "{stats}");
+    connection.run("shop", doc! { "drop": "items" }).await.ok();
+    let mut all = Vec::new();
+    for _ in 0..10 {
+        if all.len() < 103 {
+            all.extend(events(&mut connection, stream.clone()).await);
+        }
+    }
+    assert_eq!(operations(&all)[..103], [&["insert"][..], &["update"; 101], &["drop"]].concat());
+    assert_eq!(all[0].get_document("fullDocument").unwrap(), &first);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_write_of_a_transaction_is_an_event_with_its_own_version() {
     let node = Node::with_mongo_port().await;
     let (mut connection, session) = (connect(&node).await, session_id());
