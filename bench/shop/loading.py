@@ -75,10 +75,10 @@ class Store:
 
 def warm_up(server: Server) -> None:
     """Reads all documents, and fills MongoDB's cache with the indexes. JettraDB relies on the page cache for them."""
-    for collection, definitions in (INDEXES | {"reviews": []}).items():
+    for collection in [*INDEXES, "reviews"]:
         server.client.command({"count": collection, "query": {"absent": 1}, **server.client.max_time})
         if server.name == MongoDB.name:
-            for fields in ["_id", *definitions]:
+            for fields in ["_id", *INDEXES.get(collection, [])]:
                 server.client.command({"count": collection, "hint": keys(fields)})
     server.settle()
     server.measure_idle_rate()

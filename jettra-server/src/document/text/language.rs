@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashSet;
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 
 use rust_stemmers::{Algorithm, Stemmer};
 
@@ -44,6 +44,21 @@ static LANGUAGES: [Language; 16] = [
     Language { name: "none", code: "none", stemmer: None, stop_words: OnceLock::new() },
 ];
 
+static STOP_WORD_STEMS: LazyLock<HashSet<String>> = LazyLock::new(|| {
+    let mut stems = HashSet::new();
+    for language in &LANGUAGES {
+        for word in stop_words::of(language.code) {
+            stems.extend(language.all_terms(word, Sensitivity::default()));
+        }
+    }
+    stems
+});
+
+/// Whether a document in some language may contain the term as a stop word, and so have no entry for it.
+pub fn may_be_stop_word(term: &str) -> bool {
+    STOP_WORD_STEMS.contains(term)
+}
+
 impl Language {
     /// Finds a language by its English name or its code.
     pub fn named(name: &str) -> Option<&'static Language> {
@@ -52,12 +67,21 @@ impl Language {
 
     /// The stems of the words in `text`, without stop words.
     pub fn terms(&self, text: &str, sensitivity: Sensitivity) -> impl Iterator<Item = String> {
+        self.stems(text, sensitivity, true)
+    }
+
+    /// The stems of all words in `text`.
+    pub fn all_terms(&self, text: &str, sensitivity: Sensitivity) -> impl Iterator<Item = String> {
+        self.stems(text, sensitivity, false)
+    }
+
+    fn stems(&self, text: &str, sensitivity: Sensitivity, omits_stop_words: bool) -> impl Iterator<Item = String> {
         let stop_words = self.stop_words.get_or_init(|| stop_words::of(self.code));
         let (stemmer, is_english) = (self.stemmer.map(Stemmer::create), self.stemmer == Some(Algorithm::English));
         let words = text.split(move |c| is_delimiter(c) && !(is_english && c == '\''));
         words.filter(|word| !word.is_empty()).filter_map(move |word| {
             let folded = self.fold_case(word);
-            if stop_words.contains(folded.as_str()) {
+            if omits_stop_words && stop_words.contains(folded.as_str()) {
                 return None;
             }
             let word = if sensitivity.case { word } else { &folded };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::language::may_be_stop_word;
 use super::query::{TextQuery, Wording};
 use super::{Language, Sensitivity};
 use crate::document::special_index::text::TextIndex;
@@ -51,7 +52,10 @@ impl TextMatcher {
     /// Hands over the negated terms to a caller that looks them up in the index, if the index can decide them and there
     /// are at most `limit`.
     pub fn take_negated(&mut self, limit: usize) -> BTreeSet<String> {
-        if self.wanted.is_none() && self.negated.len() <= limit {
+        if self.wanted.is_none()
+            && self.negated.len() <= limit
+            && !self.negated.iter().any(|term| may_be_stop_word(term))
+        {
             std::mem::take(&mut self.negated)
         } else {
             BTreeSet::new()
@@ -77,7 +81,7 @@ impl TextMatcher {
                 missing.retain(|phrase| !text.contains(phrase.as_str()));
                 is_excluded |= self.negated_phrases.iter().any(|phrase| text.contains(phrase.as_str()));
             }
-            let mut terms = language.terms(text, self.sensitivity);
+            let mut terms = language.all_terms(text, self.sensitivity);
             while !is_excluded
                 && (!has_term || !self.negated.is_empty())
                 && let Some(term) = terms.next()

@@ -42,13 +42,14 @@ fn text(search: &str) -> Value {
 fn text_searches_match_and_rank_as_in_mongodb() {
     let many: String = (0..40).map(|n| format!("w{n} -x{n} ")).collect();
     for model in MODELS {
-        let texts = ["cat", "Cats", "cat dog cat", "dog's café", "concatenate dog"];
+        let texts = ["cat", "Cats", "cat dog cat", "dog's café", "concatenate dog, be"];
         let memory = collection(model, texts.map(Value::from), &[TEXT]);
         for (filter, expected) in [
             (text("cat"), &[2, 0, 1][..]),
             (text("dog -cats"), &[3, 4]),
             (text("\"CAT\" dog"), &[2, 0, 1, 4]),
             (text("dog -\"cat dog\""), &[3, 4]),
+            (text("dog -beings"), &[3, 2]),
             (text("the -dog"), &[]),
             (text(&format!("{many} dog-cat -cafe")), &[2, 0, 1, 4]),
             (json!({"$text": {"$search": "Cat", "$caseSensitive": true}}), &[1]),
@@ -89,13 +90,13 @@ fn the_score_survives_stages_and_appears_only_where_it_is_requested() {
 #[test]
 fn a_page_reads_only_its_own_documents() {
     let values =
-        (0..900).map(|n| json!({"t": if n % 300 == 299 { "cat" } else { "cat dog" }, "p": [n / 30, n % 30], "n": n}));
+        (0..900).map(|n| json!({"t": if n % 300 == 299 { "cat" } else { "cat bird" }, "p": [n / 30, n % 30], "n": n}));
     let indexes = [r#"{"keys":[["$**","text"]]}"#, r#"{"keys":[["a.p","2dsphere"]]}"#, r#"{"keys":[["a.$**",1]]}"#];
     let memory = collection(ValueModel::Json, values, &indexes);
     for (filter, sort, expected, max_keys) in [
         (text("cat"), "", [0, 1], 3),
         (text("cat"), BY_SCORE, [299, 599], 900),
-        (text("cat -dog"), "", [299, 599], 1_200),
+        (text("cat -bird"), "", [299, 599], 1_200),
         (json!({"a.p": {"$nearSphere": [10, 10.1]}}), "", [310, 311], 200),
         (json!({"a.p": {"$geoWithin": {"$box": [[20, 5], [20, 6]]}}}), "", [605, 606], 10),
         (json!({"a.n": {"$gt": 897}}), "", [898, 899], 2),
