@@ -7,15 +7,20 @@ use crate::document::Value;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::expression::Expression;
 use crate::document::filter::quoted;
+use crate::document::metadata;
 use crate::document::value::Kind;
 use crate::error::{Error, Result};
 use crate::query::memory::Reservation;
 
 pub(super) fn run(expression: Arc<Expression>, input: Rows, memory: Reservation) -> Rows {
     let redact = move |row: Row| {
-        let root = expression.model().value(row.document());
+        let document = metadata::without(row.document());
+        let root = expression.model().value(&document);
         let visible = Redaction { expression: &expression, root, memory: &memory }.visible(root)?;
-        Ok(visible.map(|json| Row::Document(json.into())))
+        Ok(visible.map(|json| match metadata::of(row.document()) {
+            Some(values) => Row::Document(metadata::attach(json.into(), values)),
+            None => Row::Document(json.into()),
+        }))
     };
     Box::new(input.filter_map(move |row| row.and_then(&redact).transpose()))
 }

@@ -71,6 +71,7 @@ fn the_score_survives_stages_and_appears_only_where_it_is_requested() {
             json!({"b": 1, "s": 1.1}),
         ),
         (json!([first, {"$group": {"_id": "$$ROOT", "s": {"$max": score}}}]), json!({"_id": stored, "s": 1.1})),
+        (json!([first, {"$redact": "$$DESCEND"}, {"$sort": {"s": score}}]), stored.clone()),
         (json!([first, {"$facet": {"f": [{"$sort": {"s": score}}]}}]), json!({"f": [stored]})),
         (json!([{"$lookup": {"from": "c", "pipeline": [first], "as": "a"}}]), json!({"_id": "000", "a": [stored]})),
     ] {

@@ -139,5 +139,5 @@ fn other_conditions(filter: &Filter) -> Filter {
 /// Whether the order is by `meta` and then by ascending id.
 fn is_by(sort: &Sort, meta: Meta) -> bool {
     sort.parts.first().and_then(Meta::of_sort) == Some(meta)
-        && sort.parts.get(1).is_none_or(|part| part.path.is_id() && !part.is_descending)
+        && sort.parts.get(1).is_none_or(|part| sort.is_id(part) && !part.is_descending)
 }
