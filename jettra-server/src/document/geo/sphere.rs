@@ -98,8 +98,12 @@ pub fn cap_bounds(center: Point, angle: f64) -> Vec<Rect> {
     [center.x].into_iter().chain(wrapped).map(|x| between(x - width, x + width)).collect()
 }
 
-/// The least angle between a point and a rectangle of longitudes and latitudes.
+/// A lower bound, despite rounding, for the angle between a point and a rectangle of longitudes and latitudes.
 pub fn angle_to_rect(point: Point, rect: Rect) -> f64 {
+    (least_angle(point, rect) - 1e-12).max(0.0)
+}
+
+fn least_angle(point: Point, rect: Rect) -> f64 {
     let (min, max) = (rect.min(), rect.max());
     let (south, north) = (min.y.clamp(-90.0, 90.0), max.y.clamp(-90.0, 90.0));
     let (west, east) = (min.x.clamp(-180.0, 180.0), max.x.clamp(-180.0, 180.0));
