@@ -35,5 +35,5 @@ class Patterns(Values):
     def search(self) -> Document:
         """An expression that applies one pattern to several strings."""
         subjects = ["".join(self.choices(ALPHABET, k=self.randint(0, 6))) for _ in range(12)]
-        arguments = {"input": "$$this", "regex": self.pattern(), "options": self.options()}
+        arguments = {"input": "$$this", "regex": {"$literal": self.pattern()}, "options": self.options()}
         return {"$map": {"input": subjects, "in": {self.choice(["$regexMatch", "$regexFindAll"]): arguments}}}

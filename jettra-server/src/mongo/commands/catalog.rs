@@ -25,7 +25,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let (db, name) = request.namespace()?;
     access::check_schema_change(&request.context.principal, &db, &name)?;
     let id_index = request.fields.nested("idIndex")?;
-    id_index.check_known("idIndex", |name| matches!(name, "v" | "key" | "name" | "ns"))?;
+    id_index.check_known("idIndex", |name| matches!(name, "v" | "key" | "name" | "ns" | "collation"))?;
     super::indexes::check_primary(&id_index)?;
     if request.fields.flag("autoIndexId")? == Some(false) {
         return Err(unsupported("a collection without an _id index"));
