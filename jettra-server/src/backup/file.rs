@@ -82,7 +82,10 @@ fn failed(path: &Path) -> impl Fn(std::io::Error) -> String + '_ {
 }
 
 fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> String + '_ {
-    move |e| format!("{} is not a complete ZIP file: {e}", path.display())
+    move |e| match e {
+        zip::result::ZipError::Io(e) if e.kind() == std::io::ErrorKind::Other => failed(path)(e),
+        e => format!("{} is not a complete ZIP file: {e}", path.display()),
+    }
 }
 
 /// Writes a backup of the database `db`, or of all, to `path`; on disk when it returns. `go_on` is asked now and then, with the

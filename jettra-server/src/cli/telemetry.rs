@@ -10,7 +10,7 @@ use crate::sys::stdio;
 /// What is quieter than the configured level unless it is named there: the libraries under us tell
 /// of every heartbeat. What ends raft is told by us; openraft's own words for it are for its makers, once for each request.
 /// So is a merge that fails: to its library, one that is broken off at a stop is an error too.
-const QUIET: &str = "openraft=off,raft_log=warn,chunked_wal=warn,sled=warn,lsm_tree=warn,lsm_tree::compaction=off,hyper=warn,hyper_util=warn,reqwest=warn,h2=warn,rustls=warn";
+const QUIET: &str = "openraft=off,raft_log=warn,chunked_wal=warn,sled=warn,lsm_tree=warn,lsm_tree::compaction=off,hyper=warn,hyper_util=warn,reqwest=warn,object_store=warn,h2=warn,rustls=warn";
 
 /// The start of the target of every event that this crate logs.
 const CRATE_PREFIX: &str = "jettra_server::";

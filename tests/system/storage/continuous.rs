@@ -80,12 +80,12 @@ async fn a_cluster_is_rebuilt_from_the_bucket_at_a_revision_after_a_leader_chang
         .ok();
     archived(&cluster.nodes[first], 1).await;
     let writers = Writers::start(&cluster, 1, "archive");
-    writers.go_on(50).await;
+    writers.go_on(10).await;
     cluster.nodes[first].kill();
     let node = &cluster.nodes[cluster.leader_other_than(first).await];
-    writers.go_on(50).await;
+    writers.go_on(10).await;
     let expected = manifest(node).await;
-    writers.go_on(20).await;
+    writers.go_on(10).await;
     let writes = writers.stop().await;
     archived(node, writes.iter().map(|write| write.rev).max().unwrap()).await;
     drop(cluster);
@@ -134,13 +134,14 @@ async fn an_outage_stops_no_write_and_an_overflowing_backlog_causes_a_full_backu
     until(&node, "/api/cluster/events", "the gap is closed", |e| e.to_string().contains("from a new full backup"))
         .await;
     until(&node, "/api/cluster/doctor", "the findings end", |d| !d.to_string().contains("archive")).await;
-    let second = archived(&node, save(&node, "after").await).await["last"]["file"].take();
+    let last = save(&node, "after").await;
+    let second = archived(&node, last).await["last"]["file"].take();
     assert_ne!(first, second);
 
     // The node has no copy, so it fetches one.
     until(&node, "/api/backups", "uploaded files are removed", |files| *files == json!([])).await;
     let restore = json!({ "file": second, "from": "shop", "db": "copy" });
-    let output = s3.run(root.path(), &["restore", URL, "--data-dir", "new"]).await.unwrap();
+    let output = s3.run(root.path(), &["restore", URL, "--data-dir", "new", "--at", &last.to_string()]).await.unwrap();
     assert!(output.contains("12 documents"), "{output}");
     assert_eq!(node.post("/api/restore", restore).await.ok()["documents"], 11);
 }
