@@ -88,13 +88,13 @@ async fn nested_dollar_names_and_element_tests_in_all_work_at_every_feature_leve
     let (node, mut connection) = node_at_level_8(root.path()).await;
     for level in [8, 9] {
         node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
-        connection.run("shop", insert(doc! { "_id": level, "e": [{ "x": 1 }, { "x": 2 }] })).await.ok();
-        connection.run("shop", update(level, doc! { "$set": { "a.$b": 1 } })).await.ok();
-        connection.run("shop", update(level, doc! { "$set": { "z.$oid": 1 } })).await.error(code::BAD_VALUE);
+        connection.run("link", insert(doc! { "_id": level, "e": [{ "x": 1 }, { "x": 2 }] })).await.ok();
+        connection.run("link", update(level, doc! { "$set": { "a.$b": 1 } })).await.ok();
+        connection.run("link", update(level, doc! { "$set": { "z.$oid": 1 } })).await.error(code::BAD_VALUE);
         for (x, deleted) in [(3, 0), (2, 1)] {
             let all = [doc! { "$elemMatch": { "x": 1 } }, doc! { "$elemMatch": { "x": x } }];
             let statement = doc! { "q": { "_id": level, "a.$b": 1, "e": { "$all": all } }, "limit": 1 };
-            let reply = connection.run("shop", doc! { "delete": "items", "deletes": [statement] }).await.ok();
+            let reply = connection.run("link", doc! { "delete": "items", "deletes": [statement] }).await.ok();
             assert_eq!(reply.get_i32("n").unwrap(), deleted);
         }
     }

@@ -50,8 +50,8 @@ async fn the_names_wait_for_their_feature_level() {
     let root = tempfile::tempdir().unwrap();
     let (node, mut connection) = node_at_level_8(root.path()).await;
     for name in NAMES {
-        assert!(connection.run("shop", doc! { "create": name }).await.error(115).contains("feature level 9"));
+        assert!(connection.run("apps", doc! { "create": name }).await.error(115).contains("feature level 9"));
     }
     node.post("/api/cluster/upgrade", json!({ "featureLevel": 9 })).await.ok();
-    connection.run("shop", doc! { "create": "_User" }).await.ok();
+    connection.run("apps", doc! { "create": "_User" }).await.ok();
 }

@@ -18,7 +18,7 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
         (r#"{"a":{"$gt":1,"b":2}}"#, "a.b", "either names or operators"),
         (r#"{"a":{"b":1,"$gt":2}}"#, "a", "$gt"),
         (r#"{"a":{"$in":[{"$gt":1}]}}"#, "a.$in", "$gt"),
-        (r#"{"a":{"$all":[{"$elemMatch":{}}]}}"#, "a.$all", "$elemMatch"),
+        (r#"{"a":{"$all":[1,{"$elemMatch":{}}]}}"#, "a.$all", "$elemMatch"),
         (r#"{"$and":[]}"#, "$and", "at least|one"),
         (r#"{"a":{"$mod":[0,1]}}"#, "a.$mod", "non-zero"),
         (r#"{"a":{"$regex":"(?=x)"}}"#, "a.$regex", "look-around"),
