@@ -106,7 +106,8 @@ fn is_query(first: &Piece, mut rest: Pieces<'_>) -> Result<bool, NeedsMoreInput>
         Ok(rest.next()?.is_any(keywords) && rest.next().map(|name| !name.is_json() && !name.is_end())?)
     };
     match first.text.as_str() {
-        "select" | "with" | "alter" | "truncate" | "merge" => Ok(true),
+        "select" | "with" | "truncate" | "merge" => Ok(true),
+        "alter" => Ok(!rest.next()?.is_any(&["col", "collection"])),
         "db" => Ok(rest.next()?.is_any(&[".", "["])),
         "insert" => is_followed_by(&["into", "or"]),
         "replace" => is_followed_by(&["into"]),

@@ -20,8 +20,8 @@ class CollectionOptions(DatabaseCase):
         self.assertEqual(next(cursor), {"_id": 1})
         writer.join()
         log.insert_many([{"_id": n} for n in range(20, 25)])
-        with self.assert_fails(136):
-            next(cursor)
+        # pymongo turns CappedPositionLost into the end of the cursor.
+        self.assertEqual((list(cursor), cursor.alive), ([], False))
 
     def test_a_stream_has_the_documents_that_their_own_insert_evicted(self) -> None:
         log = self.db.create_collection("log", capped=True, size=4096, max=1)

@@ -61,8 +61,15 @@ async fn near_misses_in_the_body_are_rejected_and_other_fields_are_accepted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_body_is_inspected_unless_it_is_data() {
-    const DATA: [&str; 6] =
-        ["/api/doc", "/api/docs", "/api/aggregate", "/api/rules/check", "/api/import", "/api/restore/upload"];
+    const DATA: [&str; 7] = [
+        "/api/cols/options",
+        "/api/doc",
+        "/api/docs",
+        "/api/aggregate",
+        "/api/rules/check",
+        "/api/import",
+        "/api/restore/upload",
+    ];
     let node = Node::standalone(json!({})).await;
     for (path, operations) in node.get("/api/openapi.json").await.ok()["paths"].as_object().unwrap() {
         for method in operations.as_object().unwrap().keys().filter(|method| *method != "get") {
