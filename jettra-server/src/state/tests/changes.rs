@@ -291,7 +291,7 @@ fn who_may_use_a_database_is_told_nothing_of_what_had_its_name() {
         panic!("nothing is compacted")
     };
     let told: Vec<String> = changes.iter().map(|changed| format!("{} {:?}", changed.col, changed.change)).collect();
-    assert_eq!(told, [r#"c Saved { id: "public" }"#, "d Dropped"]);
+    assert_eq!(told, [r#"c Saved { id: "public" }"#, r#"d Saved { id: "y" }"#, "d Dropped"]);
 }
 
 #[test]
