@@ -70,9 +70,10 @@ async fn retention_and_purges_free_history_on_every_member() {
     assert_eq!(versions(node, "a").await.len(), 2);
 
     let file = cluster.nodes[2].post("/api/backup", "").await.ok()["file"].take();
-    for wrong in ["", "col=items", "db=shop&col=", "db=shop&all=true"] {
+    for wrong in ["", "col=items", "db=shop&all=true"] {
         node.post(&format!("/api/history/purge?{wrong}"), "").await.error("bad_request");
     }
+    node.post("/api/history/purge?db=shop&col=", "").await.error("invalid_name");
     node.post("/api/history/purge?db=absent", "").await.error("not_found");
     let purged = node.post("/api/history/purge?all=true", "").await.ok();
     let copies = purged["copies"].as_array().unwrap();

@@ -103,7 +103,8 @@ async fn undo_needs_present_rights_and_an_administrator_for_a_dropped_database()
 #[tokio::test(flavor = "multi_thread")]
 async fn the_client_restores_the_options_and_the_order_of_a_capped_collection() {
     let node = Node::standalone(json!({})).await;
-    command(&node, "d", "db.createCollection('log', {capped: true, size: 100000, max: 3, validator: {n: {$gt: 0}}})").await;
+    command(&node, "d", "db.createCollection('log', {capped: true, size: 100000, max: 3, validator: {n: {$gt: 0}}})")
+        .await;
     command(&node, "d", "db.log.insertOne({_id: 'z', n: 1})").await;
     command(&node, "d", "db.log.insertMany([{_id: 'y', n: 2}, {_id: 'x', n: 3}])").await;
     let at = revision(&node).await;

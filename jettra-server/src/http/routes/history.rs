@@ -46,9 +46,7 @@ async fn set_retention(app: &Arc<App>, request: Request) -> Result<Response> {
 
 async fn purge(app: &Arc<App>, request: Request) -> Result<Response> {
     let (service, query) = (&app.service, &request.query);
-    // An empty `col` must not widen the purge to the database.
-    let col =
-        query.names().any(|name| name == "col").then(|| CollectionName::parse(query.required("col")?)).transpose()?;
+    let col = query.get("col").map(CollectionName::parse).transpose()?;
     let scope = match (query.get("db"), query.flag("all")?) {
         (Some(db), false) => Some((DatabaseName::parse(db)?, col)),
         (None, true) if col.is_none() => None,
