@@ -393,7 +393,8 @@ impl Condition {
     pub fn holds(&self, document: &Bytes) -> Result<bool> {
         match &self.lowered {
             Some(condition) => condition.holds_for_row(std::slice::from_ref(document)),
-            None if self.filter.has_search() => Ok(true),
+            // A search needs its index, and `$rand` must not be drawn a second time.
+            None if self.filter.has_search() || self.filter.has_expression() => Ok(true),
             None => self.filter.matches(document),
         }
     }

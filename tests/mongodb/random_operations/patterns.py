@@ -5,8 +5,9 @@ from .values import Document, Values
 
 ALPHABET = "aaabbAB1_ .<{]-&\n\n\réÉ٣\u212a"
 ATOMS = [
-    *"aabbAk1é. {]", r"\w", r"\W", r"\d", r"\D", r"\s", r"\S", r"\h", r"\v", r"\N", r"\n", r"\<", r"\.", r"\x41", r"\141",
+    *"aabbAk1é. {]", r"\w", r"\W", r"\d", r"\D", r"\s", r"\S", r"\h", r"\v", r"\N", r"\n", r"\<", r"\.", r"\x41",
     r"\Qa.\E", r"\pL", r"\P{N}", "[ab]", "[^a]", "[]a-]", "[a&&b]", r"[^\W_]", "[[:upper:]]", "[[:^alpha:]1]", "[a-z]",
+    r"\141",
 ]
 ASSERTIONS = ["^", "^", "$", "$", r"\b", r"\B", r"\A", r"\z", r"\Z", "(?i)", "(?-i)", "(?m)", "(?<=a)", r"(?<!\w)"]
 QUANTIFIERS = ["*", "+", "?", "*?", "+?", "{2}", "{1,2}", "{2,}", "++"]
