@@ -91,7 +91,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         Some((name @ ("$changeStream" | "$currentOp" | "$indexStats" | "$collStats"), _))
             if collation(fields)?.is_some_and(|collation| !collation.is_simple()) =>
         {
-            return Err(unsupported(&format!("a collation for {name}")));
+            return Err(unsupported(format!("a collation for {name}")));
         }
         Some((name @ "$changeStream", stage)) => {
             return change_stream::open(request, &stage.nested(name)?, &json, size).await;
