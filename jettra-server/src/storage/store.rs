@@ -85,7 +85,8 @@ impl Store {
             failure: OnceLock::new(),
             deleted_in_buffer: AtomicU64::new(0),
             deleted_in_engine: AtomicU64::new(0),
-            churn: AtomicU64::new(0),
+            // The previous process may have left garbage.
+            churn: AtomicU64::new(WORTH_RELEASING_IF_QUIET),
         }
     }
 
