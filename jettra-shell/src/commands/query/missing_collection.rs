@@ -17,7 +17,8 @@ impl Shell {
     pub async fn note_missing(&mut self, names: &[impl AsRef<str>], is_empty: bool) {
         let Some(database) = self.database.clone().filter(|name| name != "_system") else { return };
         // System collections appear only with their first document.
-        let names: Vec<&str> = names.iter().map(AsRef::as_ref).filter(|name| !is_reserved(name)).collect();
+        let names: Vec<&str> =
+            names.iter().map(AsRef::as_ref).filter(|name| !name.is_empty() && !is_reserved(name)).collect();
         let (listed_database, listed) = &self.listed_collections;
         let is_known =
             |name: &&str| !is_empty && *listed_database == database && listed.iter().any(|known| known == name);
