@@ -325,6 +325,7 @@ impl Watch {
 }
 
 /// What an event came to.
+#[allow(clippy::large_enum_variant, reason = "returned and matched at once, never stored")]
 enum Told {
     Change(Change),
     Progress,

@@ -150,8 +150,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ("Users and the cluster", &[
         ("Idle time of a token", Time(Reported("tokenSeconds"))),
         ("Lifetime of a token", Time(Constant(limits::TOKEN_LONGEST_MS / 1000))),
-        ("Characters in a user name", Count(Private("auth/users.rs", "LONGEST"))),
-        ("Databases in `allowed_dbs`", Count(Private("auth/users.rs", "MOST"))),
+        ("Characters in a user name", Count(Private("auth/users.rs", "MAX_NAME_CHARS"))),
+        ("Databases in `allowed_dbs`", Count(Private("auth/users.rs", "MAX_DATABASES"))),
         ("Entries retained in the audit log", Count(Private("state/model/audit.rs", "MOST"))),
         ("Size of the audit log", Bytes(Private("state/model/audit.rs", "MOST_BYTES"))),
         ("Cluster events in one response", Count(size(limits::EVENTS))),

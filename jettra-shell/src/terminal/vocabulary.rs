@@ -1,31 +1,34 @@
 //! What may stand in filters, updates, pipelines and texts of query languages, for completion.
 
 /// Operators of filters and projections.
-const FILTER: &str = "$all $and $elemMatch $eq $exists $expr $gt $gte $in $lt $lte $mod $ne $nin $nor $not $options \
-    $or $regex $size $slice $type";
+const FILTER: &str = "$all $and $bitsAllClear $bitsAllSet $bitsAnyClear $bitsAnySet $elemMatch $eq $exists \
+    $expr $geoIntersects $geoWithin $gt $gte $in $jsonSchema $lt $lte $mod $ne $near $nearSphere $nin $nor $not \
+    $options $or $regex $size $slice $text $type $within";
 /// Operators of updates.
 const UPDATE: &str = "$addToSet $bit $currentDate $each $inc $max $min $mul $pop $position $pull $pullAll $push \
     $rename $set $setOnInsert $slice $sort $unset";
 /// Stages, accumulators and expressions of pipelines.
-const PIPELINE: &str = "$abs $add $addFields $addToSet $allElementsTrue $and $anyElementTrue $arrayElemAt $arrayToObject \
-    $avg $bottom $bottomN $bucket $bucketAuto $ceil $cmp $concat $concatArrays $cond $convert $count $dateAdd \
-    $dateDiff $dateFromParts $dateFromString $dateSubtract $dateToParts $dateToString $dateTrunc \
-    $dayOfMonth $dayOfWeek $dayOfYear $divide $documents $eq $facet $filter $first $firstN $floor $getField \
-    $group $gt $gte $hour $ifNull $in $indexOfArray $indexOfBytes $indexOfCP $isArray $isNumber \
-    $isoDayOfWeek $isoWeek $isoWeekYear $last $lastN $let $limit $literal $lookup $lt $lte $ltrim \
-    $map $match $max $maxN $mergeObjects $millisecond $min $minN $minute $mod $month $multiply $ne \
-    $not $objectToArray $or $project $push $range $reduce $regexFind $regexFindAll $regexMatch \
-    $replaceAll $replaceOne $replaceRoot $replaceWith $reverseArray $round $rtrim $sample $second \
-    $set $setDifference $setEquals $setField $setIntersection $setIsSubset $setUnion $size $skip \
-    $slice $sort $sortArray $sortByCount $split $stdDevPop $stdDevSamp $strLenBytes $strLenCP \
-    $strcasecmp $substr $substrBytes $substrCP $subtract $sum $switch $toBool $toDate $toDecimal \
-    $toDouble $toInt $toLong $toLower $toObjectId $toString $toUpper $top $topN $trim $trunc $type \
-    $unionWith $unset $unsetField $unwind $week $year $zip";
+const PIPELINE: &str = "$abs $acos $acosh $add $addFields $addToSet $allElementsTrue $and $anyElementTrue \
+    $arrayElemAt $arrayToObject $asin $asinh $atan $atan2 $atanh $avg $binarySize $bitAnd $bitNot $bitOr $bitXor \
+    $bottom $bottomN $bsonSize $bucket $bucketAuto $ceil $cmp $concat $concatArrays $cond $convert $cos $cosh \
+    $count $dateAdd $dateDiff $dateFromParts $dateFromString $dateSubtract $dateToParts $dateToString $dateTrunc \
+    $dayOfMonth $dayOfWeek $dayOfYear $degreesToRadians $divide $documents $eq $exp $facet $filter $first $firstN \
+    $floor $geoNear $getField $graphLookup $group $gt $gte $hour $ifNull $in $indexOfArray $indexOfBytes \
+    $indexOfCP $isArray $isNumber $isoDayOfWeek $isoWeek $isoWeekYear $last $lastN $let $limit $literal $ln $log \
+    $log10 $lookup $lt $lte $ltrim $map $match $max $maxN $merge $mergeObjects $millisecond $min $minN $minute \
+    $mod $month $multiply $ne $not $objectToArray $or $out $pow $project $push $radiansToDegrees $rand $range \
+    $redact $reduce $regexFind $regexFindAll $regexMatch $replaceAll $replaceOne $replaceRoot $replaceWith \
+    $reverseArray $round $rtrim $sample $second $set $setDifference $setEquals $setField $setIntersection \
+    $setIsSubset $setUnion $sin $sinh $size $skip $slice $sort $sortArray $sortByCount $split $sqrt $stdDevPop \
+    $stdDevSamp $strLenBytes $strLenCP $strcasecmp $substr $substrBytes $substrCP $subtract $sum $switch $tan \
+    $tanh $toBool $toDate $toDecimal $toDouble $toInt $toLong $toLower $toObjectId $toString $toUpper $top $topN \
+    $trim $trunc $tsIncrement $tsSecond $type $unionWith $unset $unsetField $unwind $week $year $zip";
 /// Methods of collections in mongosh.
-pub const METHODS: &str = "aggregate( bulkWrite( count( countDocuments( createIndex( createIndexes( deleteMany( deleteOne( \
-    distinct( drop( dropIndex( estimatedDocumentCount( find( findOne( findOneAndDelete( \
-    findOneAndReplace( findOneAndUpdate( getIndexes( insert( insertMany( insertOne( remove( \
-    replaceOne( updateMany( updateOne(";
+pub const METHODS: &str = "aggregate( bulkWrite( count( countDocuments( createCollection( createIndex( \
+    createIndexes( createView( deleteMany( deleteOne( distinct( drop( dropIndex( estimatedDocumentCount( find( \
+    findOne( findOneAndDelete( findOneAndReplace( findOneAndUpdate( getCollectionInfos( getIndexes( hideIndex( \
+    insert( insertMany( insertOne( remove( renameCollection( replaceOne( runCommand( unhideIndex( updateMany( \
+    updateOne(";
 /// Words of SQL and JQL.
 pub const KEYWORDS: &str = "AGGREGATE AND AS ASC AVG BETWEEN BY CASE CAST COALESCE COUNT CREATE DELETE DESC DISTINCT \
     DROP ELSE END EXPLAIN FIND FROM GROUP HAVING ILIKE IN INDEX INNER INSERT INTO IS JOIN LEFT LIKE LIMIT LOWER MAX MIN \

@@ -116,7 +116,7 @@ fn whatever_is_wrong_is_named() {
         db.c.findone() → did you mean findOne?
         db.c.mapReduce() → mapReduce() is not supported; expected one of find
         db.dropDatabase() → db.dropDatabase() is not supported
-        db.c.find().forEach() → forEach() is not supported; expected one of sort skip limit
+        db.c.find().forEach() → forEach() is not supported; expected one of sort collation skip limit
         db.c.find().sort({a:1}).sort({b:1}) → sort() is called twice
         db.c.find({}, {}, {}) → find has too many arguments
         db.c.aggregate([], {allowDiskUse: true}) → aggregate has too many arguments
