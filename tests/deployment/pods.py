@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import subprocess
+from contextlib import contextmanager
 from pathlib import Path
 
 SUBNET = "10.77.0"
@@ -35,11 +36,16 @@ def create_network(count):
         run("ip", *command.split())
 
 
-def publish_names(pods, directory):
+@contextmanager
+def published_names(pods, directory):
     """Stands in for the DNS records of the headless Service."""
     hosts = directory / "hosts"
     hosts.write_text("127.0.0.1 localhost\n" + "".join(f"{pod.address} {pod.host}\n" for pod in pods))
     run("mount", "--bind", hosts, "/etc/hosts")
+    try:
+        yield
+    finally:
+        run("umount", "--lazy", "/etc/hosts")
 
 
 class Pod:
