@@ -118,8 +118,8 @@ fn whatever_is_wrong_is_named() {
         db.dropDatabase() → db.dropDatabase() is not supported
         db.c.find().forEach() → forEach() is not supported; expected one of sort collation skip limit
         db.c.find().sort({a:1}).sort({b:1}) → sort() is called twice
-        db.c.find({}, {}, {}) → find has too many arguments
-        db.c.aggregate([], {allowDiskUse: true}) → aggregate has too many arguments
+        db.c.find({}, {}, {}, {}) → find has too many arguments
+        db.c.aggregate([], {}, {}) → aggregate has too many arguments
         db.c.insertOne({}).explain() → explain is not supported after insertOne()
         db.c.explain().drop() → drop is not supported after explain()
         db.c.explain('all').find() → explain takes "queryPlanner"
