@@ -62,7 +62,7 @@ fn invalid_collations_are_rejected() {
 fn the_keys_are_those_on_disk() {
     let value = ValueModel::Bson.value(r#"["Côte 12-ä",{"k":"ßяあ中😀"}]"#.as_bytes());
     let keys: Vec<u8> = ORDERS.iter().flat_map(|(members, _)| collation(members).key(value)).collect();
-    assert_eq!(&blake3::hash(&keys).to_hex()[..16], "KEYHASH");
+    assert_eq!(&blake3::hash(&keys).to_hex()[..16], "a328c1570f296206");
 }
 
 proptest! {
