@@ -149,10 +149,11 @@ DIFFERENCES = {
         reorders_a_removed_field,
     ),
     "other documents may be examined before a limit is reached": Difference(
-        {"count": "c", "query": {"$expr": {"$size": "$a"}}, "limit": 1},
-        [{"_id": 1, "a": [0]}, {"_id": 2}],
+        {"find": "c", "filter": {"$expr": {"$size": "$a"}}, "sort": {"n": 1}, "limit": 1},
+        [{"_id": 1, "a": [0], "n": 1}, {"_id": 2, "n": 2}],
         fails_on_an_unneeded_document,
         needs_reduction=True,
+        indexes=[{"key": {"n": 1}}],
     ),
     "an operator may check an operand although another is null": Difference(
         evaluate({"$dateDiff": {"startDate": "$a", "endDate": "$b", "unit": "day"}}),
