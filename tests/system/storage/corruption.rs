@@ -100,6 +100,16 @@ fn flip(path: &Path, at: usize, bit: u8) -> Vec<u8> {
     whole
 }
 
+/// Many of sled's slots are free, so only this is certain to hit one in use. A slab is named after its slot size.
+fn flip_every_slot(slabs: &Path) {
+    for slab in std::fs::read_dir(slabs).unwrap().map(Result::unwrap) {
+        let size = slab.file_name().to_str().unwrap().parse().unwrap();
+        let mut bytes = std::fs::read(slab.path()).unwrap();
+        bytes.iter_mut().step_by(size).for_each(|byte| *byte ^= 1);
+        std::fs::write(slab.path(), bytes).unwrap();
+    }
+}
+
 fn data(node: &Node) -> PathBuf {
     node.dir().join("data")
 }
@@ -242,7 +252,10 @@ async fn state_is_built_again(engine: &str) {
             if !path.exists() {
                 break; // the state was set aside, and the new one has other files
             }
-            flip(path, at, n as u8 + 1);
+            match path.parent().filter(|parent| n > 0 && parent.ends_with("slabs")) {
+                Some(slabs) => flip_every_slot(slabs),
+                None => drop(flip(path, at, n as u8 + 1)),
+            }
             let repairs = |cluster: &Cluster| cluster.nodes[VICTIM].log().matches("rebuilt its state").count();
             let before = repairs(&cluster);
             let started = start(&mut cluster, VICTIM).await;
