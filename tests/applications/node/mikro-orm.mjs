@@ -53,6 +53,8 @@ const orm = await MikroORM.init({ clientUrl: uri, dbName: "app", entities: [Auth
 await orm.schema.createSchema();
 await publish("Ada");
 await killLeader();
+// MikroORM upserts with updateMany, which no driver retries. The driver retries this read.
+assert.equal(await orm.em.fork().count(Post), 2);
 await publish("Ben");
 await orm.schema.updateSchema();
 
