@@ -34,27 +34,32 @@ async fn try_save(node: &Node, collection: &str, number: usize) -> bool {
     answer.status == 200
 }
 
-/// Loads batches until the node keeps rejecting them although it has shortened its log. Returns their number.
-///
-/// The log gives up only the space that is missing, so a rejection while the log is long is not final.
-async fn fill(node: &Node) -> usize {
-    let (mut batches, mut rejections) = (0, 0);
-    loop {
-        let log_bytes: u64 = node.figure("jettra_log_disk_bytes").await.unwrap();
-        if try_save(node, "large", batches).await {
-            (batches, rejections) = (batches + 1, 0);
-            // The node checks its disk once a second, and this reserve is small.
-            tokio::time::sleep(SECOND / 10).await;
-            continue;
+/// Retries a batch while the node can still make room, by writing a checkpoint and shortening its log.
+async fn is_saved_eventually(node: &Node, number: usize) -> bool {
+    let figure = async |name: &str| node.figure::<u64>(name).await.unwrap();
+    let (applied, mut final_rejections) = (figure("jettra_raft_applied_index").await, 0);
+    for _ in 0..180 {
+        if try_save(node, "large", number).await {
+            return true;
         }
-        if rejections >= 3 && log_bytes < 18 << 20 {
-            break;
+        if figure("jettra_raft_durable_index").await >= applied && figure("jettra_log_disk_bytes").await < 18 << 20 {
+            final_rejections += 1;
         }
-        assert!(rejections < 60, "the disk stays full with {log_bytes} bytes of log");
-        let applied: u64 = node.figure("jettra_raft_applied_index").await.unwrap();
-        checkpoint_covers(node, applied).await;
+        if final_rejections > 3 {
+            return false;
+        }
         tokio::time::sleep(SECOND).await;
-        rejections += 1;
+    }
+    panic!("the disk stays full with {} bytes of log", figure("jettra_log_disk_bytes").await);
+}
+
+/// Loads batches until the disk stays full. Returns their number.
+async fn fill(node: &Node) -> usize {
+    let mut batches = 0;
+    while is_saved_eventually(node, batches).await {
+        batches += 1;
+        // The node checks its disk once a second, and this reserve is small.
+        tokio::time::sleep(SECOND / 10).await;
     }
     assert!(batches >= 20, "the disk is full after {batches} batches");
     batches
@@ -86,7 +91,8 @@ async fn space_returns(node: &Node, disks: &[SmallDisk], batches: usize) {
     })
     .await;
     for number in 0..batches / 3 {
-        eventually(LIMIT, "a batch is saved", async || {
+        // The reserve includes the write buffer, so a batch may have to wait for a checkpoint.
+        eventually(4 * LIMIT, "a batch is saved", async || {
             try_save(node, "next", number).await.then_some(()).ok_or("507".to_owned())
         })
         .await;

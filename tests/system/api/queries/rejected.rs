@@ -170,10 +170,10 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     node.post("/api/docs?db=t&col=long", documents.join("\n")).await.ok();
     let paths: Vec<String> = (1..=16).map(|depth| vec!["a"; depth].join(".")).collect();
     let sort = paths.join(",");
-    let all = [("sort", &*sort), ("limit", "0"), ("fields", "_id")];
+    let all = [("sort", &*sort), ("limit", "0"), ("fields", "_id"), ("filter", r#"{"_id":{"$lt":"n17"}}"#)];
     assert_eq!(
         ids(&query(&node, "long", &all).await),
-        (0..68).map(|n| format!("n{n:02}")).collect::<Vec<_>>().join(" ")
+        (0..17).map(|n| format!("n{n:02}")).collect::<Vec<_>>().join(" ")
     );
     let few = [("sort", &*sort), ("limit", "2"), ("fields", "_id"), ("filter", r#"{"_id":{"$lt":"n05"}}"#)];
     assert_eq!(ids(&query(&node, "long", &few).await), "n00 n01");

@@ -405,7 +405,9 @@ async fn a_snapshot_can_be_installed_under_a_watcher() {
     let gone = begin["rev"].as_u64().unwrap() + 10;
     eventually(180 * SECOND, "the log does not reach back any more", async || {
         let first = figure("jettra_log_first_index").await?;
-        if first > gone { Ok(()) } else { Err(format!("it begins at {first}")) }
+        // Once the leader sends a snapshot, it keeps the rest of the log for the follower.
+        let is_sending = cluster.nodes[leader].log().contains("sending a snapshot");
+        if first > gone || is_sending { Ok(()) } else { Err(format!("it begins at {first}")) }
     })
     .await;
     node.resume();
