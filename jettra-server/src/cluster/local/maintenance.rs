@@ -141,7 +141,7 @@ impl Maintenance {
             {
                 Ok((Ok(true), sweep)) => (SWEEP_SLICE, sweep),
                 Ok((Ok(false), sweep)) => (RELEASE_IDLE_PAUSE, sweep),
-                Ok((Err(e), _)) => return self.local.lifecycle.halt(&e.fault()),
+                Ok((Err(halt), _)) => return consensus.store().fail(&halt),
                 Err(e) => return self.local.lifecycle.fail(e.to_string()),
             };
         }
