@@ -221,6 +221,12 @@ impl Parser {
         variables: &[&str],
         at: &Place,
     ) -> Result<Box<[Option<Node>]>> {
+        if names.is_empty() {
+            return match operand.bytes() {
+                b"{}" | b"[]" => Ok(Box::default()),
+                _ => Err(at.error(format!("{} takes no arguments, not {}", operator.name, quoted(operand)))),
+            };
+        }
         if operand.kind() != Kind::Object {
             return Err(at.error(format!(
                 "{} takes an object with {}, not {}",

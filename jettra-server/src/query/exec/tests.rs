@@ -157,6 +157,14 @@ fn documents_take_the_place_of_the_collection() {
 }
 
 #[test]
+fn rand_takes_an_empty_object_or_array() {
+    let pipeline = r#"[{"$set":{"a":{"$rand":[]},"b":{"$rand":{}}}},
+        {"$match":{"a":{"$gte":0,"$lt":1},"b":{"$gte":0,"$lt":1}}},{"$count":"n"}]"#;
+    check(&[(pipeline, r#"[{"n":5}]"#)]);
+    assert!(run(&shop(), r#"[{"$set":{"a":{"$rand":[1]}}}]"#).is_err());
+}
+
+#[test]
 fn groups_come_in_the_order_of_their_first_documents() {
     check(&[
         (
