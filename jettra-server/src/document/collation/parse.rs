@@ -100,7 +100,7 @@ impl Collation {
             return Ok(None);
         }
         if let Some((name, _)) = json.members().find(|(name, _)| !NAMES.contains(&&**name)) {
-            return Err(invalid(format_args!("the option {} is not one of {}", shown(&name), NAMES.join(", "))));
+            return Err(invalid(format_args!("unknown field {}; use one of {}", shown(&name), NAMES.join(", "))));
         }
         match &*json.member("locale").map(Value::text).unwrap_or_default() {
             "" => Err(invalid(format_args!(r#"expected an object with a locale such as "en", not {}"#, quoted(json)))),
