@@ -52,7 +52,7 @@ impl Connected {
 async fn about_to_need_one(further: usize) -> (Node, [Connected; 2]) {
     let node = Node::standalone(json!({ "Host": "127.0.0.1", "LogRetainBytes": 1 << 30 })).await;
     for _ in 0..2 {
-        node.post("/api/docs?db=t&col=c", bulk()).await.ok();
+        node.post("/api/docs?db=t&col=c&timeout=60", bulk()).await.ok();
     }
     // A later connection would not be accepted, or would replace another and free a descriptor for the log.
     let clients = [Connected::to(&node).await, Connected::to(&node).await];
@@ -90,7 +90,7 @@ async fn writes_wait_for_a_file_of_the_log_and_go_on_with_it() {
         node.kill();
         node.start().await;
         assert_eq!(node.get("/api/count?db=t&col=c").await.ok()["count"], 28_000);
-        node.post("/api/docs?db=t&col=c", bulk()).await.ok();
+        node.post("/api/docs?db=t&col=c&timeout=60", bulk()).await.ok();
     }
 }
 
@@ -112,5 +112,5 @@ async fn where_no_file_comes_the_node_ends_says_what_to_do_and_has_lost_nothing(
     node.start().await;
     let count = node.get("/api/count?db=t&col=c").await.ok()["count"].as_u64().unwrap();
     assert!(count >= 7000 * acknowledged && count.is_multiple_of(7000), "{count} of {acknowledged} writes");
-    node.post("/api/docs?db=t&col=c", bulk()).await.ok();
+    node.post("/api/docs?db=t&col=c&timeout=60", bulk()).await.ok();
 }

@@ -102,17 +102,23 @@ async fn the_first_password_comes_from_configuration_or_environment_and_only_the
 async fn a_starting_node_accepts_neither_a_replaced_password_nor_none() {
     let mut node = Node::standalone(json!({})).await;
     set_password(std::slice::from_mut(&mut node)).await;
-    // The start never completes, because it reads this file and nothing writes to the pipe.
+    // The node checks this file before it listens, and reads it again afterwards. The pipe delivers it only once, so the start
+    // never completes.
     node.kill();
+    let file = node.dir().join("data/members.json");
+    let contents = std::fs::read(&file).unwrap_or_default();
     let pipe = node.dir().join("pipe");
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    std::fs::rename(pipe, node.dir().join("data/members.json")).unwrap();
+    std::fs::rename(pipe, &file).unwrap();
     node.configure("RequestTimeoutMs", 100);
     for configured in [None, Some("the replaced password")] {
         if let Some(password) = configured {
             node.configure("AdminPassword", password);
         }
+        let (file, contents) = (file.clone(), contents.clone());
+        let writer = std::thread::spawn(move || std::fs::write(file, contents));
         node.start().await;
+        writer.join().unwrap().unwrap();
         let header = configured.map(|password| basic("admin", password));
         for path in ["/api/backups?here=true", "/api/config", "/api/whoami"] {
             ask(&node, "GET", path, header.as_deref()).await.error("unavailable");
