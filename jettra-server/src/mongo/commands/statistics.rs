@@ -83,7 +83,6 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 
 /// A pipeline that begins with `$collStats`.
 pub async fn stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
-    options.check_known("$collStats", |name| matches!(name, "count" | "storageStats" | "latencyStats"))?;
     let stats = describe(request, &options.nested("storageStats")?).await?;
     let mut row = json!({ "ns": stats["ns"], "host": host(request), "localTime": { "$date": long(now_ms()) }, "count": stats["count"], "storageStats": stats });
     if options.get("latencyStats").is_some() {
