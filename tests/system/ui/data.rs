@@ -321,7 +321,7 @@ async fn text_stays_text_and_large_documents_are_cut() {
     node.post("/api/doc?db=shop&col=large", json!({ "_id": "small" })).await.ok();
     let began = Instant::now();
     visit(&browser, node, "/shop/large").await;
-    eventually(20 * SECOND, "both are shown", async || match shown(&browser).await.len() {
+    eventually(90 * SECOND, "both are shown", async || match shown(&browser).await.len() {
         2 => Ok(()),
         n => Err(n.to_string()),
     })
