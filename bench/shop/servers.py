@@ -57,6 +57,8 @@ class Server:
 @contextlib.contextmanager
 def jettra(program: str, folder: Path, settings: Document) -> Iterator[Server]:
     with standalone(program, folder, settings) as node, contextlib.closing(Client(node.mongo_port)) as client:
+        # A node closes a connection whose first request is late, and preparing a large data set takes long.
+        client.command({"ping": 1})
         yield Server("JettraDB", node.pid, client)
 
 
