@@ -2,6 +2,7 @@
 //!
 //! The crate limits only the number of backtracks, and between two of them it may scan the whole text many times. Every
 //! scan first asks its input for the bytes, so the input counts those reads, and unwinds out of a match that takes too long.
+//! Under `panic = "abort"` such a match fails too, but only after it has ended or reached the limit of backtracks.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -41,9 +42,10 @@ impl Backtracking {
             false => CLOCK_INTERVAL_BYTES / (text.len() as u64 + 64),
         };
         let renewal = (!self.is_replicated).then_some(reads);
-        let input = MeteredText { text, reads_left: reads.into(), renewal, deadline: None.into() };
+        let input =
+            MeteredText { text, reads_left: reads.into(), renewal, deadline: None.into(), is_exhausted: false.into() };
         match catch_unwind(AssertUnwindSafe(|| self.regex.captures_from_pos(&input, from))) {
-            Ok(Ok(captures)) => Ok(captures.map(|captures| captures.iter().collect())),
+            Ok(Ok(captures)) if !input.is_exhausted.get() => Ok(captures.map(|captures| captures.iter().collect())),
             Err(panic) if !panic.is::<TooMuchWork>() => resume_unwind(panic),
             _ => Err(TooMuchWork),
         }
@@ -53,6 +55,7 @@ impl Backtracking {
 struct MeteredText<'a> {
     text: &'a str,
     reads_left: Cell<u64>,
+    is_exhausted: Cell<bool>,
     /// The further reads that are granted each time that the deadline has not passed.
     renewal: Option<u64>,
     deadline: Cell<Option<Instant>>,
@@ -66,8 +69,11 @@ impl MeteredText<'_> {
             self.deadline.set(self.deadline.get().or(Some(now + MAX_TIME)));
             Some(now) < self.deadline.get()
         };
-        // Unlike a panic, this does not run the panic hook.
-        self.renewal.filter(|_| is_in_time()).unwrap_or_else(|| resume_unwind(Box::new(TooMuchWork)))
+        self.renewal.filter(|_| is_in_time()).unwrap_or_else(|| {
+            self.is_exhausted.set(true);
+            // Unlike a panic, this does not run the panic hook.
+            if cfg!(panic = "unwind") { resume_unwind(Box::new(TooMuchWork)) } else { u64::MAX }
+        })
     }
 }
 
