@@ -14,20 +14,21 @@ import random
 import re
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "mongodb"))
 
 import pymongo
 import pymongo.errors
 import servers
 from comparison import Failure, Tally, Unordered, outcome, same
 from mongo_differences import DIFFERENCES, Case, Data
-from mongo_features import FeatureGenerator
-from mongo_generator import Statement, script
+from mongo_statements import Statement, index_statement, script, translated
+from random_operations.commands import Commands
+from random_operations.pipelines import SET_FIELD
 
 STATEMENTS_PER_DATA_SET = 50
-INDEXES = [
-    "{a: 1}", "{n: -1}", "{s: 1, n: 1}", "{l: 1}", "{t: 1}", "{t: -1, n: 1}", "{'o.x': 1}", "{b: 1}, {sparse: true}",
-]
 
 
 def spelled(value: Any) -> Any:
@@ -41,12 +42,13 @@ def spelled(value: Any) -> Any:
     return {**value, "t": text.replace("+00:00", "Z")}
 
 
-def normalized(value: Any) -> Any:
-    """Turns date strings back into dates, and generated ids into a constant."""
+def normalized(value: Any, is_set: bool = False) -> Any:
+    """Turns date strings back into dates, generated ids into a constant, and sets into unordered lists."""
     if isinstance(value, dict):
-        return {name: normalized(member) for name, member in value.items()}
+        return {name: normalized(member, name == SET_FIELD) for name, member in value.items()}
     if isinstance(value, list):
-        return [normalized(element) for element in value]
+        elements = [normalized(element) for element in value]
+        return Unordered(elements) if is_set else elements
     if isinstance(value, str) and re.match(r"\d{4}-\d\d-\d\dT", value):
         moment = datetime.datetime.fromisoformat(value.replace("Z", "+00:00"))
         return moment.astimezone(datetime.timezone.utc).replace(tzinfo=None)
@@ -76,11 +78,11 @@ class Pair:
                     self.mongo[name].insert_many(documents)
                 self.loaded[name] = copy.deepcopy(documents)
 
-    def index(self, indexes: list[str]) -> None:
+    def index(self, indexes: list[dict[str, Any]]) -> None:
         for name in "cd":
             self.node.command(f"db.{name}.drop()")
-            for keys in indexes:
-                self.node.command(f"db.{name}.createIndex({keys})")
+            for index in indexes:
+                self.node.command(index_statement(name, index))
         self.loaded = {}
 
     def run(self, statement: Statement, data: Data) -> Case:
@@ -97,7 +99,7 @@ class Pair:
             return result
         is_grouped = re.search(r"\$group|\$sortByCount", statement.text())
         is_unordered = statement.writes() or statement.method == "distinct" or is_grouped
-        return Unordered(normalized(result)) if is_unordered else normalized(result)
+        return normalized(result, bool(is_unordered))
 
     def on_jettra(self, statement: Statement) -> Any:
         result = self.node.command(statement.text())
@@ -120,7 +122,7 @@ class Pair:
 def smaller(data: Data, statement: Statement) -> Iterator[Data]:
     """Variants of the data with less in them, the boldest first."""
     words = {"_id", *re.findall(r"\w+", statement.text())}
-    if data["d"] and not words & {"lookup", "unionWith"}:
+    if data["d"] and not words & {"lookup", "graphLookup", "unionWith"}:
         yield {**data, "d": []}
     for name, documents in data.items():
         needed = [{field: value for field, value in one.items() if field in words} for one in documents]
@@ -156,7 +158,7 @@ def main() -> int:
     parser.add_argument("--statements", type=int, default=5000)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     options = parser.parse_args()
-    tally, generator = Tally("Corner cases in `json` databases", DIFFERENCES), FeatureGenerator(options.seed)
+    tally, generator = Tally("Corner cases in `json` databases", DIFFERENCES), Commands(options.seed, "json")
     with servers.jettra(options.server) as node, servers.mongod(options.mongod) as port:
         pair = Pair(node, port)
         print(f"MongoDB {pair.mongo.client.server_info()['version']}, seed {options.seed}", flush=True)
@@ -164,12 +166,11 @@ def main() -> int:
             example = pair.run(difference.statement, {"c": difference.documents, "d": difference.documents})
             if same(example.ours, example.theirs) or not difference.explains(example):
                 tally.fail(f"the example of {name} does not show that difference: {report(example)}")
-        data: Data = {}
         for number in range(options.statements):
             if number % STATEMENTS_PER_DATA_SET == 0:
-                data = {name: [generator.document(str(n)) for n in range(size)] for name, size in (("c", 8), ("d", 4))}
-                pair.index(generator.sample(INDEXES, generator.choice([0, 3, 5])))
-            case = pair.run(generator.statement(), data)
+                data = generator.data()
+                pair.index(data.indexes)
+            case = pair.run(translated(generator.command(data)), {"c": data.c, "d": data.d})
             if same(case.ours, case.theirs):
                 tally.agreed(case.ours)
                 continue

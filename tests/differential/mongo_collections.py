@@ -11,24 +11,28 @@ import random
 import sys
 from collections import Counter
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "mongodb"))
 
 import pymongo
 import pymongo.errors
 import servers
 from bson import Decimal128, Int64, json_util
-from mongo_generator import Generator
+from bson_values import REGEXES
+from random_operations.values import Values
 
 Command = dict[str, Any]
 FIELDS = ["a", "b", "x", "y"]
 TYPES = ["int", "long", "double", "decimal", "number", "string", "object", "array", "bool", "null", "date"]
 
 
-class Rounds(Generator):
+class Rounds(Values):
     """Each kind of round yields commands on the collections `c`, `t` and `v`."""
 
     def item(self) -> Any:
-        return self.one(self.value, self.value, self.value, self.date, Int64(2), Decimal128("1.5"))
+        return self.one(self.value, self.value, self.value, self.value("date"), Int64(2), Decimal128("1.5"))
 
     def row(self, key: int) -> Command:
         others = {name: self.item() for name in self.sample(FIELDS, self.randint(0, 3))}
@@ -44,10 +48,10 @@ class Rounds(Generator):
         names, bound = self.sample(FIELDS, self.randint(1, 2)), self.one("minimum", "maximum")
         options: list[Any] = [
             {"bsonType": self.sample(TYPES, self.randint(1, 5))}, {"type": self.one("number", "boolean", "array")},
-            {bound: self.number(), f"exclusive{bound.title()}": self.one(True, False)}, {"required": names},
+            {bound: self.value("number"), f"exclusive{bound.title()}": self.one(True, False)}, {"required": names},
             {self.one("min", "max") + self.one("Length", "Items", "Properties"): self.randint(0, 3)},
-            {"enum": self.some(self.item, 1, 4)}, {"multipleOf": self.one(2, 0.5, 0.1)}, {"uniqueItems": True},
-            {"pattern": self.one("^x", "y$", "^(?!x)")}, {"dependencies": {"x": names}},
+            {"enum": self.several(self.item, 1, 4)}, {"multipleOf": self.one(2, 0.5, 0.1)}, {"uniqueItems": True},
+            {"pattern": self.one("^a", "b$", "^(?!a)")}, {"dependencies": {"x": names}},
         ]
         if depth > 0:
             first, second = self.schema(depth - 1), self.schema(depth - 1)
@@ -77,7 +81,7 @@ class Rounds(Generator):
     def validators(self) -> Iterator[Command]:
         yield self.fill("c", 5)
         for key in range(5, 15):
-            operators = self.one(self.on_n, {"$expr": {"$lt": ["$n", "$a"]}}, {"a": {"$not": self.pattern()}})
+            operators = self.one(self.on_n, {"$expr": {"$lt": ["$n", "$a"]}}, {"a": {"$not": self.choice(REGEXES)}})
             level, action = self.one("strict", "moderate", "off"), self.one("error", "error", "warn")
             setting = self.one({"validationLevel": level}, {"validationAction": action})
             yield {"collMod": "c", "validator": self.one(self.json_schema, operators), **setting}
@@ -91,7 +95,7 @@ class Rounds(Generator):
         yield {"create": "c", "capped": True, "size": self.randint(50, 600), **limit}
         keys = self.sample(range(1000), 40)
         for _ in range(10):
-            yield {"insert": "c", "documents": self.some(lambda: self.row(keys.pop()), 1, 4)}
+            yield {"insert": "c", "documents": self.several(lambda: self.row(keys.pop()), 1, 4)}
             yield self.one(
                 self.update, {"delete": "c", "deletes": [{"q": self.on_n(), "limit": self.one(0, 1, 1)}]},
                 {"collMod": "c", **self.one({"cappedMax": self.randint(0, 8)}, {"cappedSize": self.randint(50, 600)})},
@@ -107,15 +111,15 @@ class Rounds(Generator):
 
     def views(self) -> Iterator[Command]:
         yield self.fill("c", 10)
-        yield {"create": "t", "viewOn": "c", "pipeline": self.some(self.view_stage, 0, 2)}
-        yield {"create": "v", "viewOn": "t", "pipeline": self.some(self.view_stage, 0, 2)}
+        yield {"create": "t", "viewOn": "c", "pipeline": self.several(self.view_stage, 0, 2)}
+        yield {"create": "v", "viewOn": "t", "pipeline": self.several(self.view_stage, 0, 2)}
         lookup = {"$lookup": {"from": "v", "localField": "n", "foreignField": self.one("n", "_id"), "as": "m"}}
         for _ in range(4):
             order = self.one({}, {"n": 1, "_id": -1})
             yield {"find": "v", "filter": self.on_n(), "sort": order, "skip": self.one(0, 1), "limit": self.one(0, 3)}
             yield {"count": "v", "query": self.on_n()}
             yield {"aggregate": "c", "pipeline": [self.one(lookup, {"$unionWith": "v"})], "cursor": {}}
-            yield {"collMod": "t", "viewOn": self.one("c", "c", "v"), "pipeline": self.some(self.view_stage, 0, 3)}
+            yield {"collMod": "t", "viewOn": self.one("c", "c", "v"), "pipeline": self.several(self.view_stage, 0, 3)}
 
     def outputs(self) -> Iterator[Command]:
         yield self.fill("c", 8)
@@ -179,7 +183,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     options = parser.parse_args()
     print(f"seed {options.seed}", flush=True)
-    rounds, port = Rounds(options.seed), servers.free_port()
+    rounds, port = Rounds(options.seed, "json"), servers.free_port()
     kinds = [rounds.schemas, rounds.validators, rounds.capped, rounds.views, rounds.outputs]
     counts: Counter[str] = Counter()
     with servers.jettra(options.server, {"MongoPort": port}), servers.mongod(options.mongod) as other:

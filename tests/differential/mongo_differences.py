@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from comparison import Failure
-from mongo_generator import Statement
+from mongo_statements import Statement
 
 Data = dict[str, list[dict[str, Any]]]
 MISSING = object()

@@ -62,18 +62,18 @@ class Case:
         return bool(is_unsorted) and (self.old.code, self.old.result) == (self.new.code, self.new.result)
 
     def joins_more_gaps(self) -> bool:
-        """Whether a join on `o.x` differs only in foreign documents that have an element of `o` without `x`."""
+        """Whether a join on `r.x` differs only in foreign documents that have an element of `r` without `x`."""
         old, new = (json.loads(one.result, object_hook=without_gaps) for one in (self.old, self.new))
-        return bool(re.search(r'foreignField"?: ?"o\.x"', self.text)) and self.old.code == self.new.code and old == new
+        return bool(re.search(r'foreignField"?: ?"r\.x"', self.text)) and self.old.code == self.new.code and old == new
 
 
 def without_gaps(fields: dict[str, Any]) -> dict[str, Any]:
     def has_gap(joined: Any) -> bool:
-        elements = joined.get("o") if isinstance(joined, dict) else None
+        elements = joined.get("r") if isinstance(joined, dict) else None
         return isinstance(elements, list) and any(isinstance(one, dict) and "x" not in one for one in elements)
 
-    joined = fields.get("r")
-    return {**fields, "r": [one for one in joined if not has_gap(one)]} if isinstance(joined, list) else fields
+    joined = fields.get("joined")
+    return {**fields, "joined": [one for one in joined if not has_gap(one)]} if isinstance(joined, list) else fields
 
 
 def untyped(fields: dict[str, Any]) -> Any:

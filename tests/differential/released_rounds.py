@@ -4,7 +4,6 @@ from __future__ import annotations
 import datetime
 import json
 import math
-import random
 import re
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field, replace
@@ -14,10 +13,9 @@ import mongo
 import pymongo
 import servers
 import sql
-from bson import Decimal128, json_util
+from bson import Decimal128, Regex, json_util
 from bson_values import CODEC, OBJECT_IDS, show
-from mongo_features import FeatureGenerator
-from mongo_generator import Statement, script
+from mongo_statements import Statement, flags, index_statement, script, translated
 from pymongo.errors import OperationFailure
 from random_operations.commands import Commands, Data
 from random_operations.pair import WRITES, result_of
@@ -116,16 +114,12 @@ def masked(text: str) -> str:
     return ID_PATTERN.sub(lambda found: found[0] if found[0] in known else GENERATED_ID, text)
 
 
-def some_indexes(generator: random.Random, indexes: list[str]) -> list[str]:
-    return generator.sample(indexes, generator.choice([0, 2, 4]))
-
-
 class Sql(Round):
     collections = "tu"
 
     def __init__(self, seed: int, _model: str) -> None:
         generator = sql.Generator(seed)
-        super().__init__(generator, some_indexes(generator, sql.INDEXES))
+        super().__init__(generator, generator.sample(sql.INDEXES, generator.choice([0, 2, 4])))
         self.data = [[generator.row(str(n)) for n in range(size)] for size in (10, 5)]
 
     def load(self, client: Client) -> None:
@@ -143,16 +137,20 @@ class Sql(Round):
 
 class Mongosh(Round):
     def __init__(self, seed: int, model: str) -> None:
-        generator = FeatureGenerator(seed)
-        super().__init__(generator, some_indexes(generator, mongo.INDEXES))
-        data = [[generator.document(str(n)) for n in range(size)] for size in (8, 4)]
-        self.data = mongo.spelled(data) if model == "json" else data
+        # Text can express only the values of `json`, so the generator has that model for both databases.
+        generator = ReleasedCommands(seed, "json")
+        self.model, self.data = model, generator.data()
+        super().__init__(generator, self.data.indexes)
 
     def load(self, client: Client) -> None:
-        for name, documents in zip(self.collections, self.data):
-            for keys in self.indexes:
-                client.require(f"db.{name}.createIndex({keys})")
-            client.require(f"db.{name}.insertMany({script(documents)})")
+        for name, documents in zip(self.collections, (self.data.c, self.data.d)):
+            for index in self.indexes:
+                client.require(index_statement(name, index))
+            stored = mongo.spelled(documents) if self.model == "json" else documents
+            client.require(f"db.{name}.insertMany({script(stored)})")
+
+    def statement(self) -> Statement:
+        return translated(self.generator.command(self.data))
 
     def writes(self, statement: Statement) -> bool:
         return statement.writes()
@@ -185,9 +183,9 @@ class Http(Mongosh):
             query.pop("offset", None)
 
 
-def extended_json(value: datetime.datetime | re.Pattern[str]) -> Any:
-    if isinstance(value, re.Pattern):
-        return {"$regex": value.pattern, "$options": "i" if value.flags & re.IGNORECASE else ""}
+def extended_json(value: datetime.datetime | Regex[str]) -> Any:
+    if isinstance(value, Regex):
+        return {"$regex": value.pattern, "$options": flags(value)}
     return json_util.default(value)
 
 
@@ -220,14 +218,16 @@ class ReleasedCommands(Commands):
         return data
 
     def command(self, data: Data) -> dict[str, Any]:
-        while self.NEWER.search(show(command := super().command(data))):
-            pass
-        return command
+        while True:
+            text = show(command := super().command(data))
+            # released.py recognizes the corrected join on `r.x` only in the results of the HTTP API.
+            if not self.NEWER.search(text) and not (self.is_bson and 'foreignField: "r.x"' in text):
+                return command
 
 
 class Driver(Round):
     def __init__(self, seed: int, model: str) -> None:
-        generator = ReleasedCommands(seed)
+        generator = ReleasedCommands(seed, "bson")
         self.model, self.data = model, generator.data()
         super().__init__(generator, self.data.indexes)
         if model == "json":

@@ -67,7 +67,7 @@ def examples_differ(pair: Pair) -> bool:
 
 def compare(pair: Pair, seed: int, operations: int) -> bool:
     print(f"MongoDB {pair.theirs.db.client.server_info()['version']}, seed {seed}", flush=True)
-    generator, tally = Commands(seed), Tally(pair)
+    generator, tally = Commands(seed, "bson"), Tally(pair)
     for number in range(operations):
         if number % OPERATIONS_PER_DATA_SET == 0:
             data = generator.data()
