@@ -2,6 +2,7 @@
 //!
 //! - `mod`: the engine
 //! - `tree`, `tables`: the open tree, and reads over its tables; `extents`: the runs that a read can skip
+//! - `newest`: merges the runs of a scan
 //! - `compaction`: merges what was written, on a thread of its own
 //! - `rewrite`, `garbage`: compactions that need little free disk space, and which tables they pick
 //! - `tombstones`: compactions of the ranges in which deleted keys slow scans
@@ -27,6 +28,7 @@ mod extents;
 mod failure;
 mod garbage;
 mod manifest;
+mod newest;
 mod pace;
 mod rewrite;
 pub(super) mod salvage;
@@ -131,12 +133,11 @@ impl Engine for FjallEngine {
             return Ok(Vec::new());
         }
         self.tree.read("scan", |tables| {
-            let mut range = tables::scan(&mut tables.runs_for(from, to), from, to);
+            let mut range = tables::scan(&mut tables.runs_for(from, to), from, to, order);
             let (mut chunk, mut bytes) = (Vec::with_capacity(limit.pairs.min(ROOM)), 0);
             let (mut skipped, mut first, mut last) = (0, None, None);
             while chunk.len() < limit.pairs && (bytes < limit.bytes || chunk.is_empty()) {
-                let next = if order == Order::Ascending { range.next() } else { range.next_back() };
-                let Some(item) = next.transpose()? else { break };
+                let Some(item) = range.next().transpose()? else { break };
                 if !item.is_tombstone() {
                     bytes += item.key.user_key.len() + item.value.len();
                     chunk.push((item.key.user_key.into(), item.value.into()));

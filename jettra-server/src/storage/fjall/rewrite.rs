@@ -20,7 +20,7 @@ use super::pace::{Pace, SpaceGuard};
 use super::tables::{self, Run};
 use super::tree::{BLOCK, OPEN_TABLES};
 use super::{MAX_RUNS, guarded};
-use crate::storage::{Result, StorageError};
+use crate::storage::{Order, Result, StorageError};
 use crate::sys::fatal::Kind;
 use crate::sys::host_metrics::disk_space;
 
@@ -64,7 +64,7 @@ pub(super) struct Output<'a> {
 /// Merges adjacent `runs` into one table. Tombstones stay, because older runs may have their keys.
 pub(super) fn merge_runs(runs: &[Run], output: &Output<'_>) -> lsm_tree::Result<Option<TableEntry>> {
     let Some(largest) = runs.iter().flatten().max_by_key(|table| table.metadata.file_size) else { return Ok(None) };
-    write_table(output, largest, tables::scan(&mut runs.iter(), Bound::Unbounded, Bound::Unbounded))
+    write_table(output, largest, tables::scan(&mut runs.iter(), Bound::Unbounded, Bound::Unbounded, Order::Ascending))
 }
 
 /// A table and the runs before and after its own.
@@ -139,7 +139,7 @@ pub(super) fn without_garbage(
 ) -> lsm_tree::Result<Option<TableEntry>> {
     let table = located.table;
     let (from, to) = (Bound::Included(tables::first_key(table)), Bound::Included(tables::last_key(table)));
-    let mut newer = tables::scan(&mut located.newer.iter().copied(), from, to);
+    let mut newer = tables::scan(&mut located.newer.iter().copied(), from, to, Order::Ascending);
     let mut next_newer = newer.next().transpose()?;
     let mut keep = |item: InternalValue| -> lsm_tree::Result<Option<InternalValue>> {
         while next_newer.as_ref().is_some_and(|newer| newer.key.user_key < item.key.user_key) {
@@ -152,7 +152,7 @@ pub(super) fn without_garbage(
     };
     // A table may hold several versions of a key, and a tombstone must not be dropped without those that it hides.
     let run = vec![table.clone()];
-    let items = tables::scan(&mut std::iter::once(&run), Bound::Unbounded, Bound::Unbounded);
+    let items = tables::scan(&mut std::iter::once(&run), Bound::Unbounded, Bound::Unbounded, Order::Ascending);
     write_table(output, table, items.filter_map(|item| item.and_then(&mut keep).transpose()))
 }
 

@@ -5,13 +5,13 @@
 
 use std::ops::Bound;
 
-use lsm_tree::merge::Merger;
-use lsm_tree::mvcc_stream::MvccStream;
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
 use lsm_tree::{AbstractTree as _, AnyTree, InternalValue, SeqNo, Slice, Table};
 
 use super::extents::{Extent, Extents};
 use super::manifest::{Levels, TableEntry};
+use super::newest::Newest;
+use crate::storage::Order;
 
 /// Tables with disjoint key ranges, in key order.
 pub(super) type Run = Vec<Table>;
@@ -91,7 +91,8 @@ pub(super) fn scan<'a>(
     runs: &mut dyn Iterator<Item = &'a Run>,
     from: Bound<&[u8]>,
     to: Bound<&[u8]>,
-) -> impl DoubleEndedIterator<Item = lsm_tree::Result<InternalValue>> + use<'a> {
+    order: Order,
+) -> impl Iterator<Item = lsm_tree::Result<InternalValue>> + use<'a> {
     let range = (from.map(Slice::from), to.map(Slice::from));
     let mut readers = Vec::new();
     for run in runs {
@@ -101,20 +102,16 @@ pub(super) fn scan<'a>(
             readers.push(tables.iter().flat_map(move |table| table.range(range.clone())));
         }
     }
-    let items: Box<dyn DoubleEndedIterator<Item = lsm_tree::Result<InternalValue>> + 'a> = match readers.len() {
-        1 => Box::new(readers.remove(0)),
-        _ => Box::new(Merger::new(readers)),
-    };
-    MvccStream::new(items)
+    Newest::new(readers, order)
 }
 
 /// The first and the last key of `run` from one key on and before another, tombstones included.
 fn extent(run: &Run, from: &[u8], to: &[u8]) -> lsm_tree::Result<Extent> {
-    let keys = || {
-        scan(&mut std::iter::once(run), Bound::Included(from), Bound::Excluded(to))
+    let keys = |order| {
+        scan(&mut std::iter::once(run), Bound::Included(from), Bound::Excluded(to), order)
             .map(|item| item.map(|item| item.key.user_key.to_vec()))
     };
-    Ok(keys().next().transpose()?.zip(keys().next_back().transpose()?))
+    Ok(keys(Order::Ascending).next().transpose()?.zip(keys(Order::Descending).next().transpose()?))
 }
 
 /// The tables of `run` that may have keys between the bounds.

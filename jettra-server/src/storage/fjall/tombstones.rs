@@ -14,7 +14,7 @@ use super::rewrite::{self, Output, free_bytes};
 use super::tables::{self, Run, Tables};
 use super::tree::Tree;
 use super::{guarded, manifest};
-use crate::storage::{Batch, MANY_TOMBSTONES, Result, keys};
+use crate::storage::{Batch, MANY_TOMBSTONES, Order, Result, keys};
 
 const MAX_RANGES: usize = 256;
 /// One step covers about this many bytes of each run.
@@ -83,7 +83,9 @@ impl DeletedRanges {
 /// Whether tombstones dominate the start of a range. Deletes that are scattered over a large collection do not slow a scan.
 pub(super) fn is_dense(tables: &Tables, (first, last): &KeyRange) -> lsm_tree::Result<bool> {
     let (mut tombstones, mut live) = (0, 0);
-    for item in tables::scan(&mut tables.runs(), Bound::Included(first), Bound::Included(last)).take(SAMPLE_KEYS) {
+    for item in tables::scan(&mut tables.runs(), Bound::Included(first), Bound::Included(last), Order::Ascending)
+        .take(SAMPLE_KEYS)
+    {
         *(if item?.is_tombstone() { &mut tombstones } else { &mut live }) += 1;
         if tombstones >= MANY_TOMBSTONES.max(live) || live > 2 * tombstones + MANY_TOMBSTONES {
             break;
