@@ -28,6 +28,8 @@ type Result<T> = std::result::Result<T, AnswerOrHalt>;
 
 /// The size of one build step, during which other writes wait.
 const STEP: ChunkLimit = ChunkLimit { pairs: 4_000, bytes: 2 << 20 };
+/// The least that a build step reads at a time.
+const MIN_CHUNK: ChunkLimit = ChunkLimit { pairs: 128, bytes: 32 << 10 };
 /// Steps after which a build step or an expiry takes no further document.
 pub(super) const BACKGROUND_STEPS: u64 = MAX_STEPS / 32;
 /// Bytes of entries after which a build step takes no further document: arrays multiply them.
@@ -495,7 +497,12 @@ fn next_documents(stage: &Stage<'_>, collection: CollectionId, after: &str) -> R
     };
     let (mut documents, mut passed, mut bytes) = (Vec::new(), 0, 0);
     loop {
-        let chunk = stage.chunk(from, &keys::current_end(collection), STEP)?;
+        // A chunk counts keys and envelopes too, so the first one usually ends a little short of the step.
+        let rest = ChunkLimit {
+            pairs: (STEP.pairs - passed).max(MIN_CHUNK.pairs),
+            bytes: (STEP.bytes - bytes).max(MIN_CHUNK.bytes),
+        };
+        let chunk = stage.chunk(from, &keys::current_end(collection), rest)?;
         let Some((last, _)) = chunk.last() else { return Ok((documents, None)) };
         from = Bound::Excluded(last.clone());
         for (key, value) in &chunk {
