@@ -43,6 +43,7 @@ impl Config {
 }
 
 pub(super) fn defaults() -> Config {
+    let memory = crate::sys::host_metrics::memory_limit().unwrap_or(0);
     let timings = Timings::default();
     Config {
         host: "0.0.0.0".to_owned(),
@@ -83,9 +84,9 @@ pub(super) fn defaults() -> Config {
         max_connections_per_address: 500,
         max_in_flight_bytes: 64 * MIB,
         max_answer_bytes: 128 * MIB,
-        query_memory_bytes: (crate::sys::host_metrics::memory_limit().unwrap_or(0) / 4).max(128 * MIB),
+        query_memory_bytes: (memory / 4).max(128 * MIB),
         storage_engine: EngineKind::Fjall,
-        cache_bytes: 24 * MIB,
+        cache_bytes: (memory / 64).clamp(24 * MIB, 1024 * MIB),
         write_buffer_bytes: 64 * MIB,
         log_retain_entries: 100_000,
         log_retain_bytes: 256 << 20,
