@@ -98,6 +98,7 @@ fn a_page_reads_only_its_own_documents() {
         (text("cat"), "", [0, 1], 3),
         (text("cat"), BY_SCORE, [299, 599], 900),
         (text("cat -bird"), "", [299, 599], 1_200),
+        (text("cat -bird"), BY_SCORE, [299, 599], 900),
         (json!({"a.p": {"$nearSphere": [10, 10.1]}}), "", [310, 311], 200),
         (json!({"a.p": {"$geoWithin": {"$box": [[20, 5], [20, 6]]}}}), "", [605, 606], 10),
         (json!({"a.n": {"$gt": 897}}), "", [898, 899], 2),

@@ -99,7 +99,7 @@ impl Stream {
 
     /// Drops the postings before `id`. If there are many, it continues with those that `seek` returns.
     fn skip_to(&mut self, id: &str, seek: impl FnOnce() -> Items<Posting>) -> Result<()> {
-        for _ in 0..4 * SEEK_COST {
+        for _ in 0..SEEK_COST {
             if self.id().is_none_or(|next| next >= id) {
                 return Ok(());
             }

@@ -19,6 +19,9 @@ use crate::query::optimize::special_path;
 use crate::query::source::Items;
 use crate::storage::Order;
 
+/// The longest ranked page whose documents are searched for negated words.
+const MAX_CHECKED_ROWS: usize = 100;
+
 pub(super) fn candidates(reader: &Arc<Reader>, search: &Search, query: &TextQuery) -> Result<Candidates> {
     let (scan, conjuncts) = (&reader.scan, reader.scan.filter.conjuncts());
     if scan.hint.is_some() {
@@ -38,11 +41,14 @@ pub(super) fn candidates(reader: &Arc<Reader>, search: &Search, query: &TextQuer
         return Err(unusable("a query that implies its filter"));
     }
     let residual = other_conditions(&scan.filter);
+    // The first rows by score are fewer than the entries of a negated word, so their documents decide.
+    let is_by_score = is_by(&scan.sort, Meta::TextScore);
+    let is_first_page = is_by_score && scan.after.is_none() && scan.end().is_some_and(|end| end <= MAX_CHECKED_ROWS);
+    let negated = matcher.take_negated(if is_first_page { 0 } else { MAX_STREAMS });
     let (access, negated) = special_path::text(index, &matcher, &conjuncts, residual.clone())
-        .zip(special_path::term_keys(index, &matcher.take_negated(MAX_STREAMS), &conjuncts))
+        .zip(special_path::term_keys(index, &negated, &conjuncts))
         .ok_or_else(|| unusable("an equality on each field that precedes its text fields"))?;
     let mut found = postings::matching(reader, index.id, &access.ranges, &negated)?;
-    let is_by_score = is_by(&scan.sort, Meta::TextScore);
     if is_by_score {
         let is_exact = residual.is_all() && !matcher.needs_document() && scan.after.is_none();
         found = by_score(reader, found, scan.end().filter(|_| is_exact))?;
