@@ -50,8 +50,7 @@ pub async fn poll(
     until: Instant,
 ) -> Result<(Vec<Changed>, Position)> {
     access::check_read(&context.principal, db)?;
-    let is_restricted = context.principal.databases.is_some();
-    let is_watched = |changed: &Changed| changed.db == db.as_str() && col.is_none_or(|col| changed.col == col.as_str());
+    let (is_restricted, watched) = (context.principal.databases.is_some(), db.as_str());
     loop {
         let (db, col) = (db.clone(), col.cloned());
         let read = service.read_state(move |state| {
@@ -65,7 +64,7 @@ pub async fn poll(
             };
             Ok((changes, applied))
         });
-        let (Changes::Run { mut changes, through }, applied) = read.await? else {
+        let (Changes::Run { mut changes, mut through }, applied) = read.await? else {
             return Err(Error::new(
                 ErrorCode::Compacted,
                 "the changes after this position are no longer kept: read the documents again, and watch from then on",
@@ -73,8 +72,9 @@ pub async fn poll(
         };
         // After the read, so that no change that follows a revocation is returned.
         access::Grant::of(&context.principal).check(&service.cluster.state()?)?;
-        // A collection that gets the watched name is not a change of the watched one.
-        changes.retain(|changed| !matches!(changed.change, Change::Renamed { .. }) || is_watched(changed));
+        // A database that gets the watched name is not a change of the watched one.
+        changes.retain(|changed| changed.db == watched);
+        merge_replacements(&mut changes, &mut through);
         after = through;
         let left = until.saturating_duration_since(Instant::now());
         if !changes.is_empty() || left.is_zero() {
@@ -83,6 +83,54 @@ pub async fn poll(
         if through >= Position::after(applied.rev) {
             tokio::time::sleep(PAUSE).await;
             service.cluster.consensus()?.wait_applied(applied.index.map_or(0, |index| index + 1), left).await;
+        }
+    }
+}
+
+/// Removes the drop that precedes a rename onto an existing collection. If the read ended at a drop, the next one
+/// repeats it, so that it sees both.
+fn merge_replacements(changes: &mut Vec<Changed>, through: &mut Position) {
+    if changes.pop_if(|last| last.change == Change::Dropped && last.position == *through).is_some() {
+        *through = match through.n.checked_sub(1) {
+            Some(n) => Position { n, ..*through },
+            None => Position::after(through.rev - 1),
+        };
+    }
+    changes.dedup_by(|next, dropped| {
+        let is_replaced = dropped.change == Change::Dropped
+            && next.position.rev == dropped.position.rev
+            && matches!(&next.change, Change::Renamed { db, col } if *db == dropped.db && *col == dropped.col);
+        if is_replaced {
+            std::mem::swap(next, dropped);
+        }
+        is_replaced
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replacement_is_one_rename_wherever_a_read_ends() {
+        let at = |n, col: &str, change| Changed {
+            position: Position { rev: 7, n },
+            db: "d".to_owned(),
+            col: col.to_owned(),
+            change,
+            doc: None,
+            before: None,
+            detail: None,
+        };
+        let dropped = at(0, "b", Change::Dropped);
+        let renamed = at(1, "a", Change::Renamed { db: "d".to_owned(), col: "b".to_owned() });
+        for (mut changes, mut through, expected) in [
+            (vec![dropped.clone(), renamed.clone()], Position::after(7), (vec![renamed], Position::after(7))),
+            (vec![dropped.clone()], dropped.position, (vec![], Position::after(6))),
+            (vec![dropped.clone()], Position::after(7), (vec![dropped], Position::after(7))),
+        ] {
+            merge_replacements(&mut changes, &mut through);
+            assert_eq!((changes, through), expected);
         }
     }
 }

@@ -94,6 +94,28 @@ async fn each_write_of_a_transaction_is_an_event_with_its_own_version() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn replacing_a_collection_is_a_rename_without_a_drop() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("shop", insert(doc! {})).await.ok();
+    let out = doc! { "aggregate": "items", "pipeline": [{ "$out": "copy" }], "cursor": {} };
+    let rename = doc! { "renameCollection": "shop.items", "to": "shop.copy", "dropTarget": true };
+    for (db, command, expected) in [
+        ("shop", out.clone(), &["insert", "rename"][..]),
+        ("shop", out, &["insert", "rename"]),
+        ("admin", rename, &["rename"]),
+    ] {
+        let (database, target) =
+            (watch(&mut connection, 1, doc! {}).await, watch(&mut connection, "copy", doc! {}).await);
+        connection.run(db, command).await.ok();
+        assert_eq!(operations(&events(&mut connection, database).await), expected);
+        let seen = events(&mut connection, target).await;
+        assert_eq!(operations(&seen), ["rename", "invalidate"]);
+        assert_eq!(seen[0].get_document("to").unwrap(), &doc! { "db": "shop", "coll": "copy" });
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn dropping_a_database_drops_each_collection_first() {
     let node = Node::with_mongo_port().await;
     let mut connection = connect(&node).await;
