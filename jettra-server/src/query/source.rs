@@ -60,6 +60,11 @@ pub trait Source: Send + Sync {
     /// Its indexes, beside that by `_id`.
     fn indexes(&self) -> &[Index];
 
+    /// The id under which uses of the `_id` index are counted; `None` if the collection is not stored.
+    fn primary_index(&self) -> Option<u64> {
+        self.unrecorded()?.primary_index()
+    }
+
     /// Whether the collection exists, even if it is empty.
     fn exists(&self) -> bool {
         true

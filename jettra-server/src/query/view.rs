@@ -62,6 +62,10 @@ impl Source for Pinned {
         &self.indexes
     }
 
+    fn primary_index(&self) -> Option<u64> {
+        self.view.id()
+    }
+
     fn exists(&self) -> bool {
         self.view.exists()
     }

@@ -23,9 +23,6 @@ pub(super) async fn run(
     spec: &UpdateSpec,
 ) -> Result<Option<UpdateResult>> {
     let Some(command) = prepare(service, context, namespace, spec)? else { return Ok(None) };
-    if let Access::Index { index, .. } = command.access {
-        service.activity.indexes.count(index);
-    }
     let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
     match UpdateResult::of_outcome(committed.outcome, committed.index) {
         Err(error) if error.has_cause(Cause::Declined) => Ok(None),
@@ -33,7 +30,7 @@ pub(super) async fn run(
     }
 }
 
-/// The command for the update, if `apply` may be able to evaluate it.
+/// The command for the update, if `apply` may be able to evaluate it. Counts the use of its index.
 pub(super) fn prepare(
     service: &Service,
     context: &Context,
@@ -45,7 +42,10 @@ pub(super) fn prepare(
     }
     let state = service.cluster.state()?;
     let limit = service.document_limit(context, spec.model)?;
-    Ok(command(&state, namespace, spec, &limit))
+    Ok(command(&state, namespace, spec, &limit).inspect(|command| match command.access {
+        Access::Index { index, .. } => service.activity.indexes.count(index),
+        _ => service.activity.indexes.count_primary(&state, namespace),
+    }))
 }
 
 fn command(

@@ -90,10 +90,15 @@ async fn index_stats_count_a_cursor_once_and_the_profiler_reports_its_limits() {
     let find = doc! { "find": "items", "filter": { "n": { "$lt": 5 } }, "sort": { "n": 1 }, "batchSize": 1 };
     let cursor = client.run("shop", find).await.batch().0;
     client.run("shop", doc! { "getMore": cursor, "collection": "items" }).await.ok();
-    entry(&node, "/api/index/usage", "indexes", |index| index["uses"] == 1).await;
+    client.run("shop", doc! { "find": "items", "filter": { "_id": "absent" } }).await.ok();
+    client.run("shop", doc! { "findAndModify": "items", "query": { "_id": "absent" }, "remove": true }).await.ok();
+    let updates = [-1, -2].map(|n| doc! { "q": { "n": n }, "u": { "$set": { "seen": true } } });
+    client.run("shop", doc! { "update": "items", "updates": updates }).await.ok();
+    entry(&node, "/api/index/usage", "indexes", |index| index["uses"] == 3).await;
     let pipeline = vec![doc! { "$indexStats": {} }, doc! { "$project": { "key": 1, "ops": "$accesses.ops" } }];
     let rows = client.run("shop", doc! { "aggregate": "items", "pipeline": pipeline, "cursor": {} }).await.batch().1;
-    assert_eq!(rows, [doc! { "key": { "tag": 1 }, "ops": 0_i64 }, doc! { "key": { "n": 1 }, "ops": 1_i64 }]);
+    let uses = |field: &str, ops: i64| doc! { "key": { field: 1 }, "ops": ops };
+    assert_eq!(rows, [uses("_id", 2), uses("tag", 0), uses("n", 3)]);
 
     assert_eq!(client.run("shop", doc! { "profile": -1 }).await.ok().get_i32("slowms").unwrap(), 100);
     for (command, name) in [

@@ -36,5 +36,5 @@ async fn slow_queries(app: &Arc<App>, request: Request) -> Result<Response> {
 }
 
 async fn index_usage(app: &Arc<App>, request: Request) -> Result<Response> {
-    Response::json(&reports::index_usage(&app.service, &request.context, database(&request)?.as_ref()).await?)
+    Response::json(&reports::index_usage(&app.service, &request.context, database(&request)?.as_ref(), None).await?)
 }

@@ -8,6 +8,7 @@ use super::arguments::admit;
 use super::indexes;
 use super::statistics::run_later_stages;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
+use crate::document::index::PRIMARY;
 use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
@@ -124,14 +125,19 @@ pub async fn index_stats(request: &Request<'_>, options: &Fields<'_>, stages: &[
     options.check_known("$indexStats", |_| false)?;
     let namespace @ (db, col) = &request.namespace()?;
     let definitions = indexes::existing(request, &request.context, namespace).await?;
-    let list = reports::index_usage(request.service, &request.context, Some(db)).await?;
+    let list = reports::index_usage(request.service, &request.context, Some(db), Some(col)).await?;
     let mut rows = Vec::new();
     for usage in list.indexes.iter().filter(|usage| usage.collection == col.as_str()) {
-        let Some(definition) = definitions.iter().find(|definition| definition.name == usage.name) else { continue };
-        let spec: Value = serde_json::from_slice(&indexes::describe(definition))
-            .map_err(|error| Error::internal(error.to_string()))?;
+        let spec: Value = match definitions.iter().find(|definition| definition.name == usage.name) {
+            Some(definition) => serde_json::from_slice(&indexes::describe(definition))
+                .map_err(|error| Error::internal(error.to_string()))?,
+            None if usage.name == PRIMARY => {
+                indexes::primary(&request.service.cluster.state()?.collation(db, col.as_str()))
+            }
+            None => continue,
+        };
         rows.push(document(&json!({
-            "name": usage.name,
+            "name": spec["name"],
             "key": spec["key"],
             "host": request.service.cluster.name(),
             "accesses": { "ops": long(usage.uses), "since": { "$date": long(usage.since) } },

@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use parking_lot::RwLock;
 
+use crate::document::{CollectionName, DatabaseName};
+use crate::state::State;
 use crate::sys::clock::now_ms;
 
 /// Counters by index id, which survives a rename and is never reused.
@@ -27,6 +29,13 @@ impl IndexCounters {
         let counted = self.0.read().get(&index).map(|counter| counter.uses.fetch_add(1, Relaxed));
         if counted.is_none() {
             self.0.write().entry(index).or_default().uses.fetch_add(1, Relaxed);
+        }
+    }
+
+    /// Counts a use of a collection's `_id` index.
+    pub fn count_primary(&self, state: &State, (db, col): (&DatabaseName, &CollectionName)) {
+        if let Some(index) = state.primary_index(db.as_str(), col.as_str()) {
+            self.count(index);
         }
     }
 

@@ -23,10 +23,22 @@ const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "call", rename_all = "snake_case")]
 pub enum Request {
-    Operations { db: Option<String> },
-    SlowQueries { db: Option<String> },
-    IndexUsage { db: Option<String> },
-    Kill { number: u64, user: String, is_admin: bool },
+    Operations {
+        db: Option<String>,
+    },
+    SlowQueries {
+        db: Option<String>,
+    },
+    /// Includes the `_id` index of the collection `primary`.
+    IndexUsage {
+        db: Option<String>,
+        primary: Option<String>,
+    },
+    Kill {
+        number: u64,
+        user: String,
+        is_admin: bool,
+    },
 }
 
 /// Only the field that was requested is filled.
@@ -74,9 +86,10 @@ fn response(tracker: &Tracker, state: &State, node: &str, request: Request) -> R
                 response.slow_queries.push(entry.totals);
             }
         }
-        Request::IndexUsage { db } => {
+        Request::IndexUsage { db, primary } => {
             let ids = indexes(state, db.as_deref()).into_iter().map(|(_, index)| index.id.0);
-            response.index_usage = ids.map(|id| (id, tracker.indexes.get(id))).collect();
+            let primary = db.as_deref().zip(primary.as_deref()).and_then(|(db, col)| state.primary_index(db, col));
+            response.index_usage = ids.chain(primary).map(|id| (id, tracker.indexes.get(id))).collect();
         }
         Request::Kill { number, user, is_admin } => match tracker.find(number) {
             Some(operation) if is_admin || operation.user == user => {

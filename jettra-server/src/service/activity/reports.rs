@@ -7,8 +7,9 @@ use jettra_client::wire::{IndexUsage, IndexUsageList, OperationList, SlowQueryLi
 
 use super::node::{self, KillResult, Request};
 use super::slow_log;
-use crate::document::DatabaseName;
+use crate::document::index::PRIMARY;
 use crate::document::names::shown;
+use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::service::access::{self, ADMINISTER};
 use crate::service::context::Context;
@@ -81,11 +82,17 @@ pub async fn slow_queries(service: &Service, context: &Context, db: Option<&Data
     Ok(list)
 }
 
-/// The usage of the indexes that this node knows.
-pub async fn index_usage(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<IndexUsageList> {
+/// The usage of the secondary indexes that this node knows, after that of the `_id` index of the collection `primary`.
+pub async fn index_usage(
+    service: &Service,
+    context: &Context,
+    db: Option<&DatabaseName>,
+    primary: Option<&CollectionName>,
+) -> Result<IndexUsageList> {
     let (db, state) = (checked(context, db)?, service.cluster.state()?);
     let indexes = node::indexes(&state, db.as_deref());
-    let (responses, missing) = node::call_all(service, context, Request::IndexUsage { db }).await?;
+    let request = Request::IndexUsage { db: db.clone(), primary: primary.map(ToString::to_string) };
+    let (responses, missing) = node::call_all(service, context, request).await?;
     let mut totals = HashMap::<u64, IndexUsage>::new();
     for (id, (uses, since)) in responses.into_iter().flat_map(|response| response.index_usage) {
         let usage = totals.entry(id).or_default();
@@ -103,5 +110,12 @@ pub async fn index_usage(service: &Service, context: &Context, db: Option<&Datab
         list.indexes.push(usage);
     }
     list.indexes.sort_by_key(|usage| usage.uses);
+    if let Some((db, col)) = db.zip(primary)
+        && let Some(mut usage) = state.primary_index(&db, col.as_str()).and_then(|id| totals.remove(&id))
+    {
+        (usage.database, usage.collection, usage.name) = (db, col.to_string(), PRIMARY.to_owned());
+        usage.unique = true;
+        list.indexes.insert(0, usage);
+    }
     Ok(list)
 }

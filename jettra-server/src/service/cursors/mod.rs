@@ -82,8 +82,10 @@ pub(super) async fn open(
     {
         let found = documents::get_stored(service, context, namespace.clone(), id).await?.document;
         // The catalog is current only after the read.
-        let options = service.cluster.state()?.collection_options(&namespace.0, namespace.1.as_str());
+        let state = service.cluster.state()?;
+        let options = state.collection_options(&namespace.0, namespace.1.as_str());
         if options.is_none_or(|options| options.view.is_none() && options.collation.is_simple()) {
+            service.activity.indexes.count_primary(&state, (&namespace.0, &namespace.1));
             if let Some(found) = found {
                 sink(&plan.pipeline.transform(found.body)?, model)?;
             }

@@ -63,9 +63,16 @@ impl State {
         self.view().core.catalog.check_stored(db.as_str(), col.as_str())
     }
 
-    /// The ids of the indexes of all collections.
+    /// The ids of the indexes of all collections. A collection's own id stands for its `_id` index.
     pub fn index_ids(&self) -> std::collections::BTreeSet<u64> {
-        self.view().core.catalog.all_indexes().map(|index| index.id.0).collect()
+        let catalog = &self.view().core.catalog;
+        catalog.all_indexes().map(|index| index.id).chain(catalog.collection_ids()).map(|id| id.0).collect()
+    }
+
+    /// The id of a collection's `_id` index among [`State::index_ids`]; `None` for a view or a missing collection.
+    pub(crate) fn primary_index(&self, db: &str, col: &str) -> Option<u64> {
+        let catalog = &self.view().core.catalog;
+        catalog.collection(db, col).filter(|_| catalog.check_stored(db, col).is_ok()).map(|id| id.0)
     }
 
     /// The size of the entries of an index.
@@ -96,6 +103,11 @@ impl State {
 impl CollectionView {
     pub fn indexes(&self) -> &[Arc<Index>] {
         &self.indexes
+    }
+
+    /// The id of the collection, if it existed.
+    pub fn id(&self) -> Option<u64> {
+        self.collection.map(|collection| collection.0)
     }
 
     /// Whether the collection existed.

@@ -209,7 +209,14 @@ fn page(
     path: Access,
     losers: Vec<(Access, (u64, u64))>,
 ) -> (Items<Found>, Choice) {
-    path.branches().iter().filter_map(Access::as_index).for_each(|access| reader.budget.used_index(access.index.id));
+    let index_of = |branch: &Access| match branch.as_index() {
+        Some(access) => Some(access.index.id),
+        None if branch.is_narrowed() || (branch.is_ordered() && !reader.scan.sort.is_natural()) => {
+            reader.source.primary_index()
+        }
+        None => None,
+    };
+    path.branches().iter().filter_map(index_of).for_each(|index| reader.budget.used_index(index));
     let choice = Choice { path: path.clone(), is_in_insertion_order: false, work: reader.work.clone(), losers };
     let mut positions = 0..reader.scan.end().unwrap_or(usize::MAX);
     let found = items(move || {
