@@ -56,3 +56,17 @@ async fn index_errors_have_the_codes_and_fields_of_mongodb() {
     connection.run("shop", index(doc! { "expireAfterSeconds": 5 })).await.error(85);
     connection.run("shop", index(doc! { "sparse": true })).await.error(86);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_conflict_with_an_existing_index_is_found_before_any_is_built() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    let index = |field: &str, name: &str| doc! { "key": { field: 1 }, "name": name };
+    connection.run("shop", doc! { "createIndexes": "items", "indexes": [index("old", "old")] }).await.ok();
+    for (rejected, code) in [(index("old", "renamed"), 85), (index("other", "old"), 86)] {
+        let indexes = [index("new", "new"), rejected];
+        connection.run("shop", doc! { "createIndexes": "items", "indexes": indexes }).await.error(code);
+        let listed = connection.run("shop", doc! { "listIndexes": "items" }).await.batch().1;
+        assert_eq!(listed.iter().map(|index| index.get_str("name").unwrap()).collect::<Vec<_>>(), ["_id_", "old"]);
+    }
+}

@@ -168,37 +168,14 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     if !context.has_timeout {
         context.call.deadline = Instant::now() + limits::TIMEOUT;
     }
-    for definition in wanted.into_iter().flatten() {
-        let mut definition = definition.with_default_collation(default.clone())?;
-        let renamed = |other: &&IndexDefinition| {
-            other.name != definition.name
-                && IndexDefinition { name: definition.name.clone(), ..(*other).clone() } == definition
-        };
-        if let Some(other) = before.iter().find(renamed) {
-            // Text statements and drivers have different default names for the same index.
-            if other.name != IndexDefinition::name_of(&other.keys)
-                || definition.name != definition.pattern().driver_name()
-            {
-                let message = format!("the index already exists with a different name: {}", other.name);
-                return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
-            }
-            definition = other.clone();
-        }
-        // In MongoDB, the expiry is not part of an index's identity.
-        let differs_in_expiry = |other: &IndexDefinition| {
-            other.expire_after != definition.expire_after
-                && IndexDefinition { expire_after: definition.expire_after, ..other.clone() } == definition
-        };
-        if before.iter().any(differs_in_expiry) {
-            let message = format!(
-                "An equivalent index already exists with the same name but different options: {} has another expireAfterSeconds",
-                definition.name
-            );
-            return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
-        }
-        // The default has been applied, and must not replace the simple collation.
-        definition.declared_collation.get_or_insert_default();
-        build(request, &context, &namespace, &definition).await?;
+    let wanted =
+        wanted.into_iter().flatten().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
+    let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
+    // An index stays once it is built, because another client may have been told that it exists. Conflicts with
+    // existing indexes are therefore found first.
+    wanted.sort_by_key(|index| before.iter().all(|other| other.name != index.name));
+    for definition in &wanted {
+        build(request, &context, &namespace, definition).await?;
     }
     let after = existing(request, &context, &namespace).await?;
     if is_new && after.is_empty() {
@@ -211,6 +188,38 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
         reply.body.string("note", "all indexes already exist");
     }
     Ok(reply)
+}
+
+/// The definition to propose, given the indexes that exist. Fails if one of them is equivalent but not the same.
+fn reconcile(mut definition: IndexDefinition, before: &[IndexDefinition]) -> Result<IndexDefinition> {
+    let renamed = |other: &&IndexDefinition| {
+        other.name != definition.name
+            && IndexDefinition { name: definition.name.clone(), ..(*other).clone() } == definition
+    };
+    if let Some(other) = before.iter().find(renamed) {
+        // Text statements and drivers have different default names for the same index.
+        if other.name != IndexDefinition::name_of(&other.keys) || definition.name != definition.pattern().driver_name()
+        {
+            let message = format!("the index already exists with a different name: {}", other.name);
+            return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
+        }
+        definition = other.clone();
+    }
+    // In MongoDB, the expiry is not part of an index's identity.
+    let differs_in_expiry = |other: &IndexDefinition| {
+        other.expire_after != definition.expire_after
+            && IndexDefinition { expire_after: definition.expire_after, ..other.clone() } == definition
+    };
+    if before.iter().any(differs_in_expiry) {
+        let message = format!(
+            "An equivalent index already exists with the same name but different options: {} has another expireAfterSeconds",
+            definition.name
+        );
+        return Err(fail(Cause::INDEX_OPTIONS_CONFLICT, message));
+    }
+    // The default has been applied, and must not replace the simple collation.
+    definition.declared_collation.get_or_insert_default();
+    Ok(definition)
 }
 
 /// Drivers expect the index to be ready when the command returns, or else to be absent.
