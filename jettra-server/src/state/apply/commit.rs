@@ -12,7 +12,7 @@ use std::ops::Bound;
 
 use super::charge_read;
 use super::documents::writes;
-use crate::document::names::shown;
+use crate::document::names::{shown, shown_in};
 use crate::document::steps::Shape;
 use crate::error::Error;
 use crate::feature;
@@ -63,11 +63,11 @@ fn check_documents(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> 
         if now != *rev {
             let (db, col) = (read.db.as_str(), read.col.as_str());
             let what = if now == 0 { "deleted" } else { "written" };
-            let document = format!("document {} in {db}/{col} was {what}", shown(id));
+            let model = stage.core.catalog.model(db).unwrap_or_default();
             let message = conflict_message(
                 stage,
-                &format!("{document} after the transaction read it"),
-                &format!("{document} by others since the transaction read it"),
+                &format!("document {} in {db}/{col} was {what} after the transaction read it", shown_in(id, model)),
+                &format!("document {} in {db}/{col} was {what} by others since the transaction read it", shown(id)),
             );
             let lost_to = serde_json::json!({ "db": db, "col": col, "id": id, "rev": now });
             return Err(Error::conflict(message).with("lost_to", lost_to).into());
