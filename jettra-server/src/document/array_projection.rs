@@ -14,6 +14,8 @@ use crate::error::{Error, Result};
 #[derive(Debug, Clone)]
 pub(super) struct ArrayProjection {
     pub path: Path,
+    /// Whether the result of `$elemMatch` follows the other fields, as in MongoDB unless the projection excludes some.
+    pub moves_last: bool,
     selection: Selection,
 }
 
@@ -80,7 +82,11 @@ impl ArrayProjection {
             if json != b"true" && json.integer().is_none_or(|flag| flag == 0) {
                 return Err(at.error(format!("fields: {name} takes 1, not {}", quoted(json))));
             }
-            return Ok(Some(ArrayProjection { path: Path::parse(path, top.model)?, selection: Selection::Matched }));
+            return Ok(Some(ArrayProjection {
+                path: Path::parse(path, top.model)?,
+                moves_last: false,
+                selection: Selection::Matched,
+            }));
         }
         let mut members = json.members();
         let (Some((operator, operand)), None) =
@@ -95,7 +101,7 @@ impl ArrayProjection {
         if matches!(selection, Selection::Passing(_)) && name.contains('.') {
             return Err(here.error("fields: $elemMatch is supported only on a top-level field"));
         }
-        Ok(Some(ArrayProjection { path: Path::parse(name, top.model)?, selection }))
+        Ok(Some(ArrayProjection { path: Path::parse(name, top.model)?, moves_last: false, selection }))
     }
 
     /// Whether the operator alone makes a projection omit all other fields.
@@ -122,8 +128,7 @@ impl ArrayProjection {
                 for field in Fields::of_object(json.bytes()).into_iter().flatten().map_while(Result::ok) {
                     match &self.selection {
                         _ if !field.is_called(name) => object.raw_key(field.raw_key()).extend_from_slice(field.value),
-                        // MongoDB moves the field to the end.
-                        Selection::Passing(test) if filter.model().is_bson() => {
+                        Selection::Passing(test) if self.moves_last => {
                             last = first_passing(test, filter.model().value(field.value))?
                         }
                         Selection::Passing(test) => {

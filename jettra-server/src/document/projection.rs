@@ -178,6 +178,7 @@ impl QueryProjection {
             match ArrayProjection::parse(&name, choice, &top)? {
                 Some(array) => {
                     named.insert(&array.path, json.model())?;
+                    paths.extend(array.is_positional().then(|| (array.path.text().to_owned(), true)));
                     arrays.push(array);
                 }
                 None => {
@@ -193,8 +194,10 @@ impl QueryProjection {
         let excludes = paths.iter().any(|(path, is_shown)| !is_shown && path != "_id");
         let includes = paths.iter().any(|(_, is_shown)| *is_shown) || arrays.iter().any(ArrayProjection::includes);
         if has_positional || (includes && !excludes) {
-            paths.extend(arrays.iter().map(|array| (array.path.text().to_owned(), true)));
+            let others = arrays.iter().filter(|array| !array.is_positional());
+            paths.extend(others.map(|array| (array.path.text().to_owned(), true)));
         }
+        arrays.iter_mut().for_each(|array| array.moves_last = json.model().is_bson() && !excludes);
         Ok(QueryProjection { fields: Projection::of_paths(paths, json.model())?, arrays: ArrayProjections(arrays) })
     }
 }

@@ -21,6 +21,8 @@ pub struct Sort {
     /// Whether a capped collection is read in insertion order instead, in the direction of `_id`.
     is_natural: bool,
     pub(crate) collation: Collation,
+    /// Whether `collation` is that of an index, and so is not replaced by the query's.
+    has_own_collation: bool,
     /// Whether the collation puts some ids of the collection in another order than the stored one.
     pub(crate) has_collated_ids: bool,
     model: ValueModel,
@@ -37,14 +39,23 @@ pub struct SortPart {
 
 impl Collate for Sort {
     fn collate(&mut self, collation: &Collation) {
-        self.collation = collation.clone();
+        if !self.has_own_collation {
+            self.collation = collation.clone();
+        }
     }
 }
 
 impl Sort {
     /// The order by `parts`, and then by `_id`.
     pub fn new(parts: Vec<SortPart>, model: ValueModel) -> Sort {
-        Sort { is_natural: parts.is_empty(), parts, collation: Collation::default(), has_collated_ids: false, model }
+        let (is_natural, collation) = (parts.is_empty(), Collation::default());
+        Sort { is_natural, parts, collation, has_own_collation: false, has_collated_ids: false, model }
+    }
+
+    /// The same order under this collation, whichever one the query has.
+    #[must_use]
+    pub fn under(self, collation: Collation) -> Sort {
+        Sort { collation, has_own_collation: true, ..self }
     }
 
     /// The order of a query that specifies none.
@@ -229,8 +240,13 @@ impl SortPart {
 /// The order of array elements: by the elements themselves (`1` or `-1`), or by paths inside them.
 #[derive(Debug, Clone)]
 pub(crate) enum ElementOrder {
-    Whole { is_descending: bool },
+    Whole {
+        is_descending: bool,
+    },
+    /// An array at a path counts as its least or greatest element. `apply` has always sorted `$push` this way.
     By(Sort),
+    /// An array at a path is compared as a whole.
+    ByValues(Sort),
 }
 
 impl ElementOrder {
@@ -253,6 +269,13 @@ impl ElementOrder {
             ElementOrder::By(sort) => elements.sort_by_cached_key(|element| {
                 let mut key = Vec::new();
                 sort.parts.iter().for_each(|part| part.push_value(&mut key, *element, collation));
+                key
+            }),
+            ElementOrder::ByValues(sort) => elements.sort_by_cached_key(|element| {
+                let mut key = Vec::new();
+                for SortPart { path, is_descending } in &sort.parts {
+                    collation.push_key(&mut key, path.value(*element).as_deref(), *is_descending, element.model());
+                }
                 key
             }),
         }

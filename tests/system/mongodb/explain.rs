@@ -209,6 +209,44 @@ async fn a_hint_on_a_sparse_or_partial_index_selects_only_its_documents() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_hint_gives_the_collation_of_its_index_and_the_documents_of_a_geospatial_one() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    let all = [
+        doc! { "_id": 1, "s": "a", "at": [1, 2] },
+        doc! { "_id": 2, "s": "B", "at": [] },
+        doc! { "_id": 3, "s": "c", "at": null },
+        doc! { "_id": 4, "s": "D", "at": { "type": "Point", "coordinates": [3, 4] } },
+    ];
+    connection.run("shop", doc! { "insert": "items", "documents": all.to_vec() }).await.ok();
+    let indexes = [
+        doc! { "key": { "s": 1 }, "name": "simple" },
+        doc! { "key": { "s": -1 }, "name": "english", "collation": { "locale": "en" } },
+        doc! { "key": { "at": "2dsphere" }, "name": "points" },
+        doc! { "key": { "s": "text" }, "name": "words" },
+    ];
+    connection.run("shop", doc! { "createIndexes": "items", "indexes": indexes }).await.ok();
+    for (hint, locale, from, ids) in [
+        ("english", "simple", "", &[4, 3, 2, 1][..]),
+        ("english", "simple", "a", &[3, 1]),
+        ("simple", "en", "", &[2, 4, 1, 3]),
+        ("simple", "en", "b", &[2, 4, 3]),
+        ("points", "simple", "", &[1, 4]),
+    ] {
+        let (filter, collation) = (doc! { "s": { "$gte": from } }, doc! { "locale": locale });
+        let expected: Vec<_> = ids.iter().map(|id| all[id - 1].clone()).collect();
+        for mut command in [
+            doc! { "find": "items", "filter": &filter },
+            doc! { "aggregate": "items", "pipeline": [{ "$match": &filter }] },
+        ] {
+            command.extend(doc! { "hint": hint, "collation": &collation });
+            assert_eq!(connection.run("shop", command.clone()).await.batch().1, expected, "{command}");
+        }
+    }
+    assert!(connection.run("shop", doc! { "find": "items", "hint": "words" }).await.error(2).contains("text index"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_index_from_a_text_statement_also_has_the_default_name_of_drivers() {
     let node = Node::with_mongo_port().await;
     let mut connection = connect(&node).await;

@@ -47,7 +47,8 @@ fn term(args: Arguments<'_, '_>, value: &[u8]) -> Result<(Numeric, bool)> {
 
 /// The date that is `ms` after `date`, both in milliseconds.
 fn later<'a>(args: Arguments<'a, '_>, date: Numeric, ms: Numeric) -> Result<Evaluated<'a>> {
-    let date = date.add(ms.rounded(0, Rounding::HalfUp))?.to_i64().and_then(Moment::of_ms);
+    let rounding = if matches!(ms, Numeric::Decimal(_)) { Rounding::HalfEven } else { Rounding::HalfUp };
+    let date = date.add(ms.rounded(0, rounding))?.to_i64().and_then(Moment::of_ms);
     owned(in_range(args, date)?.to_json(args.model()))
 }
 

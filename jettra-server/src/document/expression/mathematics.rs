@@ -154,6 +154,10 @@ fn pair(args: Arguments<'_, '_>, second_fault: &'static str) -> Result<Option<[N
 }
 
 fn angle<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    // Unlike in `$pow` and `$log`, an invalid first operand fails beside a null.
+    if let Some(y) = args.given(0)?.filter(|y| args.model().value(y).kind() != Kind::Number) {
+        return Err(caused_by(args.wrong("numbers", Some(&y)), ValueFault::Argument("$atan2"), args.model()));
+    }
     let Some([y, x]) = pair(args, "$atan2:second")? else { return null() };
     float(args, libm::atan2(y.to_f64(), x.to_f64()), &[y, x])
 }

@@ -51,7 +51,7 @@ fn member<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
         return Ok(args.scope.document.member(&name).map(Cow::from));
     }
     Ok(match args.value(1)? {
-        Some(input) if args.model().is_bson() && *input == *b"null" => Some(input),
+        Some(input) if *input == *b"null" => Some(input),
         Some(Cow::Borrowed(input)) => args.model().value(input).member(&name).map(Cow::from),
         Some(Cow::Owned(input)) => args.model().value(&input).member(&name).map(|value| Cow::Owned(value.to_vec())),
         None => None,

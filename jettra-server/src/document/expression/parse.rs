@@ -367,5 +367,8 @@ fn invalid_variable(name: &str, at: &Place) -> Error {
 
 fn order(operand: Value<'_>, at: &Place) -> Result<ElementOrder> {
     let order = ElementOrder::of_json(operand.member("sortBy").unwrap_or(at.model.value(b"")));
-    order.map_err(|error| at.below("sortBy").error(error.message()))
+    match order.map_err(|error| at.below("sortBy").error(error.message()))? {
+        ElementOrder::By(sort) => Ok(ElementOrder::ByValues(sort)),
+        order => Ok(order),
+    }
 }

@@ -119,9 +119,11 @@ fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(whole) = args.text(0)? else { return null() };
     let (wanted, start, end) = (args.required_text(1)?, args.index(2, 0)?, args.index(3, usize::MAX)?);
-    let offset = |index| whole.char_indices().map(|(offset, _)| offset).chain([whole.len()]).nth(index);
-    let range = offset(start).and_then(|from| whole.get(from..offset(end).unwrap_or(whole.len())));
-    position(range.and_then(|range| Some(start + range[..range.find(&*wanted)?].chars().count())))
+    let rest =
+        whole.char_indices().map(|(offset, _)| offset).chain([whole.len()]).nth(start).map(|from| &whole[from..]);
+    let found = rest.and_then(|rest| Some(start + rest[..rest.find(&*wanted)?].chars().count()));
+    // Unlike in `$indexOfBytes`, only the start of the match must precede `end`.
+    position(found.filter(|found| found + usize::from(!wanted.is_empty()) <= end))
 }
 
 fn byte_index_of<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {

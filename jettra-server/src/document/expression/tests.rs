@@ -51,6 +51,7 @@ fn paths_and_literals() {
         (r#"{"$getField":{"field":"y","input":"$o"}}"#, "2"),
         (r#"{"$getField":{"field":"b","input":{"b":"$n"}}}"#, "7"),
         (r#"{"$getField":{"field":"y","input":5}}"#, "-"),
+        (r#"{"$getField":{"field":"y","input":"$none"}}"#, "null"),
         ("{}", "{}"),
     ]);
 }
@@ -229,6 +230,8 @@ fn sets_objects_and_conversions() {
         (r#"{"$convert":{"input":"$name","to":"int","onError":-1}}"#, "-1"),
         (r#"{"$toLong":"$when"}"#, "1715953509250"),
         (r#"{"$indexOfCP":["é😀b","b"]}"#, "2"),
+        (r#"{"$indexOfCP":[" a ","a ",1,2]}"#, "1"),
+        (r#"{"$indexOfCP":[" a ","a ",0,1]}"#, "-1"),
         (r#"{"$indexOfBytes":["é😀b","b",1]}"#, "6"),
         (r#"{"$regexFind":{"input":"é12","regex":"(1)(x)?"}}"#, r#"{"match":"1","idx":1,"captures":["1",null]}"#),
     ]);

@@ -66,8 +66,10 @@ impl BitTest {
 /// The bytes of a value from the least significant one, and the byte that extends its sign.
 fn bytes_of(value: Value<'_>) -> Option<(Vec<u8>, u8)> {
     match value.kind() {
-        Kind::Binary if let Some(Typed::Binary { bytes, .. }) = Typed::parse(value.bytes()) => {
-            Some((bytes.into_owned(), 0))
+        Kind::Binary if let Some(Typed::Binary { subtype, bytes }) = Typed::parse(value.bytes()) => {
+            // In BSON, the data of this subtype begins with its length.
+            let length = (subtype == Typed::OLD_BINARY).then(|| (bytes.len() as u32).to_le_bytes());
+            Some((length.into_iter().flatten().chain(bytes.iter().copied()).collect(), 0))
         }
         _ => value.integer().map(|number| (number.to_le_bytes().to_vec(), if number < 0 { u8::MAX } else { 0 })),
     }

@@ -276,7 +276,14 @@ impl<'a> Parser<'a> {
                 let other = Node::Set(classes::of_source(classes::VERTICAL_SPACE)?);
                 Node::Group(Group::Atomic, vec![vec![literal('\r'), literal('\n')], vec![other]])
             }
-            None if !self.rest.starts_with("N{U+") && self.take("N") => Node::Set(classes::any(false)),
+            None if !self.rest.starts_with("N{U+") && self.take("N") => {
+                let following = self.rest;
+                if following.starts_with('{') && self.quantifier()?.is_none() {
+                    return Err(r"\N{name} is not supported: write \N{U+code}".into());
+                }
+                self.rest = following;
+                Node::Set(classes::any(false))
+            }
             None => match self.escape()? {
                 Escape::Character(c) => literal(c),
                 Escape::Set(set) => Node::Set(set),

@@ -55,6 +55,7 @@ fn invalid_and_unsupported_patterns_are_rejected() {
     {
         assert!(pcre(text).is_err(), "{text}");
     }
+    assert!(pcre(r"\N{a}").is_err() && pcre(r"\N{2}").is_ok());
 }
 
 #[test]

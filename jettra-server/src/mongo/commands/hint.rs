@@ -1,11 +1,15 @@
 //! The field `hint`. A plan never changes a result, so the order of the hinted index becomes a sort, and the
 //! condition of a sparse or partial index becomes a part of the filter.
 
+use serde_json::json;
+
 use super::arguments::collation;
 use crate::dialect::Modification;
 use crate::document::filter::{Condition, Test};
 use crate::document::index_pattern::KeyPattern;
-use crate::document::{CollectionName, Filter, IndexDefinition, Sort, ValueModel};
+use crate::document::path::Path;
+use crate::document::special_index::Layout;
+use crate::document::{Collation, CollectionName, Filter, IndexDefinition, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
 use crate::mongo::failure::unsupported;
@@ -18,8 +22,8 @@ use crate::service::{Namespace, indexes};
 #[derive(Clone, Default)]
 pub struct Hint {
     name: Option<String>,
-    /// The order of its keys, unless the command has a sort.
-    order: Option<Sort>,
+    /// The order of its keys and their collation, unless the command has a sort.
+    order: Option<(Sort, Collation)>,
     /// Whether it names the `_id` index, whose order also applies to a capped collection.
     is_by_id: bool,
     /// The documents that the index contains, if it omits some.
@@ -48,6 +52,9 @@ pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: 
         None => super::indexes::named(visible, &hint.text()),
     };
     match found {
+        Some(index) if index.text().is_some() => {
+            Err(Error::bad_request("a text index cannot be hinted: a query with $text uses it without a hint"))
+        }
         Some(index) => {
             if index.filter.as_ref().is_some_and(|partial| partial.test.compares_strings()) {
                 let default = request.service.cluster.state()?.collation(&namespace.0, namespace.1.as_str());
@@ -55,7 +62,8 @@ pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: 
                     return Err(unsupported("a hint on a partial index that compares strings under another collation"));
                 }
             }
-            let order = (is_unsorted && index.special.is_none()).then(|| Sort::new(index.keys.clone(), index.model));
+            let order = (is_unsorted && index.special.is_none())
+                .then(|| (Sort::new(index.keys.clone(), index.model), index.collation().clone()));
             Ok(Hint { name: Some(index.name.clone()), order, is_by_id: false, members: members(index) })
         }
         None if list.documents > 0 => Err(Error::bad_request("hint provided does not correspond to an existing index")),
@@ -73,11 +81,22 @@ fn unambiguous<'a>(indexes: &[&'a IndexDefinition]) -> Result<Option<&'a IndexDe
 }
 
 fn members(index: &IndexDefinition) -> Option<Filter> {
-    let mut present: Vec<_> =
-        index.keys.iter().map(|key| Test::At(key.path.clone(), Condition::Exists(true))).collect();
+    let mut present: Vec<_> = match index.special.as_ref().map(|special| &special.layout) {
+        Some(Layout::Geo(layout)) => {
+            layout.fields.iter().filter_map(|field| has_point(&field.path, index.model)).collect()
+        }
+        _ if index.sparse => index.keys.iter().map(|key| Test::At(key.path.clone(), Condition::Exists(true))).collect(),
+        _ => Vec::new(),
+    };
     let sparse = if present.len() > 1 { Some(Test::Any(present)) } else { present.pop() };
-    let sparse = sparse.filter(|_| index.sparse).map(|test| Filter::new(test, index.model));
+    let sparse = sparse.map(|test| Filter::new(test, index.model));
     sparse.into_iter().chain(index.filter.clone()).reduce(Filter::and)
+}
+
+/// A geospatial index admits no other array or object at its path than points and empty ones.
+fn has_point(path: &Path, model: ValueModel) -> Option<Test> {
+    let filter = json!({ path.text(): { "$type": ["object", "array"], "$nin": [[], {}] } });
+    Filter::parse(filter.to_string().as_bytes(), model).ok().map(|filter| filter.test)
 }
 
 /// A scan that uses the hinted index if that can serve it.
@@ -89,7 +108,11 @@ pub fn hinted_scan(collection: &CollectionName, filter: Filter, hint: Hint) -> S
 impl Hint {
     /// The order of the results, given the command's own sort.
     pub fn order_or(&self, sort: Sort) -> Sort {
-        self.order.clone().unwrap_or(if self.is_by_id { sort.ignoring_insertion() } else { sort })
+        match self.order.clone() {
+            Some((order, collation)) => order.under(collation),
+            None if self.is_by_id => sort.ignoring_insertion(),
+            None => sort,
+        }
     }
 
     /// Makes an update or a delete use the index, and choose a single document in its order.
@@ -103,7 +126,8 @@ impl Hint {
             condition.collation = collation;
         }
         condition.hint = self.name;
-        if let Some(order) = self.order.filter(|_| !modification.is_many) {
+        // A command has one collation, so the query's also applies to the order.
+        if let Some((order, _)) = self.order.filter(|_| !modification.is_many) {
             modification.sort = order;
         }
     }
