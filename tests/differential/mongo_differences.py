@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any
 
 from comparison import Failure
@@ -126,6 +127,15 @@ def mod_fraction(case: Case) -> bool:
     return contains(values, lambda value: isinstance(value, float) and not value.is_integer())
 
 
+def upsert_never_matching(case: Case) -> bool:
+    is_false = [] in case.operands("$all") or any({} in branches for branches in case.operands("$nor"))
+    return is_false and bool(case.operands("upsert")) and case.both_succeed()
+
+
+def literal_date(case: Case) -> bool:
+    return contains(case.operands("$literal"), lambda value: isinstance(value, datetime))
+
+
 def find(where: dict[str, Any], **cursor: Any) -> Statement:
     return Statement("find", [where], cursor)
 
@@ -146,6 +156,14 @@ DIFFERENCES = {
     "upsert-with-two-values": Difference(
         lambda case: case.only_mongodb_rejects("is matched twice"),
         Statement("updateOne", [{"a": {"$all": [1, 2]}}, {"$set": {"b": 1}}, {"upsert": True}], {}), [],
+    ),
+    "upsert-never-matching": Difference(
+        upsert_never_matching,
+        Statement("updateOne", [{"s": "x", "a": {"$all": []}}, {"$set": {"b": 1}}, {"upsert": True}], {}), [],
+    ),
+    "literal-date": Difference(
+        literal_date,
+        find({"$expr": {"$eq": [{"$literal": datetime(2024, 5, 1)}, "$t"]}}), documents({"t": datetime(2024, 5, 1)}),
     ),
     "path-through-scalar": Difference(
         lambda case: bool(case.operands("$rename", "$pop", "$pull", "$pullAll"))

@@ -61,6 +61,19 @@ class Case:
         is_unsorted = re.search(r"(update|replace|delete)One\(.*\$(nor|not|ne|nin)\b", self.text)
         return bool(is_unsorted) and (self.old.code, self.old.result) == (self.new.code, self.new.result)
 
+    def has_a_corrected_operator(self) -> bool:
+        """Whether both succeed with an input for which an operator was corrected, or differ only in field order."""
+        if self.old.code or self.new.code:
+            return False
+        is_reordered = "$elemMatch" in self.text and json.loads(self.old.result) == json.loads(self.new.result)
+        patterns = {
+            "json": r"\$getField",
+            "bson": r"\$(add|subtract)\b.*(Decimal|numberDecimal)",
+            "": r"\$indexOfCP[^]]*,[^]]*,[^]]*,|\$sortArray.*sortBy\W*\{",
+        }
+        is_corrected = any(self.kind.endswith(model) and re.search(text, self.text) for model, text in patterns.items())
+        return is_corrected or (is_reordered and self.old.stored == self.new.stored)
+
     def joins_more_gaps(self) -> bool:
         """Whether a join on `r.x` differs only in foreign documents that have an element of `r` without `x`."""
         old, new = (json.loads(one.result, object_hook=without_gaps) for one in (self.old, self.new))
@@ -94,6 +107,7 @@ CORRECTIONS: dict[str, Callable[[Case], bool]] = {
         case.kind in ("mongosh bson", "http bson") and case.joins_more_gaps()
     ),
     "an index finds another match first": Case.may_choose_another_match,
+    "corner cases of operators follow MongoDB": Case.has_a_corrected_operator,
     "a limit is higher": lambda case: case.is_newly_accepted(r"the limit is|has more than \d+|are the most"),
     "projections compute and nest": lambda case: case.is_newly_accepted(r"takes 1 \(include\)|one of \$slice"),
 }

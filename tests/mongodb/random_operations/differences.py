@@ -7,17 +7,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from bson import Code, DatetimeMS, Decimal128
+from bson import Code, DatetimeMS, Decimal128, Regex
 
 from .pair import Case
 from .recognizers import (
     compares_both_kinds_of_code,
     converts_no_code_or_timestamp,
     counts_an_unchanged_document,
+    drops_a_document_before_it_fails,
     fails_before_a_constant,
     fails_beside_a_null_operand,
     fails_in_a_skipped_operand,
     fails_on_an_unneeded_document,
+    follows_a_pattern,
     has_a_late_year,
     has_a_passing_duplicate,
     has_a_remainder_of_another_type,
@@ -28,6 +30,7 @@ from .recognizers import (
     is_atomic_failure,
     lacks_only_the_zone_letter,
     picks_another_equal_number,
+    picks_another_equal_string,
     reorders_a_removed_field,
     rounds_a_huge_decimal,
     rounds_a_sum_differently,
@@ -63,6 +66,7 @@ def update(change: Document) -> Document:
     return {"update": "c", "updates": [{"q": {}, "u": change}]}
 
 
+EDGES = {"connectFromField": "b", "connectToField": "a"}
 DIFFERENCES = {
     "an update of several documents is atomic": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
@@ -107,6 +111,35 @@ DIFFERENCES = {
         evaluate({"$maxN": {"input": "$a", "n": 2}}),
         [{"_id": 1, "a": [2.5, Decimal128("2.50")]}],
         picks_another_equal_number,
+    ),
+    "another of several strings that collate as equal may be selected": Difference(
+        {**evaluate({"$setIntersection": [["a", "B"], "$a"]}), "collation": {"locale": "fr", "strength": 1}},
+        [{"_id": 1, "a": ["A"]}],
+        picks_another_equal_string,
+    ),
+    "$pull accepts $not": Difference(
+        update({"$pull": {"a": {"$not": {"$gt": 1}}}}),
+        [{"_id": 1, "a": [1, 2]}],
+        is_accepted_despite("unknown top level operator: $not"),
+    ),
+    "$push sorts by the least element of an array at a path": Difference(
+        update({"$push": {"a": {"$each": [], "$sort": {"x": 1}}}}), [{"_id": 1, "a": [{"x": [1]}, {"x": 2}]}]
+    ),
+    "$graphLookup compares a regular expression as a value": Difference(
+        {
+            "aggregate": "c",
+            "pipeline": [{"$graphLookup": {"from": "c", "startWith": "$a", **EDGES, "as": "set"}}],
+            "cursor": {},
+        },
+        [{"_id": 1, "a": [Regex("^a")]}, {"_id": 2, "a": ["ab"]}],
+        follows_a_pattern,
+        needs_reduction=True,
+    ),
+    "an operand is not evaluated for a document that a later stage drops": Difference(
+        {"aggregate": "c", "pipeline": [{"$set": {"v": {"$size": "$a"}}}, {"$match": {"b": 1}}], "cursor": {}},
+        [{"_id": 1}],
+        drops_a_document_before_it_fails,
+        needs_reduction=True,
     ),
     "an array filter may have an empty $all": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$set": {"a.$[e]": 1}}, "arrayFilters": [{"e": {"$all": []}}]}]},

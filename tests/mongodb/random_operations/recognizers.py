@@ -2,17 +2,20 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from decimal import Decimal
 from typing import Any
 
-from bson import Code, Decimal128
+from bson import Code, Decimal128, Regex
 from bson_values import show
 
 from .pair import Case, Outcome
 
 IMMUTABLE_FIELD = 66
+# The operators that return some of their input values.
+SELECTING = r"\$(min|max)N?: (\[|\{input)|\$set[UID]"
 
 
 def is_atomic_failure(case: Case) -> bool:
@@ -87,8 +90,19 @@ def by_value(outcome: Outcome) -> str:
 
 def picks_another_equal_number(case: Case) -> bool:
     """An operator that selects among values has returned the same numbers in other types."""
-    selects = re.search(r"\$(min|max)N?: (\[|\{input)|\$set[UID]", show(case.command))
-    return bool(selects) and by_value(case.ours) == by_value(case.theirs)
+    return bool(re.search(SELECTING, show(case.command))) and by_value(case.ours) == by_value(case.theirs)
+
+
+def picks_another_equal_string(case: Case) -> bool:
+    """Under a collation, such an operator has returned strings that differ only in case, accents or zero bytes."""
+    decomposed = (unicodedata.normalize("NFD", str(one)).casefold() for one in (case.ours, case.theirs))
+    ours, theirs = (re.sub(r"[\u0300-\u036f]|\\x00|\\u0000", "", one) for one in decomposed)
+    return "collation" in case.command and bool(re.search(SELECTING, show(case.command))) and ours == theirs
+
+
+def follows_a_pattern(case: Case) -> bool:
+    has_pattern = any(isinstance(value, Regex) for value in scalars([case.data.c, case.data.d]))
+    return "$graphLookup" in show(case.command) and has_pattern and not case.ours.codes and not case.theirs.codes
 
 
 def fails_in_a_skipped_operand(case: Case) -> bool:
@@ -157,6 +171,13 @@ def skips_an_invalid_constant(case: Case) -> bool:
     """MongoDB rejects a constant operand before it reads a document, and in JettraDB no document reaches it."""
     is_early = bool(case.theirs.codes) and "xecutor error" not in case.theirs.message
     return is_early and case.ours.result == "[]" and bool(re.search(r"\$match.*\$literal", show(case.command)))
+
+
+def drops_a_document_before_it_fails(case: Case) -> bool:
+    """MongoDB, whose optimizer is off here, fails on a document that a later stage drops. Reduction would have removed
+    that stage if JettraDB succeeded without it."""
+    drops = any("$match" in stage or "$limit" in stage for stage in case.command.get("pipeline", [])[1:])
+    return drops and "xecutor error" in case.theirs.message and not case.ours.codes
 
 
 def rounds_milliseconds_once(case: Case) -> bool:
