@@ -75,7 +75,7 @@ class Store:
 
 def warm_up(server: Server) -> None:
     """Reads all documents, and fills MongoDB's cache with the indexes. JettraDB relies on the page cache for them."""
-    for collection in [*INDEXES, "reviews"]:
+    for collection in [*INDEXES, "stock", "embeddings", "reviews"]:
         server.client.command({"count": collection, "query": {"absent": 1}, **server.client.max_time})
         if server.name == MongoDB.name:
             for fields in ["_id", *INDEXES.get(collection, [])]:

@@ -108,7 +108,9 @@ class Measurement:
             self.result.rows = max(self.result.rows, self.compare(call, self.warm_up))
             if effects := [command.effect for command in call if command.effect]:
                 self.compare(effects, [[], []])
-            if 0 < self.seconds < time.monotonic() - began:
+            # A first call that is far slower than the other server's may have built a cache.
+            first, other = sorted((samples[0][1] for samples in self.warm_up), reverse=True)
+            if 0 < self.seconds < time.monotonic() - began and (number > 0 or first < UNEQUAL_SPEED * other):
                 break
 
     def calls_per_round(self) -> list[int]:
