@@ -74,7 +74,7 @@ class Generator(random.Random):
         paths = self.sample([*"stlno"], self.randrange(3))
         return {path: self.choice([1, -1]) for path in [*paths, "_id"]}
 
-    def expression(self) -> Document:
+    def expression(self, is_update: bool = False) -> Document:
         arrays = ["$l", self.strings()]
         expressions: list[Document] = [
             {"$cmp": ["$s", "$t"]}, {"$cmp": [self.string(), self.string()]}, {"$in": ["$s", self.choice(arrays)]},
@@ -85,7 +85,8 @@ class Generator(random.Random):
             {"$cmp": [{"$maxN": {"input": "$l", "n": 2}}, "$l"]},
             {"$filter": {"input": "$l", "cond": {"$gt": ["$$this", "$s"]}}},
         ]
-        return self.choice(expressions)
+        # In an update, MongoDB's `$sortArray` ignores the default collation of the collection.
+        return self.choice([one for one in expressions if not (is_update and "$sortArray" in str(one))])
 
     def stages(self) -> list[Document]:
         ids = [{"$project": {"m": {"$sortArray": {"input": "$m._id", "sortBy": 1}}}}, BY_ID]
@@ -113,7 +114,7 @@ class Generator(random.Random):
 
     def update(self) -> Document:
         changes = [
-            {self.choice(["$set", "$min", "$max"]): {"s": self.string()}}, [{"$set": {"r": self.expression()}}],
+            {self.choice(["$set", "$min", "$max"]): {"s": self.string()}}, [{"$set": {"r": self.expression(True)}}],
             {"$addToSet": {"l": {"$each": self.strings()}}}, {"$pullAll": {"p": self.strings()}},
             {"$pull": {"p": self.choice([self.string(), {"$gt": self.string()}])}}, {"$set": {"p": self.strings()}},
         ]

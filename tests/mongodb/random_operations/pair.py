@@ -88,6 +88,8 @@ def result_of(command: Document, reply: Document) -> Any:
 
 
 class Server:
+    codec = CODEC
+
     def __init__(self, uri: str, database: str) -> None:
         self.db: Any = pymongo.MongoClient(uri, socketTimeoutMS=60_000).get_database(database, CODEC)
         for name in ("c", "d"):
@@ -110,7 +112,7 @@ class Server:
 
     def run(self, command: Document) -> Outcome:
         try:
-            reply = self.db.command(command, codec_options=CODEC)
+            reply = self.db.command(command, codec_options=self.codec)
         except OperationFailure as error:
             outcome = Outcome(codes=(error.code,), message=error.details["errmsg"])
         else:
@@ -125,6 +127,9 @@ class Server:
 
 class Reference(Server):
     """MongoDB, made to scan in the order of `_id`. It enforces the indexes, but only JettraDB reads through them."""
+
+    # An error message may quote a part of a character.
+    codec = CODEC.with_options(unicode_decode_error_handler="replace")
 
     def __init__(self, uri: str, database: str) -> None:
         super().__init__(uri, database)
