@@ -42,6 +42,9 @@ impl Config {
     }
 }
 
+/// The least default of `CacheBytes`. It is also that of sled, whose cache does not follow the size of the data.
+const SMALL_CACHE_BYTES: usize = 24 * MIB;
+
 pub(super) fn defaults() -> Config {
     let memory = crate::sys::host_metrics::memory_limit().unwrap_or(0);
     let timings = Timings::default();
@@ -86,7 +89,7 @@ pub(super) fn defaults() -> Config {
         max_answer_bytes: 128 * MIB,
         query_memory_bytes: (memory / 4).max(128 * MIB),
         storage_engine: EngineKind::Fjall,
-        cache_bytes: (memory / 64).clamp(24 * MIB, 1024 * MIB),
+        cache_bytes: (memory / 32).clamp(SMALL_CACHE_BYTES, 1024 * MIB),
         write_buffer_bytes: 64 * MIB,
         log_retain_entries: 100_000,
         log_retain_bytes: 256 << 20,
@@ -106,6 +109,8 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
     let max_body_bytes = values.number(keys::MAX_BODY_BYTES, default.max_body_bytes)?;
     let max_connections = values.number(keys::MAX_CONNECTIONS, default.max_connections)?;
     let default_drain = if values.switch(keys::DISTRIBUTED)? == Some(true) { CLUSTER_DRAIN } else { default.drain };
+    let storage_engine = storage_engine(values)?.unwrap_or(default.storage_engine);
+    let default_cache_bytes = if storage_engine == EngineKind::Sled { SMALL_CACHE_BYTES } else { default.cache_bytes };
     let mongo_port = Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0);
     let (mongo_replica_set, mongo_advertise) = replica_set(values, &advertise_url, mongo_port)?.unzip();
     Ok(Config {
@@ -145,8 +150,8 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         max_in_flight_bytes: max_in_flight_bytes(values, max_body_bytes, default.max_in_flight_bytes)?,
         max_answer_bytes: max_answer_bytes(values, max_body_bytes, default.max_answer_bytes)?,
         query_memory_bytes: values.number(keys::QUERY_MEMORY_BYTES, default.query_memory_bytes)?,
-        storage_engine: storage_engine(values)?.unwrap_or(default.storage_engine),
-        cache_bytes: values.number(keys::CACHE_BYTES, default.cache_bytes)?,
+        storage_engine,
+        cache_bytes: values.number(keys::CACHE_BYTES, default_cache_bytes)?,
         write_buffer_bytes: values.number(keys::WRITE_BUFFER_BYTES, default.write_buffer_bytes)?,
         log_retain_entries: values.number(keys::LOG_RETAIN_ENTRIES, default.log_retain_entries)?,
         log_retain_bytes: values.number(keys::LOG_RETAIN_BYTES, default.log_retain_bytes)?,

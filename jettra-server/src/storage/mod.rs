@@ -187,6 +187,11 @@ pub trait Engine: Send + Sync + 'static {
         Ok(false)
     }
 
+    /// Lets the cache grow, within its limit, to hold this many bytes of documents and index entries. Blocks.
+    fn fit_cache(&self, _data_bytes: u64) -> Result<()> {
+        Ok(())
+    }
+
     /// Does one bounded step of removing deleted keys that scans would have to pass. Returns whether there may be more to do.
     fn drop_tombstones(&self, _is_quiet: bool) -> Result<bool> {
         Ok(false)

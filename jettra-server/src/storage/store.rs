@@ -209,6 +209,12 @@ impl Store {
         Ok(has_more)
     }
 
+    /// See [`Engine::fit_cache`].
+    pub fn fit_cache(&self, data_bytes: u64) -> Result<()> {
+        self.works()?;
+        self.keep(self.engine.fit_cache(data_bytes))
+    }
+
     /// The size of all batches that were applied since the store was opened.
     pub fn applied_bytes(&self) -> u64 {
         self.buffer.read().applied_bytes

@@ -93,8 +93,8 @@ impl Maintenance {
         Arc::new(Maintenance { local: local.clone(), disk: disk.clone() })
     }
 
-    /// Returns the space of deleted data to the file system until the node stops. A step may take seconds, so this runs beside
-    /// [`Self::run`].
+    /// Returns the space of deleted data to the file system, and fits the cache to the data, until the node stops. A step may
+    /// take seconds, so this runs beside [`Self::run`].
     async fn keep_releasing_space(self: Arc<Self>, consensus: Arc<Consensus>) {
         let (mut stop, mut pause) = (self.local.lifecycle.stopped(), RELEASE_IDLE_PAUSE);
         let mut last_low = None;
@@ -118,7 +118,13 @@ impl Maintenance {
                 false if last_busy.elapsed() >= QUIET_AFTER => Urgency::Quiet,
                 false => Urgency::Idle,
             };
-            pause = match tokio::task::spawn_blocking(move || release_space(&state, urgency)).await {
+            let step = move || {
+                if !was_low {
+                    state.store().fit_cache(state.data_bytes())?;
+                }
+                release_space(&state, urgency)
+            };
+            pause = match tokio::task::spawn_blocking(step).await {
                 Ok(Ok(true)) => RELEASE_PAUSE,
                 Ok(Ok(false)) => RELEASE_IDLE_PAUSE,
                 Ok(Err(halt)) => return consensus.store().fail(&halt),

@@ -17,6 +17,9 @@ use crate::storage::{Order, ReadAhead, Scan, Store};
 /// The recovery window may hold more versions of a document; a list has the newest ones.
 const MAX_LISTED_VERSIONS: usize = 100_000;
 
+/// The approximate size of a record's key and envelope.
+const RECORD_OVERHEAD: u64 = 48;
+
 /// One version of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Doc {
@@ -63,6 +66,11 @@ impl State {
         let view = self.view();
         let collection = view.core.catalog.collection(db.as_str(), col.as_str());
         collection.map(|collection| view.stats.get(collection)).unwrap_or_default()
+    }
+
+    /// An estimate of the uncompressed size of all documents and index entries in the store, without history.
+    pub fn data_bytes(&self) -> u64 {
+        self.view().stats.all().values().map(|stats| stats.bytes + stats.count * RECORD_OVERHEAD).sum()
     }
 
     /// Count, bytes and digest of every collection that is not empty, the system's own included, by id.

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use lsm_tree::compaction::Leveled;
-use lsm_tree::{AbstractTree as _, SeqNo};
+use lsm_tree::{AbstractTree as _, Cache, SeqNo};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::garbage::{Collector, Replacements, Step};
@@ -125,6 +125,21 @@ impl Compaction {
             return Ok(Some(range));
         }
         Ok((end < range.1).then(|| ([&end[..], &[0]].concat(), range.1)))
+    }
+
+    /// Reopens the tree with an empty cache of `bytes`, because the library cannot resize one. Does nothing during a
+    /// compaction or a shortage.
+    pub fn replace_cache(&self, bytes: u64) -> Result<()> {
+        let (merger, cache) = (&self.merger, &self.merger.tree.settings.cache);
+        let Some(_one) = merger.one.try_lock().filter(|_| fd_limit::has_room(FILES_BESIDE_RUNS)) else { return Ok(()) };
+        let _no_write = merger.writing.lock();
+        merger.works()?;
+        let previous = std::mem::replace(&mut *cache.lock(), Arc::new(Cache::with_capacity_bytes(bytes)));
+        let levels = merger.tree.tables().entries();
+        if !merger.install(&levels, &[])? {
+            *cache.lock() = previous;
+        }
+        Ok(())
     }
 
     /// Does one step of freeing the disk space of deleted data. Returns whether there may be more to do.

@@ -75,7 +75,7 @@ pub struct FjallEngine {
 }
 
 impl FjallEngine {
-    /// Opens the store in `path`, or makes an empty one, with a cache of `cache_bytes`.
+    /// Opens the store in `path`, or makes an empty one, with a cache of up to `cache_bytes`.
     pub fn open(path: &Path, cache_bytes: usize) -> Result<Self> {
         let settings = Settings::new(path, cache_bytes);
         let dir = manifest::prepare(path, |dir| guarded(path, "opening", || settings.open(dir)).map(drop))?;
@@ -163,6 +163,10 @@ impl Engine for FjallEngine {
 
     fn release_space(&self, urgency: Urgency) -> Result<bool> {
         self.compaction.release_space(urgency)
+    }
+
+    fn fit_cache(&self, data_bytes: u64) -> Result<()> {
+        self.tree.settings.larger_cache_bytes(data_bytes).map_or(Ok(()), |bytes| self.compaction.replace_cache(bytes))
     }
 
     fn drop_tombstones(&self, is_quiet: bool) -> Result<bool> {

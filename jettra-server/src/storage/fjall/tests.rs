@@ -270,3 +270,18 @@ fn dense_tombstones_are_removed_after_a_checkpoint_or_a_scan() {
         assert_eq!(first(&engine), key(1_000));
     }
 }
+
+#[test]
+fn the_cache_grows_with_the_data_up_to_its_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut engine = FjallEngine::open(dir.path(), 200 << 20).unwrap();
+    drop(engine.compaction.wake.take());
+    for (run, (data_mib, cache_mib)) in
+        [(1, 24), (30, 60), (59, 60), (1, 60), (150, 200), (900, 200)].into_iter().enumerate()
+    {
+        write(&engine, run);
+        engine.fit_cache(data_mib << 20).unwrap();
+        assert!(engine.tree.tables().runs().flatten().all(|table| table.cache.capacity() == cache_mib << 20));
+        assert_eq!(engine.get(&[7]).unwrap().unwrap(), vec![run as u8; 1_000]);
+    }
+}

@@ -21,12 +21,17 @@ const PACKED: [CompressionType; 3] = [CompressionType::None, CompressionType::No
 /// Bytes that are read, checked and cached together. Scans and merges pay by the block, a lone read by its bytes.
 pub(super) const BLOCK: u32 = 8 << 10;
 
+/// The cache starts at this size and grows with the data. Blocks of history and of replaced tables would fill any size.
+const FIRST_CACHE_BYTES: u64 = 24 << 20;
+
 /// What stays the same when the tree is reopened.
 pub(super) struct Settings {
     /// The store's directory, for messages.
     pub path: PathBuf,
     pub pace: Pace,
-    cache: Arc<Cache>,
+    /// The cache of the next opening.
+    pub cache: Mutex<Arc<Cache>>,
+    max_cache_bytes: u64,
     next_seqno: SequenceNumberCounter,
     visible_seqno: SequenceNumberCounter,
 }
@@ -36,16 +41,24 @@ impl Settings {
         Settings {
             path: path.to_owned(),
             pace: Pace::new(path.join("tree/tables")),
-            cache: Arc::new(Cache::with_capacity_bytes(cache_bytes as u64)),
+            cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(FIRST_CACHE_BYTES.min(cache_bytes as u64)))),
+            max_cache_bytes: cache_bytes as u64,
             next_seqno: SequenceNumberCounter::default(),
             visible_seqno: SequenceNumberCounter::default(),
         }
     }
 
+    /// The size to which the cache should grow, if `data_bytes` no longer fit and the limit allows more.
+    pub fn larger_cache_bytes(&self, data_bytes: u64) -> Option<u64> {
+        let is_outgrown = self.cache.lock().capacity() < data_bytes.min(self.max_cache_bytes);
+        is_outgrown.then(|| data_bytes.saturating_mul(2).min(self.max_cache_bytes))
+    }
+
     /// Opens or creates the tree in `dir`. The library removes every table and manifest that is not in use.
     pub fn open(&self, dir: &Path) -> lsm_tree::Result<AnyTree> {
+        let cache = self.cache.lock().clone();
         let tree = lsm_tree::Config::new(dir, self.next_seqno.clone(), self.visible_seqno.clone())
-            .use_cache(self.cache.clone())
+            .use_cache(cache)
             .data_block_size_policy(BlockSizePolicy::all(BLOCK))
             .data_block_compression_policy(CompressionPolicy::new(PACKED))
             .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_TABLES))))
