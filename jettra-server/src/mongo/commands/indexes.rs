@@ -1,6 +1,6 @@
 //! Indexes.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bson::RawBsonRef;
 use serde_json::{Value, json};
@@ -149,6 +149,9 @@ pub(super) async fn existing(
         .collect())
 }
 
+/// How long `createIndexes` waits for its builds without `maxTimeMS`.
+const BUILD_TIMEOUT: Duration = Duration::from_hours(24);
+
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
@@ -165,9 +168,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
         .collect::<Result<Vec<_>>>()?;
     let is_new = !request.service.cluster.state()?.list_collections(&namespace.0).contains(&namespace.1);
     let mut context = request.context.clone();
-    if !context.has_timeout {
-        context.call.deadline = Instant::now() + limits::TIMEOUT;
-    }
+    let deadline = if context.has_timeout { context.call.deadline } else { Instant::now() + BUILD_TIMEOUT };
     let wanted =
         wanted.into_iter().flatten().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
     let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
@@ -175,7 +176,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     // existing indexes are therefore found first.
     wanted.sort_by_key(|index| before.iter().all(|other| other.name != index.name));
     for definition in &wanted {
-        build(request, &context, &namespace, definition).await?;
+        build(request, &mut context, deadline, &namespace, definition).await?;
     }
     let after = existing(request, &context, &namespace).await?;
     if is_new && after.is_empty() {
@@ -225,16 +226,18 @@ fn reconcile(mut definition: IndexDefinition, before: &[IndexDefinition]) -> Res
 /// Drivers expect the index to be ready when the command returns, or else to be absent.
 async fn build(
     request: &Request<'_>,
-    context: &Context,
+    context: &mut Context,
+    deadline: Instant,
     namespace: &Namespace,
     definition: &IndexDefinition,
 ) -> Result<()> {
     let name = &definition.name;
     loop {
+        context.call.deadline = deadline.min(Instant::now() + limits::TIMEOUT);
         // Asking again waits for the same build.
         match indexes::create(request.service, context, namespace.clone(), Some(definition.clone()), false).await {
             Ok(creation) if creation.status != CreationStatus::Building => return Ok(()),
-            Ok(_) if context.call.left().is_zero() => {
+            Ok(_) if Instant::now() >= deadline => {
                 return Err(Error::timeout(format!("the index {name} is still being built")));
             }
             Ok(_) => {}
