@@ -66,14 +66,13 @@ fn to_json(bson: &Bson) -> Value {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mongodb_commands_of_0_2_0_get_compatible_replies() {
+async fn replay(release: &str) {
     let cluster = Cluster::with_mongo_ports(1).await;
     let node = &cluster.nodes[0];
     node.catch_up().await;
     let mut connection = Connection::open(&node.mongo_address().unwrap()).await.unwrap();
     let (mut variables, mut differences) = (Variables::new(&node.url()), Vec::new());
-    for line in recorded::lines("0.2.0", "mongodb.ndjson") {
+    for line in recorded::lines(release, "mongodb.ndjson") {
         let exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
         let message = Message::with_body(&to_bson(&exchange.command).as_document().unwrap().to_vec().unwrap());
         let reply = to_json(&Bson::Document(connection.exchange(&message).await.unwrap().body));
@@ -85,5 +84,15 @@ async fn the_mongodb_commands_of_0_2_0_get_compatible_replies() {
         let difference = recorded::compare(&exchange.reply, &reply).err().or(failure);
         differences.extend(difference.map(|why| format!("{}: {why}; now {reply}", exchange.command)));
     }
-    assert!(differences.is_empty(), "programs written against 0.2.0 break:\n{}", differences.join("\n"));
+    assert!(differences.is_empty(), "programs written against {release} break:\n{}", differences.join("\n"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_mongodb_commands_of_0_2_0_get_compatible_replies() {
+    replay("0.2.0").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_mongodb_commands_of_0_3_0_get_compatible_replies() {
+    replay("0.3.0").await;
 }
