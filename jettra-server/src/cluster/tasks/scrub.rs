@@ -58,7 +58,7 @@ impl PeriodicTask for Passes {
         if self.read == 0 {
             self.began = Instant::now();
             let kept = u64::from(state.settings().max_versions.min(MOST_VERSIONS) + 2);
-            self.expected = self.expected.max(state.document_count().saturating_mul(kept));
+            self.expected = self.expected.max(state.scrub_records(kept));
         }
         let step = tokio::task::spawn_blocking(move || state.scrub(SCRUB_STEP)).await;
         match step {

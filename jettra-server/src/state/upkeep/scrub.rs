@@ -74,9 +74,12 @@ impl State {
         Ok(Scrubbed::Pass)
     }
 
-    /// The number of documents and index entries, including system documents.
-    pub fn document_count(&self) -> u64 {
-        self.view().stats.all().values().map(|stats| stats.count).sum()
+    /// An estimate of the records that a pass reads. An index entry is read twice: with its document, and in its index.
+    pub fn scrub_records(&self, per_document: u64) -> u64 {
+        let view = self.view();
+        let all: u64 = view.stats.all().values().map(|stats| stats.count).sum();
+        let entries: u64 = view.core.catalog.all_indexes().map(|index| view.stats.get(index.id).count).sum();
+        all.saturating_sub(entries) * per_document + 2 * entries
     }
 
     fn last_key(&self, prefix: &[u8]) -> Result<Option<Vec<u8>>, Halt> {
@@ -86,7 +89,7 @@ impl State {
         Ok(last.first().map(|(key, _)| key.to_vec()))
     }
 
-    /// Checks the next documents of a collection, and returns the number of records read.
+    /// Checks the next documents of a collection, and returns the number of documents and index entries read.
     fn scrub_documents(&self, tracker: &mut CollectionScrub, limit: ChunkLimit) -> Result<usize, Halt> {
         let from = match &tracker.cursor {
             Some(id) => Bound::Excluded(keys::current(tracker.collection, id)),
@@ -96,6 +99,7 @@ impl State {
         let end = keys::current(tracker.collection, end);
         let from = crate::storage::as_slice(&from);
         let chunk = self.store().chunk(from, Bound::Included(&end), Order::Ascending, limit)?;
+        let mut entries = 0;
         for (key, value) in &chunk {
             let damaged = |what: &str| {
                 let name = self.collection_name(tracker.collection);
@@ -109,15 +113,16 @@ impl State {
             if let Some(body) = envelope.body() {
                 serde_json::from_slice::<IgnoredAny>(body).map_err(|_| damaged("a document that is not JSON"))?;
                 tracker.sum.add(id, envelope.rev, body);
-                self.scrub_keys(tracker.collection, id, body)?;
+                entries += self.scrub_keys(tracker.collection, id, body)?;
             }
             tracker.cursor = Some(id.to_owned());
         }
-        Ok(chunk.len())
+        Ok(chunk.len() + entries)
     }
 
-    /// Checks that every ready index has all entries of a document.
-    fn scrub_keys(&self, collection: CollectionId, id: &str, body: &[u8]) -> Result<(), Halt> {
+    /// Checks that every ready index has all entries of a document, and returns their number.
+    fn scrub_keys(&self, collection: CollectionId, id: &str, body: &[u8]) -> Result<usize, Halt> {
+        let mut entries = 0;
         for index in self.view().core.catalog.indexes(collection).iter().filter(|index| index.is_ready()) {
             for key in index.definition.keys_of(body).unwrap_or_default() {
                 let entry = self.store().get(&keys::entry(index.id, &key, id))?;
@@ -128,9 +133,10 @@ impl State {
                         "the index {name} of {col} has no entry for the document {id:?}"
                     )));
                 }
+                entries += 1;
             }
         }
-        Ok(())
+        Ok(entries)
     }
 
     /// Compares the scrub's sum with the collection's statistics, in memory and in the store.
