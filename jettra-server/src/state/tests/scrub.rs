@@ -164,3 +164,16 @@ fn long_names_are_no_damage() {
         scrub(&replica).unwrap();
     }
 }
+
+#[test]
+fn the_estimate_and_the_steps_of_a_pass_count_each_index_entry_twice() {
+    let records = |tags: &str| {
+        let mut replica = Replica::new();
+        let definition = Box::new(crate::document::IndexDefinition::parse(br#"{"field":"tags"}"#).unwrap());
+        replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
+        replica.save("db", "c", "a", &format!(r#"{{"tags":{tags}}}"#));
+        (replica.state.scrub_records(12), scrub(&replica).unwrap())
+    };
+    let (estimated, read) = records("[1,2]");
+    assert_eq!(records("[1,2,3,4,5,6,7]"), (estimated + 10, read + 10));
+}
