@@ -168,6 +168,39 @@ async fn the_log_is_whole_after_a_power_cut_while_a_file_of_it_is_begun_or_remov
     run.look(&seed, 1, 40, |at| changes[1..].iter().any(|n| (n + 1..=n + AROUND).contains(&at))).none();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and /dev/fuse"]
+async fn a_kill_before_a_directory_sync_survives_a_restart_and_a_power_cut() {
+    let (disk, seed, story) = (Arc::new(Disk::mount(SYNC)), cuts::seed(Some(1)), Story::default());
+    let (dir, data) = (tempfile::tempdir().unwrap(), disk.path().join("data"));
+    let mut node = Node::new(dir.path(), "alone", settings(&data));
+    node.start().await;
+    let clients = Clients::start(1, "a", vec![node.url()], disk.moment(), &story, &seed);
+    clients.go_on(4).await;
+    node.kill();
+    clients.stop().await;
+
+    // A change of the manifest, up to its last sync.
+    let tree = data.join("state/1/tree");
+    let mut pointer = std::fs::read(tree.join("current")).unwrap();
+    let number = u64::from_le_bytes(pointer[..8].try_into().unwrap());
+    let (old, new) = (format!("v{number}"), format!("v{}", number + 1));
+    pointer[..8].copy_from_slice(&(number + 1).to_le_bytes());
+    std::fs::write(tree.join(&new), std::fs::read(tree.join(&old)).unwrap()).unwrap();
+    std::fs::write(tree.join("next"), pointer).unwrap();
+    for name in [&new, "next", "."] {
+        std::fs::File::open(tree.join(name)).unwrap().sync_all().unwrap();
+    }
+    std::fs::rename(tree.join("next"), tree.join("current")).unwrap();
+
+    node.start().await;
+    node.kill();
+    let run = Run { recording: disk.recording().into(), story: std::mem::take(&mut *story.lock().unwrap()) };
+    let removal = run.recording.iter().rposition(|op| matches!(op, Op::Remove { name, .. } if *name == *old));
+    let removal = removal.expect("the restart removes the old manifest");
+    run.look(&seed, 80, 1000, |at| at == removal + 1).none();
+}
+
 /// All moments, or each `POWER_EVERY`th:
 /// `POWER_SEED=… cargo test --release --test power -- --ignored --nocapture every_point`
 #[tokio::test(flavor = "multi_thread")]

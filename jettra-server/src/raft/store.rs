@@ -77,6 +77,18 @@ pub fn unmark_damaged(dir: &Path) -> io::Result<()> {
     }
 }
 
+/// A killed process may have renamed the pointer to a store or a manifest without syncing its directory. Opening deletes what
+/// the old pointer refers to, so a later power cut must not bring that pointer back.
+fn sync_pointers(dir: &Path, generation: u64) -> Result<(), Halt> {
+    let store = dir.join(generation.to_string());
+    if !store.is_dir() {
+        return Ok(());
+    }
+    crate::sys::files::sync_directories(&store)
+        .and_then(|()| crate::sys::files::keep_name(&store))
+        .map_err(|e| halt(dir, &e))
+}
+
 impl StateStore {
     /// Opens the state in `dir`, which is made if absent, and makes what it read durable, so that
     /// Raft may purge its log up to there. Blocks.
@@ -89,6 +101,7 @@ impl StateStore {
             return Err(Halt::Damage { what: what.trim().to_owned() });
         }
         let generation = existing(dir)?.unwrap_or(1);
+        sync_pointers(dir, generation)?;
         remove_others(dir, generation).map_err(|e| halt(dir, &e))?;
         let store = Self::open_generation(dir, generation, options)?;
         if !dir.join("CURRENT").exists() {
@@ -103,6 +116,7 @@ impl StateStore {
     /// As [`StateStore::open`].
     pub fn look(dir: &Path, options: &Options) -> Result<Option<Self>, Halt> {
         let Some(generation) = existing(dir)? else { return Ok(None) };
+        sync_pointers(dir, generation)?;
         Self::open_generation(dir, generation, options).map(Some)
     }
 
@@ -114,6 +128,7 @@ impl StateStore {
     pub(crate) fn open_beside(dir: &Path, options: &Options) -> Result<Self, Halt> {
         let options = Options { engine: engine_in(dir).unwrap_or(options.engine), ..*options };
         if let Ok(Some(corrupt)) = in_use(dir) {
+            crate::sys::files::keep_name(&dir.join("CURRENT")).map_err(|e| halt(dir, &e))?;
             remove_others(dir, corrupt).map_err(|e| halt(dir, &e))?;
         }
         let highest = generations(dir).map_err(|e| halt(dir, &e))?.pop().unwrap_or(1);

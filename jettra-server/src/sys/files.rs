@@ -29,6 +29,17 @@ pub fn keep_all(dir: &Path) -> io::Result<()> {
     patiently(|| File::open(dir))?.sync_all()
 }
 
+/// Syncs `dir` and the directories below it, but no files.
+pub fn sync_directories(dir: &Path) -> io::Result<()> {
+    for entry in patiently(|| std::fs::read_dir(dir))? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            sync_directories(&entry.path())?;
+        }
+    }
+    patiently(|| File::open(dir))?.sync_all()
+}
+
 fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
