@@ -55,6 +55,8 @@ pub const SQL_MODIFY: u64 = 9;
 pub const INDEX_CONTENTS: u64 = 9;
 /// From this level on, an index build estimates the cost of small documents instead of measuring it.
 pub const ESTIMATED_BUILDS: u64 = 9;
+/// From this level on, the index builds of a collection share one pass over its documents.
+pub const SHARED_BUILDS: u64 = 9;
 /// From this level on, an index may be hashed, wildcard, text, geospatial or hidden.
 pub const INDEX_TYPES: u64 = 9;
 /// From this level on, a `bson` database records each write of a transaction, with the versions that the same command

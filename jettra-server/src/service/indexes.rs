@@ -64,9 +64,21 @@ pub struct IndexCreation {
 pub async fn create(
     service: &Service,
     context: &Context,
+    namespace: Namespace,
+    definition: Option<IndexDefinition>,
+    is_dry_run: bool,
+) -> Result<IndexCreation> {
+    create_within(service, context, namespace, definition, is_dry_run, limits::INDEX_BUILD).await
+}
+
+/// Like [`create`], but waits at most `wait` for the build.
+pub async fn create_within(
+    service: &Service,
+    context: &Context,
     (db, col): Namespace,
     definition: Option<IndexDefinition>,
     is_dry_run: bool,
+    wait: Duration,
 ) -> Result<IndexCreation> {
     access::check_schema_change(&context.principal, &db, &col)?;
     let unchanged = |ttl: Option<ExpiryReport>| -> Result<IndexCreation> {
@@ -97,7 +109,7 @@ pub async fn create(
     if is_dry_run {
         return unchanged(ttl);
     }
-    let (status, index) = build(service, &context.call, context.key()?, (db, col), definition).await?;
+    let (status, index) = build(service, &context.call, context.key()?, (db, col), definition, wait).await?;
     Ok(IndexCreation { status, index, ttl })
 }
 
@@ -141,13 +153,14 @@ pub(super) async fn build(
     key: Option<RequestKey>,
     (db, col): Namespace,
     definition: IndexDefinition,
+    wait: Duration,
 ) -> Result<(CreationStatus, u64)> {
     let name = definition.name.clone();
     let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition.settled()?) };
     let done = service.cluster.write(call, &Command { request: key, op }).await?;
     let is_repeated = done.outcome.replayed;
     done.outcome.into_result()?;
-    let until = Instant::now() + limits::INDEX_BUILD;
+    let until = Instant::now() + wait;
     // This node may still have to apply what the leader has.
     service.cluster.consensus()?.wait_applied(done.index, limits::INDEX_BUILD).await;
     let status = loop {

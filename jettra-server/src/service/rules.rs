@@ -88,8 +88,15 @@ pub(super) async fn create_needed_indexes(service: &Service, call: &Call, writes
             }
             let definition = needed.definition_beside(known.iter().map(|(index, _)| &*index.definition))?;
             let place = format!("{col}.{}", definition.field());
-            let (status, _) =
-                Box::pin(indexes::build(service, call, None, (write.db.clone(), col), definition)).await?;
+            let (status, _) = Box::pin(indexes::build(
+                service,
+                call,
+                None,
+                (write.db.clone(), col),
+                definition,
+                crate::limits::INDEX_BUILD,
+            ))
+            .await?;
             if status != CreationStatus::Created {
                 let message =
                     format!("the index on {place} is still being built, and these rules need it: try again later");

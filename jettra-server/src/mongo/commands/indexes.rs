@@ -149,7 +149,7 @@ pub(super) async fn existing(
         .collect())
 }
 
-/// How long `createIndexes` waits for its builds without `maxTimeMS`.
+/// The longest that `createIndexes` waits for its builds.
 const BUILD_TIMEOUT: Duration = Duration::from_hours(24);
 
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
@@ -168,15 +168,17 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
         .collect::<Result<Vec<_>>>()?;
     let is_new = !request.service.cluster.state()?.list_collections(&namespace.0).contains(&namespace.1);
     let mut context = request.context.clone();
-    let deadline = if context.has_timeout { context.call.deadline } else { Instant::now() + BUILD_TIMEOUT };
+    let limit = request.fields.count("maxTimeMS")?.filter(|ms| *ms > 0).map(|ms| Duration::from_millis(ms as u64));
+    let deadline = Instant::now() + limit.unwrap_or(BUILD_TIMEOUT).min(BUILD_TIMEOUT);
     let wanted =
         wanted.into_iter().flatten().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
     let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
     // An index stays once it is built, because another client may have been told that it exists. Conflicts with
     // existing indexes are therefore found first.
     wanted.sort_by_key(|index| before.iter().all(|other| other.name != index.name));
-    for definition in &wanted {
-        build(request, &mut context, deadline, &namespace, definition).await?;
+    // Documents often violate a unique or special index, so the indexes after one wait for its result.
+    for group in wanted.split_inclusive(|index| index.unique || index.special.is_some()) {
+        build_together(request, &mut context, deadline, &namespace, group).await?;
     }
     let after = existing(request, &context, &namespace).await?;
     if is_new && after.is_empty() {
@@ -223,30 +225,61 @@ fn reconcile(mut definition: IndexDefinition, before: &[IndexDefinition]) -> Res
     Ok(definition)
 }
 
-/// Drivers expect the index to be ready when the command returns, or else to be absent.
-async fn build(
+/// Starts the builds at once, so that they share a pass over the collection. Drivers expect each index to be ready when the
+/// command returns, or else to be absent.
+async fn build_together(
     request: &Request<'_>,
     context: &mut Context,
     deadline: Instant,
     namespace: &Namespace,
-    definition: &IndexDefinition,
+    group: &[IndexDefinition],
 ) -> Result<()> {
-    let name = &definition.name;
-    loop {
+    let (mut building, mut result) = (Vec::new(), Ok(()));
+    let mut is_ready = |definition, wait| {
         context.call.deadline = deadline.min(Instant::now() + limits::TIMEOUT);
-        // Asking again waits for the same build.
-        match indexes::create(request.service, context, namespace.clone(), Some(definition.clone()), false).await {
-            Ok(creation) if creation.status != CreationStatus::Building => return Ok(()),
-            Ok(_) if Instant::now() >= deadline => {
-                return Err(Error::timeout(format!("the index {name} is still being built")));
+        build(request, context.clone(), namespace, definition, wait)
+    };
+    for (n, definition) in group.iter().enumerate() {
+        let wait = if n + 1 == group.len() { limits::INDEX_BUILD } else { Duration::ZERO };
+        match is_ready(definition, wait).await {
+            Ok(true) => {}
+            Ok(false) => building.push(definition),
+            Err(error) => {
+                result = Err(error);
+                break;
             }
-            Ok(_) => {}
-            Err(error) if error.is_duplicate_key() => {
-                indexes::drop(request.service, context, namespace.clone(), name.clone(), IndexBy::Name).await?;
-                return Err(explain_failure(request, context, namespace, definition, error).await);
-            }
-            Err(error) => return Err(error),
         }
+    }
+    // The last index is watched first: it is the likeliest to fail, and asking for a failed index builds it again.
+    while let Some(definition) = building.pop() {
+        if Instant::now() >= deadline {
+            return result.and(Err(Error::timeout(format!("the index {} is still being built", definition.name))));
+        }
+        match is_ready(definition, limits::INDEX_BUILD).await {
+            Ok(true) => {}
+            Ok(false) => building.push(definition),
+            Err(error) => result = Err(error),
+        }
+    }
+    result
+}
+
+/// Starts a build, unless it is running, and returns whether it ends within `wait`. Drops an index that the documents violate.
+async fn build(
+    request: &Request<'_>,
+    context: Context,
+    namespace: &Namespace,
+    definition: &IndexDefinition,
+    wait: Duration,
+) -> Result<bool> {
+    match indexes::create_within(request.service, &context, namespace.clone(), Some(definition.clone()), false, wait)
+        .await
+    {
+        Err(error) if error.is_duplicate_key() => {
+            indexes::drop(request.service, &context, namespace.clone(), definition.name.clone(), IndexBy::Name).await?;
+            Err(explain_failure(request, &context, namespace, definition, error).await)
+        }
+        result => Ok(result?.status != CreationStatus::Building),
     }
 }
 

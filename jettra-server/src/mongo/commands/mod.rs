@@ -102,7 +102,7 @@ commands! {
     "listCollections", Other, catalog::list_collections, ["filter", "nameOnly", "authorizedCollections", "cursor"], "";
     "listDatabases", Other, catalog::list_databases, ["filter", "nameOnly", "authorizedDatabases"], "";
     "createIndexes", Other, indexes::create, ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
-        "Builds the indexes in order. If the documents violate one, the earlier indexes remain";
+        "Starts the builds in order. If the documents violate one index, the others may remain";
     "dropIndexes", Other, indexes::drop, ["index"], "";
     "listIndexes", Other, indexes::list, ["cursor"], "";
     "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";

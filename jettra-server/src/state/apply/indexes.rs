@@ -1,9 +1,6 @@
-//! Creates, builds, maintains and drops indexes.
+//! Creates, maintains and drops indexes.
 
-use std::ops::Bound;
 use std::sync::Arc;
-
-use bytes::Bytes;
 
 use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::{rules, size_limits};
@@ -12,37 +9,28 @@ use crate::document::index::unique_violation;
 use crate::document::index_contents::Contents;
 use crate::document::index_fault::IndexFault;
 use crate::document::names::{shown, shown_in};
-use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
+use crate::document::steps::{MAX_STEPS, Shape};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Cause, CollectionFault, Error};
 use crate::feature;
 use crate::state::command::IndexBy;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Envelope, Halt, Index, IndexState, Lives, Note, RULES, Stats, id_text, system,
+    Answer, AnswerOrHalt, Envelope, Index, IndexState, Lives, Note, RULES, Stats, id_text, system,
 };
 use crate::state::stage::Stage;
-use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
 
 type Result<T> = std::result::Result<T, AnswerOrHalt>;
 
-/// The size of one build step, during which other writes wait.
-const STEP: ChunkLimit = ChunkLimit { pairs: 4_000, bytes: 2 << 20 };
-/// The least that a build step reads at a time.
-const MIN_CHUNK: ChunkLimit = ChunkLimit { pairs: 128, bytes: 32 << 10 };
 /// Steps after which a build step or an expiry takes no further document.
 pub(super) const BACKGROUND_STEPS: u64 = MAX_STEPS / 32;
-/// Bytes of entries after which a build step takes no further document: arrays multiply them.
-const BUILD_ENTRY_BYTES: usize = 32 << 20;
 /// Steps to add or remove one index entry.
 const ENTRY_STEPS: u64 = 1_000;
-/// The conflicting documents that a failed index reports.
-const MAX_REPORTED_IDS: usize = 10;
 /// The limit per collection, excluding the primary key.
 const MAX_INDEXES: usize = 64;
 
-const UNCHANGED: Answer = Answer::Done { changed: false };
-const CHANGED: Answer = Answer::Done { changed: true };
+pub(super) const UNCHANGED: Answer = Answer::Done { changed: false };
+pub(super) const CHANGED: Answer = Answer::Done { changed: true };
 
 /// `create_index`: does nothing if an identical index exists, and restarts a failed one.
 pub(super) fn create(
@@ -178,7 +166,7 @@ fn drop_index(stage: &mut Stage<'_>, index: &Index) -> Result<()> {
 }
 
 /// Hands the entries of an index to the reclaimer.
-fn forget_entries(stage: &mut Stage<'_>, index: &Index) {
+pub(super) fn forget_entries(stage: &mut Stage<'_>, index: &Index) {
     for id in std::iter::once(index.id).chain(index.due) {
         stage.note_garbage(&Note::Index { index: id });
         stage.set_stats(id, Stats::default());
@@ -194,7 +182,7 @@ pub(super) fn set(stage: &mut Stage<'_>, index: Index) -> Result<()> {
 /// The bytes of entries that one command may add or remove. Arrays and multiple indexes multiply the size of its input.
 const MAX_ENTRY_BYTES_PER_COMMAND: usize = 256 << 20;
 /// The estimated memory of an entry in addition to its key and id.
-const ENTRY_OVERHEAD: usize = 144;
+pub(super) const ENTRY_OVERHEAD: usize = 144;
 
 /// The keys that a command has added to unique indexes. They are checked after its last write, so documents can swap
 /// keys.
@@ -261,7 +249,7 @@ pub(super) fn update_entries(
 
 /// Moves the expiry entry of a document. The old entry may have been written before [`feature::DATES`], so it is looked
 /// for under both rules.
-fn update_expiry_entry(
+pub(super) fn update_expiry_entry(
     stage: &mut Stage<'_>,
     (definition, due): (&IndexDefinition, CollectionId),
     id: &str,
@@ -361,165 +349,10 @@ fn has_live_entry(stage: &Stage<'_>, index: &Index, key: &[u8], id: &str) -> Res
     Ok(lives.is_some_and(|lives| lives.is_alive()))
 }
 
-fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>, model: ValueModel) -> Result<()> {
+pub(super) fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>, model: ValueModel) -> Result<()> {
     let named: Vec<String> = ids.iter().map(|id| shown_in(id, model)).collect();
     let why = format!("documents have the same {}: {}", index.definition.field(), named.join(", "));
     let ids = ids.iter().map(|id| for_client(id, None, model).into_owned()).collect();
     forget_entries(stage, index);
     set(stage, Index { state: IndexState::Failed { why, ids }, ..index.clone() })
-}
-
-/// `build_index`: indexes the next documents, if the build is still in progress.
-pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
-    let Some(index) = stage.core.catalog.index(collection, id).cloned() else { return Ok(UNCHANGED) };
-    let model = index.definition.model;
-    if let Some((after, due)) = index.backfill.as_ref().zip(index.due) {
-        return backfill(stage, &index, after, due);
-    }
-    let IndexState::Building { after, looked_at } = &index.state else { return Ok(UNCHANGED) };
-    let (mut documents, mut last) = next_documents(stage, collection, after)?;
-    if stage.core.feature_level >= feature::APPLY_BUDGET {
-        match affordable(stage, &index, &documents) {
-            Ok(count) if count == documents.len() => {}
-            Ok(count) => {
-                documents.truncate(count);
-                last = documents.last().map(|(id, _)| id.clone());
-            }
-            Err(id) => {
-                let why = format!("indexing document {} exceeds the work limit of one write", shown_in(&id, model));
-                forget_entries(stage, &index);
-                set(stage, Index { state: IndexState::Failed { why, ids: vec![id] }, ..(*index).clone() })?;
-                return Ok(CHANGED);
-            }
-        }
-    }
-    let mut clashes: Vec<String> = Vec::new();
-    let (mut most, mut indexed, mut entry_bytes, mut contents) = (0, 0, 0, index.contents);
-    for (id, envelope) in &documents {
-        indexed += 1;
-        let Some(body) = envelope.body() else { continue };
-        let keys = match index.definition.keys_at(body, stage.core.feature_level) {
-            Ok(keys) => keys,
-            Err(error) => {
-                let why = format!("document {} cannot be in it: {}", shown_in(id, model), error.message());
-                forget_entries(stage, &index);
-                set(stage, Index { state: IndexState::Failed { why, ids: vec![id.to_owned()] }, ..(*index).clone() })?;
-                return Ok(CHANGED);
-            }
-        };
-        most = most.max(keys.len());
-        contents = contents.map(|contents| contents.with(&index.definition.keys, model.value(body)));
-        // A document that was written since the index was created may have its entries already.
-        let is_new = envelope.rev < index.made_at();
-        for key in &keys {
-            if is_new {
-                stage.enter_first(index.id, key, id);
-            } else {
-                stage.enter(index.id, key, id)?;
-            }
-            if index.definition.unique
-                && clashes.len() < MAX_REPORTED_IDS
-                && let Some(other) = stage.other_holder(index.id, key, id)?
-            {
-                clashes
-                    .extend([other, id.to_owned()].into_iter().filter(|id| !clashes.contains(id)).collect::<Vec<_>>());
-            }
-        }
-        if let Some((due, moment)) = index.due.zip(index.definition.due_ms(body, stage.core.feature_level)) {
-            stage.enter(due, &moment.to_be_bytes(), id)?;
-        }
-        entry_bytes += keys.iter().map(|key| ENTRY_OVERHEAD + key.len() + id.len()).sum::<usize>();
-        if entry_bytes >= BUILD_ENTRY_BYTES && stage.core.feature_level >= feature::SIZE_LIMITS {
-            last = Some(id.clone());
-            break;
-        }
-    }
-    clashes.truncate(MAX_REPORTED_IDS);
-    if !clashes.is_empty() {
-        fail(stage, &index, clashes, model)?;
-        return Ok(CHANGED);
-    }
-    let state = match last {
-        Some(after) => IndexState::Building { after, looked_at: looked_at + indexed },
-        None => IndexState::Ready,
-    };
-    let is_multikey = index.is_multikey || most > 1;
-    set(stage, Index { state, is_multikey, contents, ..(*index).clone() })?;
-    Ok(CHANGED)
-}
-
-/// Gives the documents after an id their expiry entries.
-fn backfill(stage: &mut Stage<'_>, index: &Index, after: &str, due: CollectionId) -> Result<Answer> {
-    let (mut documents, mut last) = next_documents(stage, index.collection, after)?;
-    let count = affordable(stage, index, &documents).unwrap_or(1);
-    if count < documents.len() {
-        documents.truncate(count);
-        last = documents.last().map(|(id, _)| id.clone());
-    }
-    for (id, envelope) in &documents {
-        update_expiry_entry(stage, (&index.definition, due), id, (None, envelope.body().map(|body| &body[..])))?;
-    }
-    set(stage, Index { backfill: last, ..index.clone() })?;
-    Ok(CHANGED)
-}
-
-/// How many of `documents` one build step takes, at least one; or the id of one that is too expensive to index.
-///
-/// An index gets only its share of the limit, because a later write of the document pays for all indexes together.
-fn affordable(stage: &Stage<'_>, index: &Index, documents: &Documents) -> std::result::Result<usize, String> {
-    let share = MAX_STEPS / stage.core.catalog.indexes(index.collection).len().max(1) as u64;
-    let (mut steps, may_estimate) = (0, stage.core.feature_level >= feature::ESTIMATED_BUILDS);
-    for (n, (id, envelope)) in documents.iter().enumerate() {
-        let body = envelope.body().map_or(&[][..], |body| body);
-        if may_estimate && let Some(estimate) = index.definition.estimate_steps(body) {
-            steps += estimate;
-        } else {
-            let budget = StepBudget::new(share);
-            index.definition.charge(&budget, body, Shape::of(body)).map_err(|_| id.clone())?;
-            steps += budget.used();
-        }
-        if steps >= BACKGROUND_STEPS {
-            return Ok(n + 1);
-        }
-    }
-    Ok(documents.len())
-}
-
-type Documents = Vec<(String, Envelope)>;
-
-/// The documents after an id for one build step, and the id after which to continue; `None` at the end.
-///
-/// Replicas batch entries and reclaim tombstones differently, so neither may affect the end of a step.
-fn next_documents(stage: &Stage<'_>, collection: CollectionId, after: &str) -> Result<(Documents, Option<String>)> {
-    let mut from = match after {
-        "" => Bound::Included(keys::current_prefix(collection)),
-        after => Bound::Excluded(keys::current(collection, after)),
-    };
-    let (mut documents, mut passed, mut bytes) = (Vec::new(), 0, 0);
-    loop {
-        // A chunk counts keys and envelopes too, so the first one usually ends a little short of the step.
-        let rest = ChunkLimit {
-            pairs: (STEP.pairs - passed).max(MIN_CHUNK.pairs),
-            bytes: (STEP.bytes - bytes).max(MIN_CHUNK.bytes),
-        };
-        let chunk = stage.chunk(from, &keys::current_end(collection), rest)?;
-        let Some((last, _)) = chunk.last() else { return Ok((documents, None)) };
-        from = Bound::Excluded(last.clone());
-        for (key, value) in &chunk {
-            let id = keys::current_id(key).ok_or_else(|| Halt::damage("a document key is invalid"))?.to_owned();
-            let envelope = Envelope::decode(value)?;
-            if envelope.is_expired(stage.now_ms()) || (envelope.body().is_none() && stage.meta.window.is_some()) {
-                continue;
-            }
-            passed += 1;
-            bytes += envelope.body().map_or(0, Bytes::len);
-            let end = (passed == STEP.pairs || bytes >= STEP.bytes).then(|| id.clone());
-            if envelope.body().is_some() {
-                documents.push((id, envelope));
-            }
-            if end.is_some() {
-                return Ok((documents, end));
-            }
-        }
-    }
 }

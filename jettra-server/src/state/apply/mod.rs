@@ -11,6 +11,7 @@ mod commit;
 mod documents;
 mod expiry;
 mod history;
+mod index_builds;
 mod index_changes;
 mod indexes;
 mod journal;
@@ -152,7 +153,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::RenameCollection { db, from, to } => catalog::rename_collection(stage, db, from, to),
         Op::CreateIndex { db, col, definition } => indexes::create(stage, db, col, definition),
         Op::DeleteIndex { db, col, name, by } => indexes::delete_index(stage, db, col, name, *by),
-        Op::BuildIndex { collection, index } => indexes::build(stage, *collection, *index),
+        Op::BuildIndex { collection, index } => index_builds::build(stage, *collection, *index),
         Op::Expire => expiry::expire(stage),
         Op::History(op) => history::run(stage, op),
         Op::ClusterInit { cluster_id, token_key, settings, feature_level } => {

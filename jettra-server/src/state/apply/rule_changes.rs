@@ -131,7 +131,7 @@ pub(super) fn create_missing_indexes(stage: &mut Stage<'_>) -> Result<()> {
     for _ in 0..BUILD_STEPS {
         let mut builds = stage.core.catalog.builds().into_iter();
         let Some((collection, index)) = builds.find(|(_, index)| made_at(index.0) == stage.rev) else { break };
-        indexes::build(stage, collection, index)?;
+        super::index_builds::build_alone(stage, collection, index)?;
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Rebuilds the derived records of a salvaged state. No command leads here.
 
 use super::membership::halted;
-use super::{capped, history, indexes};
+use super::{capped, history, index_builds, indexes};
 use crate::state::model::{Answer, Envelope, Halt, Index, IndexState};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -30,5 +30,8 @@ pub fn restart_build(stage: &mut Stage<'_>, index: &Index) -> Result<(), Halt> {
 
 /// Does one step of the build, and returns whether there was one to do.
 pub fn advance_build(stage: &mut Stage<'_>, index: &Index) -> Result<bool, Halt> {
-    Ok(matches!(indexes::build(stage, index.collection, index.id).map_err(halted)?, Answer::Done { changed: true }))
+    Ok(matches!(
+        index_builds::build_alone(stage, index.collection, index.id).map_err(halted)?,
+        Answer::Done { changed: true }
+    ))
 }

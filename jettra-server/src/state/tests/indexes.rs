@@ -348,3 +348,28 @@ fn a_filter_is_the_same_after_each_start() {
     let stored = asked.unwrap().settled().unwrap().to_json();
     assert_eq!(IndexDefinition::parse(&stored).unwrap().to_json(), stored);
 }
+
+#[test]
+fn builds_share_a_pass_and_one_can_fail_alone() {
+    let mut replica = Replica::new();
+    let put = |n: usize, a: usize| {
+        write("db", "c", save(&format!("{n:04}"), &format!(r#"{{"a":{a},"b":[{n},0],"c":{}}}"#, n.min(7_998))))
+    };
+    replica.run(Op::Batch((0..8_000).map(|n| put(n, n)).collect())).unwrap();
+    create(&mut replica, r#"{"field":"a"}"#).unwrap();
+    let (collection, first) = replica.state.builds()[0];
+    let step = || Op::BuildIndex { collection, index: first };
+    replica.run(step()).unwrap();
+    create(&mut replica, r#"{"field":"b"}"#).unwrap();
+    create(&mut replica, r#"{"field":"c","unique":true}"#).unwrap();
+    for n in 0..30 {
+        replica
+            .run(Op::Batch(vec![put(n * 250, 1), write("db", "c", delete(&format!("{:04}", n * 200 + 1)))]))
+            .unwrap();
+        replica.run(step()).unwrap();
+    }
+    assert!(replica.state.builds().is_empty(), "the steps of the first index end all builds");
+    assert_eq!(["a", "b", "c"].map(|name| index(&replica, name).1), [7_970, 2 * 7_970 - 1, 0]);
+    assert_eq!(["a", "b", "c"].map(|name| index(&replica, name).0.is_ready()), [true, true, false]);
+    check(&replica.state, &replica.state.pin());
+}
