@@ -26,6 +26,7 @@ const MEMBERS: &[&str] = &[
     "analyzer",
     VERSION_MEMBER,
     "background",
+    "listsSparse",
     "model",
     "keys",
     "field",
@@ -72,6 +73,8 @@ pub struct IndexDefinition {
     pub declared_collation: Option<Collation>,
     /// MongoDB's obsolete option. It is only listed, because ODMs compare it.
     pub background: Option<bool>,
+    /// Whether `sparse` is listed although it is false, for the same reason.
+    pub lists_sparse: bool,
     /// Whether no two documents may have an equal key.
     pub unique: bool,
     /// Whether documents are left out in which every path is missing.
@@ -234,6 +237,7 @@ impl IndexDefinition {
             declared_collation,
             hidden,
             background,
+            lists_sparse: flag("listsSparse")?,
             unique,
             sparse,
             filter,
@@ -291,14 +295,14 @@ impl IndexDefinition {
 
     /// Whether it needs [`crate::feature::INDEX_TYPES`].
     pub fn is_extended(&self) -> bool {
-        self.special.is_some() || !self.extended_options().is_empty()
+        self.special.is_some() || self.lists_sparse || !self.extended_options().is_empty()
     }
 
     /// Writes all of its options as `createIndex` takes them.
     pub(crate) fn write_options(&self, object: &mut ObjectWriter<'_>) {
         let common = [
             ("unique", self.unique.then(|| b"true".to_vec())),
-            ("sparse", self.sparse.then(|| b"true".to_vec())),
+            ("sparse", (self.sparse || self.lists_sparse).then(|| self.sparse.to_string().into_bytes())),
             ("partialFilterExpression", self.filter.as_ref().map(Filter::to_json)),
             ("expireAfterSeconds", self.expire_after.map(|seconds| seconds.to_string().into_bytes())),
         ];
@@ -372,7 +376,12 @@ impl IndexDefinition {
         push_string(&mut out, &self.name);
         out.extend_from_slice(b",\"keys\":");
         self.pattern().push_pairs(&mut out);
-        for (name, is_set) in [("unique", self.unique), ("sparse", self.sparse), ("sequential", self.sequential)] {
+        for (name, is_set) in [
+            ("unique", self.unique),
+            ("sparse", self.sparse),
+            ("sequential", self.sequential),
+            ("listsSparse", self.lists_sparse),
+        ] {
             if is_set {
                 out.extend_from_slice(format!(",\"{name}\":true").as_bytes());
             }
@@ -403,7 +412,8 @@ impl IndexDefinition {
 
 impl PartialEq for IndexDefinition {
     fn eq(&self, other: &Self) -> bool {
-        IndexDefinition { background: other.background, ..self.clone() }.to_json() == other.to_json()
+        IndexDefinition { background: other.background, lists_sparse: other.lists_sparse, ..self.clone() }.to_json()
+            == other.to_json()
     }
 }
 

@@ -16,6 +16,10 @@ impl MeteredPattern {
         MeteredPattern { cost: pattern.cost(), pattern }
     }
 
+    pub fn source(&self) -> &str {
+        &self.pattern.text
+    }
+
     /// Charges for one match against a text.
     pub fn charge(&self, text: &str, budget: &StepBudget) -> Result<()> {
         budget.charge(self.cost.steps(text.len()))

@@ -89,7 +89,7 @@ pub async fn create_within(
     let Some(definition) = definition else { return unchanged(None) };
     let mut definition = definition.with_default_collation(default_collation(service, context, (&db, &col)).await?)?;
     if service.cluster.state()?.feature_level() < feature::INDEX_TYPES {
-        definition.background = None;
+        (definition.background, definition.lists_sparse) = (None, false);
     }
     let mut ttl = None;
     if definition.expire_after.is_some() || definition.filter.is_some() {

@@ -41,6 +41,36 @@ class CollectionOptions(DatabaseCase):
         self.assertEqual(rules[0]["missingProperties"], ["name"])
         self.assertEqual(list(users.find()), [{"_id": 1}])
 
+    def test_a_validator_names_the_failing_items_and_patterns(self) -> None:
+        array = {"uniqueItems": True, "items": [{"minimum": 3}, {}, {"minimum": 3}], "additionalItems": False}
+        users = self.db.create_collection("users", validator={"$jsonSchema": {"patternProperties": {"^a": array}}})
+        with self.assert_fails(121) as caught:
+            users.insert_one({"ab": [2, 1, 1, 2]})
+        [field] = caught.exception.details["errInfo"]["details"]["schemaRulesNotSatisfied"][0]["details"]
+        self.assertEqual((field["propertyName"], field["regexMatched"]), ("ab", "^a"))
+        rules = {rule["operatorName"]: rule for rule in field["details"]}
+        self.assertEqual(rules["uniqueItems"]["duplicatedValue"], 1)
+        self.assertEqual([item["itemIndex"] for item in rules["items"]["details"]], [0, 2])
+        self.assertEqual(rules["additionalItems"]["additionalItems"], [2])
+
+    def test_an_explicit_sparse_false_is_listed_and_does_not_conflict(self) -> None:
+        self.db.users.create_index("a", sparse=False)
+        self.db.users.create_index("a")
+        self.assertIs(self.db.users.index_information()["a_1"]["sparse"], False)
+
+    def test_only_the_violated_one_of_several_indexes_is_dropped(self) -> None:
+        self.db.users.insert_one({"a": [1, 2], "b": [1, 2]})
+        indexes = [{"name": name, "key": dict.fromkeys(name, 1)} for name in ["a", "ab", "b"]]
+        with self.assert_fails(171):
+            self.db.command("createIndexes", "users", indexes=indexes)
+        self.assertEqual(set(self.db.users.index_information()) - {"b"}, {"_id_", "a"})
+
+    def test_a_pipeline_without_a_collection_has_a_cursor(self) -> None:
+        rows = [{"n": n} for n in range(3)]
+        reply = self.db.command("aggregate", 1, pipeline=[{"$documents": rows}], cursor={})
+        self.assertEqual(reply["cursor"]["ns"], f"{self.db.name}.$cmd.aggregate")
+        self.assertEqual(list(self.db.aggregate([{"$documents": rows}], batchSize=1)), rows)
+
     def test_a_view_may_have_an_id_several_times(self) -> None:
         self.db.users.insert_one({"_id": 1, "tags": ["a", "b"]})
         tags = self.db.create_collection("tags", viewOn="users", pipeline=[{"$unwind": "$tags"}])

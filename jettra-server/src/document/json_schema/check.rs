@@ -24,6 +24,7 @@ const KEY_BYTE_STEPS: u64 = 32;
 /// A member, an element or the value itself, which a subschema does not accept. Without a schema, it must not exist.
 struct Offender<'a> {
     name: Cow<'a, str>,
+    /// The position of the element, of the subschema, or of the pattern that matches the name.
     position: usize,
     value: Value<'a>,
     schema: Option<&'a Node>,
@@ -71,8 +72,7 @@ impl<'a> Checker<'a> {
             Check::Pattern(pattern) => pattern.finds(&value.text(), self.budget)?,
             Check::UniqueItems => {
                 check_count(length(value))?;
-                let mut seen = BTreeSet::new();
-                value.elements().all(|element| seen.insert(value_key(element)))
+                first_duplicate(value).is_none()
             }
             Check::Required(names) => names.iter().all(|name| property(value, name).is_some()),
             Check::AnyOf(schemas) => self.count_accepting(schemas, value)? > 0,
@@ -115,9 +115,13 @@ impl<'a> Checker<'a> {
                 property(value, name).map(|_| named(name.into(), value, Some(schema)))
             })),
             Check::PatternProperties(patterns) => Box::new(value.members().flat_map(move |(name, member)| {
-                patterns.iter().filter_map(move |(pattern, schema)| match pattern.finds(&name, self.budget) {
-                    Ok(applies) => applies.then(|| named(name.clone(), member, Some(schema))),
-                    Err(error) => Some(Err(error)),
+                patterns.iter().enumerate().filter_map(move |(position, (pattern, schema))| {
+                    match pattern.finds(&name, self.budget) {
+                        Ok(applies) => applies.then(|| {
+                            Ok(Offender { name: name.clone(), position, value: member, schema: Some(schema) })
+                        }),
+                        Err(error) => Some(Err(error)),
+                    }
                 })
             })),
             Check::AdditionalProperties { names, patterns, schema } => {
@@ -154,6 +158,9 @@ impl<'a> Checker<'a> {
             let report = schema.annotations.iter().fold(report, |report, (name, text)| report.text(name, text));
             Ok(report.list("details", &self.failures(schema, part.value)?))
         };
+        let item = |report: Report, part: &Offender<'a>| -> Result<Report> {
+            Ok(details(report.number("itemIndex", part.position), part)?.below(&part.position.to_string()))
+        };
         let by_name = |label| {
             let one = |part: &Offender<'a>| {
                 Ok(details(Report::default().text(label, &part.name), part)?.below(&cut(&part.name)))
@@ -166,9 +173,22 @@ impl<'a> Checker<'a> {
                 .names(keyword.name, &Vec::from_iter(offenders.iter().map(|part| &part.name)))
                 .summarized(format!("the field {} is not allowed", cut(&first.name))),
             Check::Items { schema: None, .. } => describe_value(keyword, value),
-            Check::Items { .. } | Check::Tuple(_) => {
-                let report = report.text("reason", "At least one item did not match the sub-schema");
-                details(report.number("itemIndex", first.position), first)?.below(&first.position.to_string())
+            Check::Items { .. } => {
+                let noun = if keyword.name == "items" { "item" } else { "additional item" };
+                item(report.text("reason", &format!("At least one {noun} did not match the sub-schema")), first)?
+            }
+            Check::Tuple(_) => {
+                let each = offenders.iter().map(|part| item(Report::default(), part));
+                report.list("details", &each.collect::<Result<Vec<_>>>()?)
+            }
+            Check::PatternProperties(patterns) => {
+                let each = patterns.iter().enumerate().filter_map(|(position, (pattern, _))| {
+                    let part = offenders.iter().find(|part| part.position == position)?;
+                    let report =
+                        Report::default().text("propertyName", &part.name).text("regexMatched", pattern.source());
+                    Some(details(report, part).map(|report| report.below(&cut(&part.name))))
+                });
+                report.list("details", &each.collect::<Result<Vec<_>>>()?)
             }
             Check::OneOf(schemas) if self.count_accepting(schemas, value)? > 1 => describe_value(keyword, value),
             Check::AllOf(_) | Check::AnyOf(_) | Check::OneOf(_) => {
@@ -209,12 +229,26 @@ fn describe_value(keyword: &Keyword, value: Value<'_>) -> Report {
         (Check::Not(_), _) => "child expression matched",
         _ => "comparison failed",
     };
-    let mut report = specified(keyword).text("reason", reason).value("consideredValue", &value);
+    let mut report = specified(keyword).text("reason", reason);
+    report = match &keyword.check {
+        Check::Items { from, .. } => report.values("additionalItems", value.elements().skip(*from)),
+        _ => report.value("consideredValue", &value),
+    };
+    if matches!(keyword.check, Check::UniqueItems)
+        && let Some(duplicate) = first_duplicate(value)
+    {
+        report = report.value("duplicatedValue", &duplicate);
+    }
     if matches!(keyword.check, Check::Type(_)) {
         report = report.text("consideredType", BsonType::name_of(value));
     }
     let operand = keyword.operand.as_ref().map(|json| format!(" {}", quoted(json))).unwrap_or_default();
     report.summarized(format!("{} does not satisfy {}{operand}", quoted(value), keyword.name))
+}
+
+fn first_duplicate(array: Value<'_>) -> Option<Value<'_>> {
+    let mut seen = BTreeSet::new();
+    array.elements().find(|element| !seen.insert(value_key(*element)))
 }
 
 /// As in MongoDB, a dot in the name of a property leads into an embedded document.

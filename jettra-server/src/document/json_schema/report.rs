@@ -2,6 +2,7 @@
 
 use crate::document::compose::ArrayWriter;
 use crate::document::json::push_string;
+use crate::document::value::Value;
 
 /// A longer value is left out of a report.
 pub(in crate::document) const MAX_VALUE_BYTES: usize = 1 << 10;
@@ -38,6 +39,10 @@ impl Report {
     pub fn names(self, name: &str, names: &[impl AsRef<str>]) -> Report {
         let short = names.iter().map(AsRef::as_ref).filter(|name| name.len() <= MAX_VALUE_BYTES);
         self.array(name, short.map(|name| serde_json::Value::from(name).to_string().into_bytes()))
+    }
+
+    pub fn values<'a>(self, name: &str, values: impl Iterator<Item = Value<'a>>) -> Report {
+        self.array(name, values.filter(|value| value.len() <= MAX_VALUE_BYTES).map(|value| value.to_vec()))
     }
 
     /// Adds another report, and takes its summary.

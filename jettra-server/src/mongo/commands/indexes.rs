@@ -67,6 +67,9 @@ fn extended_options(fields: &Fields<'_>, keys: &KeyPattern, model: ValueModel) -
     if fields.get("background").is_some() {
         options.push(("background", fields.is_set("background")?.to_string().into_bytes()));
     }
+    if fields.get("sparse").is_some() && !fields.is_set("sparse")? {
+        options.push(("listsSparse", b"true".to_vec()));
+    }
     Ok(options)
 }
 

@@ -68,7 +68,9 @@ async fn open(
     size: usize,
     is_single_batch: bool,
 ) -> Result<Reply> {
-    let (name, session) = (format!("{db}.{collection}"), request.fields.document("lsid")?.map(session_id));
+    let has_no_collection = request.fields.get("aggregate").is_some_and(|target| target.as_str().is_none());
+    let name = format!("{db}.{}", if has_no_collection { "$cmd.aggregate" } else { collection.as_str() });
+    let session = request.fields.document("lsid")?.map(session_id);
     let mut batch = Batch::first(request.server);
     let sink = &mut |row: &[u8], model| batch.add(row, model);
     let delivery = Delivery::Cursor(FirstBatch { size, is_single_batch, session, sink });
