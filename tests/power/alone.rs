@@ -194,6 +194,7 @@ async fn a_kill_before_a_directory_sync_survives_a_restart_and_a_power_cut() {
     std::fs::rename(tree.join("next"), tree.join("current")).unwrap();
 
     node.start().await;
+    node.wait_for_readiness(200).await;
     node.kill();
     let run = Run { recording: disk.recording().into(), story: std::mem::take(&mut *story.lock().unwrap()) };
     let removal = run.recording.iter().rposition(|op| matches!(op, Op::Remove { name, .. } if *name == *old));

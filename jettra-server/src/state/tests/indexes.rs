@@ -102,8 +102,8 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(400)))]
 
     #[test]
-    fn an_index_holds_what_the_documents_say_at_each_revision(steps in steps()) {
-        let mut replica = Replica::new();
+    fn an_index_holds_what_the_documents_say_at_each_revision(steps in steps(), is_current: bool) {
+        let mut replica = if is_current { Replica::at_level(feature::LEVEL) } else { Replica::new() };
         let mut pins = Vec::new();
         for step in steps {
             match step {
@@ -351,7 +351,7 @@ fn a_filter_is_the_same_after_each_start() {
 
 #[test]
 fn builds_share_a_pass_and_one_can_fail_alone() {
-    let mut replica = Replica::new();
+    let mut replica = Replica::at_level(feature::SHARED_BUILDS);
     let put = |n: usize, a: usize| {
         write("db", "c", save(&format!("{n:04}"), &format!(r#"{{"a":{a},"b":[{n},0],"c":{}}}"#, n.min(7_998))))
     };
