@@ -31,7 +31,10 @@ async fn start_together(nodes: &mut [Node]) {
 }
 
 async fn cluster_id(node: &Node) -> Option<String> {
-    node.get("/api/cluster").await.ok()["clusterId"].as_str().map(str::to_owned)
+    // A node answers 503 while it opens its log to join.
+    let view =
+        eventually(LIMIT, "the node reports its cluster", async || node.try_get("/api/cluster").await?.success());
+    view.await["clusterId"].as_str().map(str::to_owned)
 }
 
 async fn write(node: &Node, id: &str) {
