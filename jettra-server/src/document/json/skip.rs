@@ -137,12 +137,13 @@ fn classify(json: &[u8], at: usize, class: impl Fn(u8) -> u8) -> Option<u128> {
     }
 }
 
-/// `array::map` would not be inlined across code generation units.
+/// `array::map` would not be inlined across code generation units, nor would a range in the builds that tests use.
 #[inline(always)]
 fn classify_block(block: &[u8; BLOCK_BYTES], class: impl Fn(u8) -> u8) -> u128 {
-    let mut classes = [0; BLOCK_BYTES];
-    for n in 0..BLOCK_BYTES {
+    let (mut classes, mut n) = ([0; BLOCK_BYTES], 0);
+    while n < BLOCK_BYTES {
         classes[n] = class(block[n]);
+        n += 1;
     }
     u128::from_le_bytes(classes)
 }
