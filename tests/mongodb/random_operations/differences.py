@@ -117,6 +117,11 @@ DIFFERENCES = {
         [{"_id": 1, "a": ["A"]}],
         picks_another_equal_string,
     ),
+    "count accepts $$NOW": Difference(
+        {"count": "c", "query": {"$expr": {"$lt": ["$t", "$$NOW"]}}},
+        [{"_id": 1}],
+        is_accepted_despite("'$$NOW' is not available"),
+    ),
     "$pull accepts $not": Difference(
         update({"$pull": {"a": {"$not": {"$gt": 1}}}}),
         [{"_id": 1, "a": [1, 2]}],

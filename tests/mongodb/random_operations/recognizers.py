@@ -39,6 +39,10 @@ def scalars(value: Any) -> Iterator[Any]:
         yield value
 
 
+# Arithmetic with a decimal converts a double.
+COMPARED_ARITHMETIC = r"\$(eq|ne|gte?|lte?|cmp): .*\$(add|subtract|multiply|divide): "
+
+
 def has_lookalike_numbers(case: Case) -> bool:
     """A reduced case has a double and a decimal that are equal only by the double's shortest decimal form."""
     values = list(scalars([case.command, case.data.c, case.data.d]))
@@ -46,7 +50,7 @@ def has_lookalike_numbers(case: Case) -> bool:
     inexact = {Decimal(repr(value)) for value in values if isinstance(value, float) and Decimal(repr(value)) != value}
     if "$toDouble" in show(case.command):
         inexact |= {value for value in decimals if value.is_finite() and value != float(value)}
-    if "$toDecimal" in show(case.command):
+    if "$toDecimal" in show(case.command) or (decimals and re.search(COMPARED_ARITHMETIC, show(case.command))):
         decimals |= inexact
     return len(case.data.c) <= 2 and bool(decimals & inexact)
 
@@ -134,7 +138,7 @@ def spells_a_subnormal_double(case: Case) -> bool:
 def reorders_a_removed_field(case: Case) -> bool:
     """The outcomes consist of the same words and values."""
     ours, theirs = (sorted(re.findall(r"[^\s{},]+", str(one))) for one in (case.ours, case.theirs))
-    removes = re.search(r"preserveNullAndEmptyArrays: true|\$setField.*\$unsetField", show(case.command))
+    removes = re.search(r"preserveNullAndEmptyArrays: true|\$unset: |\$setField.*\$unsetField", show(case.command))
     return bool(removes) and ours == theirs
 
 
@@ -176,7 +180,7 @@ def skips_an_invalid_constant(case: Case) -> bool:
 def drops_a_document_before_it_fails(case: Case) -> bool:
     """MongoDB, whose optimizer is off here, fails on a document that a later stage drops. Reduction would have removed
     that stage if JettraDB succeeded without it."""
-    drops = any("$match" in stage or "$limit" in stage for stage in case.command.get("pipeline", [])[1:])
+    drops = any(stage.keys() & {"$match", "$limit", "$skip"} for stage in case.command.get("pipeline", [])[1:])
     return drops and "xecutor error" in case.theirs.message and not case.ours.codes
 
 
