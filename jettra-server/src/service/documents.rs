@@ -39,7 +39,7 @@ pub struct Written {
 impl Written {
     /// The result of a single write.
     pub fn single(&self) -> Result<&WriteResult> {
-        self.results.last().ok_or_else(unexpected_result)
+        self.results.last().ok_or_else(|| unexpected_result(false))
     }
 }
 
@@ -58,7 +58,13 @@ pub struct StoredDocument {
     pub permit: Option<BudgetPermit>,
 }
 
-pub(super) fn unexpected_result() -> Error {
+/// The error for a result of another kind of command, which a client receives if it reuses a number of its session.
+pub(super) fn unexpected_result(is_replayed: bool) -> Error {
+    if is_replayed {
+        return Error::conflict(
+            "the session used this sequence number for another request: use a new number for each write",
+        );
+    }
     Error::internal("a write returned a result of the wrong kind")
 }
 
@@ -128,11 +134,13 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         return Ok(Written { results, rev: 0, index, created_indexes: Vec::new() });
     }
     let created_indexes = rules::prepare_new(service, &context.call, writes).await?;
+    let has_writes = !writes.is_empty();
     let committed = service.propose(context, op).await?;
-    let rev = committed.outcome.rev;
+    let (rev, is_replayed) = (committed.outcome.rev, committed.outcome.replayed);
     match committed.outcome.into_result()? {
+        Answer::Written(results) if is_replayed && has_writes && results.is_empty() => Err(unexpected_result(true)),
         Answer::Written(results) => Ok(Written { results, rev, index: committed.index, created_indexes }),
-        _ => Err(unexpected_result()),
+        _ => Err(unexpected_result(is_replayed)),
     }
 }
 

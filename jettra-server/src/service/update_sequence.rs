@@ -71,7 +71,7 @@ impl UpdateSequence {
                 Answer::Sequence(outcomes) => Progress::Applied(
                     outcomes.into_iter().map(|outcome| UpdateResult::of_outcome(outcome, committed.index)).collect(),
                 ),
-                _ => return Err(unexpected_result()),
+                _ => return Err(unexpected_result(false)),
             },
             // One statement may still be accepted: it is smaller, or a delete, or has the result of an earlier attempt.
             Err(e) if is_operation_error(&e) || matches!(e.code(), ErrorCode::Busy | ErrorCode::StorageFull) => {

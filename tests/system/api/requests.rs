@@ -75,6 +75,11 @@ async fn a_numbered_request_of_a_session_is_applied_once() {
         assert_eq!(again.body, first.body, "request {number}");
     }
     assert_eq!(cluster.nodes[0].get("/api/count?db=db1&col=things").await.ok()["count"], 4);
+
+    let (node, reused) = (&cluster.nodes[0], ("Jettra-Session", "other;1;0"));
+    node.send(node.request("POST", "/api/dbs").header(reused.0, reused.1).body(r#"{"name":"db2"}"#)).await.ok();
+    let response = save(node, reused, "{}").await;
+    assert_eq!(response.status, 409, "{}", response.shown());
 }
 
 #[tokio::test(flavor = "multi_thread")]
