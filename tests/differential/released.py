@@ -74,6 +74,15 @@ class Case:
         is_corrected = any(self.kind.endswith(model) and re.search(text, self.text) for model, text in patterns.items())
         return is_corrected or (is_reordered and self.old.stored == self.new.stored)
 
+    def has_a_specific_code(self) -> bool:
+        """Whether the same error has MongoDB's own code instead of BadValue."""
+        is_same_error = (self.old.message, self.old.stored) == (self.new.message, self.new.stored)
+        return self.old.code == "2" and self.new.code in ("31253", "31254") and is_same_error
+
+    def filters_before_it_fails(self) -> bool:
+        """Whether the release rejects an operand in a stage that a later `$match` now precedes."""
+        return self.is_newly_accepted(r"^\$\w+ takes ") and bool(re.search(r"\$(addFields|set)\b.*\$match", self.text))
+
     def joins_more_gaps(self) -> bool:
         """Whether a join on `r.x` differs only in foreign documents that have an element of `r` without `x`."""
         old, new = (json.loads(one.result, object_hook=without_gaps) for one in (self.old, self.new))
@@ -108,6 +117,8 @@ CORRECTIONS: dict[str, Callable[[Case], bool]] = {
     ),
     "an index finds another match first": Case.may_choose_another_match,
     "corner cases of operators follow MongoDB": Case.has_a_corrected_operator,
+    "a mixed projection has MongoDB's code": Case.has_a_specific_code,
+    "a filter runs before a stage that would fail": Case.filters_before_it_fails,
     "a limit is higher": lambda case: case.is_newly_accepted(r"the limit is|has more than \d+|are the most"),
     "projections compute and nest": lambda case: case.is_newly_accepted(r"takes 1 \(include\)|one of \$slice"),
 }
