@@ -110,10 +110,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
     let max_connections = values.number(keys::MAX_CONNECTIONS, default.max_connections)?;
     let default_drain = if values.switch(keys::DISTRIBUTED)? == Some(true) { CLUSTER_DRAIN } else { default.drain };
     let storage_engine = storage_engine(values)?.unwrap_or(default.storage_engine);
-    let data_dir =
-        path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?.unwrap_or(default.data_dir);
-    let engine_in_use = crate::raft::state_engine(&data_dir.join("state")).unwrap_or(storage_engine);
-    let default_cache_bytes = if engine_in_use == EngineKind::Sled { SMALL_CACHE_BYTES } else { default.cache_bytes };
+    let default_cache_bytes = if storage_engine == EngineKind::Sled { SMALL_CACHE_BYTES } else { default.cache_bytes };
     let mongo_port = Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0);
     let (mongo_replica_set, mongo_advertise) = replica_set(values, &advertise_url, mongo_port)?.unzip();
     Ok(Config {
@@ -121,7 +118,8 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         mongo_replica_set,
         mongo_advertise,
         probe_port: Some(values.number(keys::PROBE_PORT, 0)?).filter(|port| *port > 0),
-        data_dir,
+        data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
+            .unwrap_or(default.data_dir),
         backup_dir: path(values, keys::BACKUP_DIR, "a directory, such as /mnt/backups")?,
         distributed: values.switch(keys::DISTRIBUTED)?.unwrap_or(default.distributed),
         node_id: parsed(values, keys::NODE_ID)?,

@@ -304,12 +304,3 @@ fn service_links_do_not_override_ports() {
     let Loaded { config, warnings, .. } = Config::resolve(Some(&file), &env, &Flags::default()).unwrap();
     assert_eq!((config.port, config.mongo_port, config.probe_port, warnings.len()), (9000, None, None, 3));
 }
-
-#[test]
-fn an_existing_sled_store_keeps_the_small_cache() {
-    let dir = tempfile::tempdir().unwrap();
-    let options = crate::storage::Options { engine: crate::storage::EngineKind::Sled, ..Default::default() };
-    drop(crate::raft::StateStore::open(&dir.path().join("state"), &options).unwrap());
-    let loaded = from_file(&serde_json::json!({ "DataDir": dir.path() }).to_string()).unwrap();
-    assert_eq!(loaded.config.cache_bytes, 24 << 20);
-}
