@@ -63,6 +63,7 @@ async fn rules_have_a_limit_per_database_and_in_total() {
     let file = node.post("/api/backup?db=a", "").await.ok()["file"].take();
     node.post("/api/restore", json!({ "file": file, "db": "copy" })).await.ok();
     node.restart().await;
+    node.wait_for_readiness(200).await;
     for db in ["a", "b", "c", "copy"] {
         let path = format!("/api/doc?db={db}&col=c");
         post(&node, &path, &json!({ "s": "y" })).await.error("validation_failed");
