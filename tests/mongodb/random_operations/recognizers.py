@@ -138,7 +138,7 @@ def spells_a_subnormal_double(case: Case) -> bool:
 def reorders_a_removed_field(case: Case) -> bool:
     """The outcomes consist of the same words and values."""
     ours, theirs = (sorted(re.findall(r"[^\s{},]+", str(one))) for one in (case.ours, case.theirs))
-    removes = re.search(r"preserveNullAndEmptyArrays: true|\$unset: |\$setField.*\$unsetField", show(case.command))
+    removes = re.search(r"preserveNullAndEmptyArrays: true|\$setField.*\$unsetField", show(case.command))
     return bool(removes) and ours == theirs
 
 
