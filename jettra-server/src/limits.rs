@@ -72,7 +72,7 @@ pub const SLOW_QUERY_SHAPES: usize = 500;
 pub const SCAN_TURN: Duration = Duration::from_secs(2);
 /// How long a query takes at most that does not say otherwise, unless it is for a whole collection.
 pub const QUERY: Duration = Duration::from_secs(30);
-/// Indexes that are built at once.
+/// Build steps that are proposed at once. One step may advance several indexes of a collection.
 pub const INDEX_BUILDS: usize = 2;
 /// How long an answer that makes an index waits until it is ready.
 pub const INDEX_BUILD: Duration = Duration::from_secs(30);
