@@ -120,6 +120,8 @@ pub const LOAD_COUNTS: u64 = 8;
 pub const TRANSACTION_RELAY: u64 = 8;
 /// From this level on, the `transaction` call can explain a count or a pipeline.
 pub const EXPLAIN_RELAY: u64 = 9;
+/// From this level on, a failed index names a document that it cannot hold by the id that clients use.
+pub const FAILED_INDEX_IDS: u64 = 9;
 /// From this level on, the stored errors of transaction conflicts have their current wording.
 pub const CONFLICT_MESSAGES: u64 = 9;
 /// The level from which on there are indexes.

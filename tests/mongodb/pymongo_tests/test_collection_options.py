@@ -61,7 +61,7 @@ class CollectionOptions(DatabaseCase):
     def test_only_the_violated_one_of_several_indexes_is_dropped(self) -> None:
         self.db.users.insert_one({"a": [1, 2], "b": [1, 2]})
         indexes = [{"name": name, "key": dict.fromkeys(name, 1)} for name in ["a", "ab", "b"]]
-        with self.assert_fails(67):
+        with self.assert_fails(171):
             self.db.command("createIndexes", "users", indexes=indexes)
         self.assertEqual(set(self.db.users.index_information()) - {"b"}, {"_id_", "a"})
 

@@ -298,11 +298,17 @@ async fn explain_failure(
         return error;
     }
     let (model, ids) = (definition.model, error.detail("ids").and_then(Value::as_array).cloned().unwrap_or_default());
-    let [Value::String(id), _, ..] = &ids[..] else { return fail(Cause::CANNOT_CREATE_INDEX, error.message()) };
-    let error = error.with("index", definition.name.as_str());
+    let id = ids.first().and_then(Value::as_str).unwrap_or_default();
     let found =
         async { documents::get(request.service, context, namespace.clone(), DocumentId::of_text(id, model)?).await };
-    match found.await.ok().and_then(|found| found.document).filter(|_| model.is_bson()) {
+    let document = found.await.ok().and_then(|found| found.document).filter(|_| model.is_bson());
+    if ids.len() < 2 {
+        let fault = document.and_then(|document| definition.keys_of(&document.body).err());
+        let is_parallel = fault.is_some_and(|fault| Cause::of(&fault) == Cause::PARALLEL_ARRAYS);
+        return fail(if is_parallel { Cause::PARALLEL_ARRAYS } else { Cause::CANNOT_CREATE_INDEX }, error.message());
+    }
+    let error = error.with("index", definition.name.as_str());
+    match document {
         Some(document) => duplicate_key(error, &definition.keys, model.value(&document.body)),
         None => error,
     }

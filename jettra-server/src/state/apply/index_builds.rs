@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::indexes::{
     BACKGROUND_STEPS, CHANGED, ENTRY_OVERHEAD, UNCHANGED, fail, forget_entries, set, update_expiry_entry,
 };
+use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::feature;
@@ -93,8 +94,7 @@ fn add_documents(
             }
             Err(id) => {
                 let why = format!("indexing document {} exceeds the work limit of one write", shown_in(&id, model));
-                forget_entries(stage, index);
-                return set(stage, Index { state: IndexState::Failed { why, ids: vec![id] }, ..index.clone() });
+                return fail_at(stage, index, why, &id);
             }
         }
     }
@@ -107,11 +107,7 @@ fn add_documents(
             Ok(keys) => keys,
             Err(error) => {
                 let why = format!("document {} cannot be in it: {}", shown_in(id, model), error.message());
-                forget_entries(stage, index);
-                return set(
-                    stage,
-                    Index { state: IndexState::Failed { why, ids: vec![id.to_owned()] }, ..index.clone() },
-                );
+                return fail_at(stage, index, why, id);
             }
         };
         most = most.max(keys.len());
@@ -151,6 +147,14 @@ fn add_documents(
     };
     let is_multikey = index.is_multikey || most > 1;
     set(stage, Index { state, is_multikey, contents, ..index.clone() })
+}
+
+/// Ends a build at a document that the index cannot hold.
+fn fail_at(stage: &mut Stage<'_>, index: &Index, why: String, id: &str) -> Result<()> {
+    let is_for_client = stage.core.feature_level >= feature::FAILED_INDEX_IDS;
+    let id = if is_for_client { for_client(id, None, index.definition.model).into_owned() } else { id.to_owned() };
+    forget_entries(stage, index);
+    set(stage, Index { state: IndexState::Failed { why, ids: vec![id] }, ..index.clone() })
 }
 
 /// Gives the documents after an id their expiry entries.
