@@ -14,7 +14,7 @@ use crate::offline::{recover, repair, salvage};
 use crate::sys::signals::Signals;
 use crate::sys::{fd_limit, permissions, stdio};
 use crate::{legacy, limits};
-use crate::{node, planted, tls};
+use crate::{node, planted, raft, tls};
 use clap::{CommandFactory, Parser};
 use tokio::sync::oneshot;
 
@@ -84,11 +84,14 @@ fn told(text: &[u8]) -> u8 {
 }
 
 fn run(args: RunArgs) -> u8 {
-    let loaded = match Config::load(args.config.as_ref().or(args.config_file.as_ref()).map(AsRef::as_ref), &args.flags)
-    {
+    let file = args.config.as_ref().or(args.config_file.as_ref());
+    let mut loaded = match Config::load(file.map(AsRef::as_ref), &args.flags) {
         Ok(loaded) => loaded,
         Err(error) => return refuse(&error),
     };
+    if let Some(engine) = raft::state_engine(&loaded.config.data_dir.join("state")) {
+        loaded.adapt_to(engine);
+    }
     if args.print_config {
         let complain = |text: &String| stdio::complain(format_args!("jettra-server: warning: {text}"));
         loaded.warnings.iter().for_each(complain);

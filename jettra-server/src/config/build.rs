@@ -45,6 +45,19 @@ impl Config {
 /// The least default of `CacheBytes`. It is also that of sled, whose cache does not follow the size of the data.
 const SMALL_CACHE_BYTES: usize = 24 * MIB;
 
+impl Loaded {
+    /// Sizes the default cache for the engine of an existing data directory, which may not be `StorageEngine`.
+    pub(crate) fn adapt_to(&mut self, engine: EngineKind) {
+        if !self.sources.contains_key(keys::CACHE_BYTES.name) {
+            self.config.cache_bytes = default_cache_bytes(engine);
+        }
+    }
+}
+
+fn default_cache_bytes(engine: EngineKind) -> usize {
+    if engine == EngineKind::Sled { SMALL_CACHE_BYTES } else { defaults().cache_bytes }
+}
+
 pub(super) fn defaults() -> Config {
     let memory = crate::sys::host_metrics::memory_limit().unwrap_or(0);
     let timings = Timings::default();
@@ -110,7 +123,6 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
     let max_connections = values.number(keys::MAX_CONNECTIONS, default.max_connections)?;
     let default_drain = if values.switch(keys::DISTRIBUTED)? == Some(true) { CLUSTER_DRAIN } else { default.drain };
     let storage_engine = storage_engine(values)?.unwrap_or(default.storage_engine);
-    let default_cache_bytes = if storage_engine == EngineKind::Sled { SMALL_CACHE_BYTES } else { default.cache_bytes };
     let mongo_port = Some(values.number(keys::MONGO_PORT, 0)?).filter(|port| *port > 0);
     let (mongo_replica_set, mongo_advertise) = replica_set(values, &advertise_url, mongo_port)?.unzip();
     Ok(Config {
@@ -151,7 +163,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         max_answer_bytes: max_answer_bytes(values, max_body_bytes, default.max_answer_bytes)?,
         query_memory_bytes: values.number(keys::QUERY_MEMORY_BYTES, default.query_memory_bytes)?,
         storage_engine,
-        cache_bytes: values.number(keys::CACHE_BYTES, default_cache_bytes)?,
+        cache_bytes: values.number(keys::CACHE_BYTES, default_cache_bytes(storage_engine))?,
         write_buffer_bytes: values.number(keys::WRITE_BUFFER_BYTES, default.write_buffer_bytes)?,
         log_retain_entries: values.number(keys::LOG_RETAIN_ENTRIES, default.log_retain_entries)?,
         log_retain_bytes: values.number(keys::LOG_RETAIN_BYTES, default.log_retain_bytes)?,

@@ -122,6 +122,7 @@ async fn a_directory_keeps_its_engine_through_a_snapshot_a_refetch_and_a_recover
     node.start().await;
     serves(node, "kept").await;
     assert!(store(node) != before && uses_sled(node), "after a snapshot");
+    assert_eq!(node.get("/api/config").await.ok()["CacheBytes"], 24 << 20, "the default cache is that of sled");
     for command in ["repair --refetch --data-dir data", "recover --apply data"] {
         node.stop_gracefully().await;
         let (code, printed) = run(node, command).await;
