@@ -243,6 +243,9 @@ impl Call {
             EXTENDED_OPTIONS.iter().filter_map(|name| Some((*name, given.member(name)?.to_vec()))).collect();
         index.is_unique = options.truth("unique")?;
         index.is_sparse = options.truth("sparse")?;
+        if self.model.is_bson() && given.member("sparse").is_some() && !index.is_sparse {
+            index.options.push(("listsSparse", b"true".to_vec()));
+        }
         index.name =
             options.read("name", "a string", |json| (json.kind() == Kind::String).then(|| json.text().into_owned()))?;
         let seconds = |json: Value<'_>| json.integer()?.try_into().ok();
