@@ -66,6 +66,9 @@ async fn a_hint_steers_every_command() {
                 let reply = explain(&mut connection, db, &command).await;
                 assert_eq!(reply["executionStats"]["totalKeysExamined"], keys, "{command}: {reply}");
                 assert_eq!(reply["executionStats"]["totalDocsExamined"], documents, "{command}: {reply}");
+                let root = &reply["queryPlanner"]["winningPlan"]["stage"];
+                assert_eq!(root == "DELETE", command.contains_key("delete"), "{command}: {reply}");
+                assert_eq!(root == "UPDATE", command.contains_key("update"), "{command}: {reply}");
             }
         }
         let unusable = doc! { "find": "items", "filter": { "plain": 7 }, "hint": "b" };

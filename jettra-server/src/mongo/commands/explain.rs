@@ -62,9 +62,13 @@ async fn run(request: &Request<'_>, command: &Fields<'_>, wants_statistics: bool
     out.document("queryPlanner");
     out.string("namespace", &format!("{}.{}", namespace.0, namespace.1));
     out.json("parsedQuery", &cost.run(|| parsed_query(&statement)), model)?;
+    let write_stage = match &statement {
+        Operation::Modify { modification, .. } => Some(if modification.change.is_some() { "UPDATE" } else { "DELETE" }),
+        _ => None,
+    };
     let outcome = request.execute(namespace.0, model, Operation::Explain(Box::new(statement))).await?;
     let report = read::collect(request, model, outcome).await?;
-    let (report, stages) = (model.value(&report), Stages { indexes: &indexes, has_statistics: false });
+    let (report, stages) = (model.value(&report), Stages { indexes: &indexes, write_stage, has_statistics: false });
     cost.run(|| write_plans(out, stages, report))?;
     out.end();
     if wants_statistics {

@@ -11,6 +11,8 @@ use crate::state::Index;
 #[derive(Clone, Copy)]
 pub struct Stages<'a> {
     pub indexes: &'a [(Arc<Index>, u64)],
+    /// `UPDATE` or `DELETE`, if the plan is the search of a write.
+    pub write_stage: Option<&'static str>,
     /// Whether the stages show the keys and documents that they examined.
     pub has_statistics: bool,
 }
@@ -27,13 +29,14 @@ fn text(step: Value<'_>, name: &str) -> String {
 impl Stages<'_> {
     /// Writes the root stage of a report, or of one of its rejected plans, into the open document.
     pub fn write(self, out: &mut Writer, report: Value<'_>) -> Result<()> {
-        if report.member("sortInMemory").is_none_or(|sorts| sorts != b"true") {
-            return self.documents(out, report);
+        let sort = report.member("sortInMemory").is_some_and(|sorts| sorts == b"true").then_some("SORT");
+        let outer = [self.write_stage, sort];
+        for stage in outer.iter().flatten() {
+            out.string("stage", stage);
+            out.document("inputStage");
         }
-        out.string("stage", "SORT");
-        out.document("inputStage");
         self.documents(out, report)?;
-        out.end();
+        outer.iter().flatten().for_each(|_| out.end());
         Ok(())
     }
 
