@@ -180,7 +180,7 @@ DIFFERENCES = {
     "a removed field comes last when it is set again": Difference(
         {
             "aggregate": "c",
-            "pipeline": [{"$unwind": {"path": "$a", "preserveNullAndEmptyArrays": True}}, {"$set": {"a.z": 1}}],
+            "pipeline": [{"$unset": "a"}, {"$set": {"a": {"$type": "$$ROOT"}}}],
             "cursor": {},
         },
         [{"_id": 1, "a": [], "b": 1}],

@@ -138,8 +138,11 @@ def spells_a_subnormal_double(case: Case) -> bool:
 def reorders_a_removed_field(case: Case) -> bool:
     """The outcomes consist of the same words and values."""
     ours, theirs = (sorted(re.findall(r"[^\s{},]+", str(one))) for one in (case.ours, case.theirs))
-    removes = re.search(r"preserveNullAndEmptyArrays: true|\$setField.*\$unsetField", show(case.command))
-    return bool(removes) and ours == theirs
+    command = show(case.command)
+    removes = re.search(r"preserveNullAndEmptyArrays: true|\$unset: ", command)
+    # The enclosing object is read or unwound before the field is set again.
+    exposes = re.search(r"\$\$(ROOT|CURRENT)|\$un(wind|set).*\$unwind|\$\w+\.\w|\$unset: [^}]*\w\.\w", command)
+    return ours == theirs and bool((removes and exposes) or re.search(r"\$setField.*\$unsetField", command))
 
 
 def sorts_twice_by_one_array(case: Case) -> bool:

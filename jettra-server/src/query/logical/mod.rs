@@ -3,7 +3,7 @@
 //! - `plan`: a scan and its stages. Joins, unions and facets contain further plans
 //! - `demand`: what the stages need from the scan
 //! - `parse`: the table of pipeline stages; `bind`: variables of `let`
-//! - `shape`, `projection`, `columns`: the fields of a result
+//! - `shape`, `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
 //! - `group`, `accumulator`, `ranking`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`: the operands of those stages
 //! - `target`: the operands of `$out` and `$merge`
@@ -22,6 +22,7 @@ pub(super) mod lookup;
 mod order;
 mod parse;
 mod plan;
+mod positions;
 mod projection;
 mod ranking;
 mod redact;

@@ -13,6 +13,7 @@ use super::group::Group;
 use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
 use super::plan::{Input, Lookup, Operator, Pipeline, Plan, Stage};
+use super::positions;
 use super::shape::Shape;
 use super::target::Target;
 use super::unwind::Unwind;
@@ -228,6 +229,9 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
         let operators = parse(operand, &here)?;
         check_search(&name, &operators, first + n == 0).map_err(|error| error.with_location(&*here.text))?;
         stages.extend(operators.into_iter().map(|operator| Stage { label: label.clone(), operator }));
+    }
+    if at.model.is_bson() {
+        positions::keep(&mut stages);
     }
     let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.regexes.load(Ordering::Relaxed);
     Ok(Pipeline { stages, target, model: at.model, memory })

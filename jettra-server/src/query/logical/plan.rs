@@ -17,6 +17,7 @@ use super::shape::Shape;
 use super::target::Target;
 use super::unwind::Unwind;
 use crate::document::expression::Expression;
+use crate::document::field_set::FieldSet;
 use crate::document::filter::quoted;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::metadata;
@@ -274,6 +275,32 @@ impl Operator {
                 | Operator::Lookup(_)
                 | Operator::GraphLookup(_)
         )
+    }
+
+    /// The fields that it needs in its input, given those that are needed in its output.
+    pub(in crate::query) fn inputs(&self, mut fields: FieldSet) -> FieldSet {
+        match self {
+            Operator::Group(group) | Operator::AutoBuckets(group, _) => return group.inputs(),
+            Operator::Count(_) => return FieldSet::EMPTY,
+            Operator::Shape(shape) => return shape.inputs(fields),
+            Operator::Replace(root) => {
+                fields = FieldSet::EMPTY;
+                root.add_inputs(&mut fields);
+            }
+            Operator::Match(filter) => filter.test.add_inputs(&mut fields),
+            Operator::Sort { key: SortKey::Paths(sort), .. } => {
+                sort.parts.iter().for_each(|part| fields.add_path(&part.path));
+                fields.add("_id");
+            }
+            Operator::Unwind(unwind) => fields.add_path(&unwind.path),
+            Operator::Lookup(lookup) => {
+                lookup.operands.on.iter().for_each(|on| fields.add_path(&on.local));
+                lookup.operands.variables.iter().for_each(|(_, value)| value.add_inputs(&mut fields));
+            }
+            Operator::Skip(_) | Operator::Limit(_) | Operator::Union(_) => {}
+            _ => return FieldSet::ALL,
+        }
+        fields
     }
 
     /// Whether it treats each document by itself, and leaves these top-level fields as they are.

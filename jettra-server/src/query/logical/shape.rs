@@ -1,7 +1,7 @@
-//! `$project`, `$addFields` and `$unset`: which members of a document stay, go, or get a new value.
+//! `$project`, `$addFields` and `$unset`: the fields of a document that are kept, removed or set.
 //!
-//! A member that is there keeps its place, also with a new value; new ones come last, in the order in which they were
-//! written. Over an array, what is said of its members is done to each element.
+//! An existing field keeps its position when it is set. New fields come last, in the order of the stage. A path through
+//! an array applies to each element.
 
 use std::collections::HashMap;
 
@@ -25,6 +25,8 @@ use crate::limits;
 
 /// This many parts are searched faster than hashed.
 const SEARCHED_PARTS: usize = 16;
+/// Begins the name of a placeholder. No checked document contains an unescaped control character.
+const PLACEHOLDER: char = '\u{2}';
 
 /// What becomes of an object's members.
 #[derive(Debug, Clone)]
@@ -43,6 +45,8 @@ pub struct Shape {
 enum Part {
     Stays,
     Goes,
+    /// The field is removed, and a placeholder keeps its position for a later stage that sets it.
+    LeavesPlaceholder,
     Gets(Expression),
     /// It gets the value that [`Shape::apply`] is given.
     GetsGiven,
@@ -71,7 +75,7 @@ impl Collate for Shape {
             match part {
                 Part::Gets(value) => value.collate(collation),
                 Part::Inside(shape) => shape.collate(collation),
-                Part::Stays | Part::Goes | Part::GetsGiven => {}
+                Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::GetsGiven => {}
             }
         }
     }
@@ -175,7 +179,7 @@ impl Shape {
 
     /// Whether the path meets none that is there.
     fn insert(&mut self, path: &Path, part: Part) -> bool {
-        let sets = matches!(part, Part::Gets(_) | Part::GetsGiven);
+        let sets = part.sets();
         let (mut shape, mut names) = (self, path.names().peekable());
         while let Some(name) = names.next() {
             shape.sets |= sets;
@@ -235,7 +239,11 @@ impl Shape {
             && let Some(Ok(field)) = fields.next()
         {
             let Some(n) = self.position(&field.key()) else {
-                if self.others_stay {
+                let awaited = field.raw_key().starts_with(PLACEHOLDER).then(|| self.position(&field.key()[1..]));
+                if let Some(n) = awaited.flatten().filter(|n| self.parts[*n].1.sets()) {
+                    is_present[n] = true;
+                    self.write_new(n, source, &mut writer)?;
+                } else if self.others_stay {
                     writer.raw_key(field.raw_key()).extend_from_slice(field.value);
                 }
                 continue;
@@ -248,6 +256,7 @@ impl Shape {
             match part {
                 Part::Stays => writer.raw_key(field.raw_key()).extend_from_slice(field.value),
                 Part::Goes => {}
+                Part::LeavesPlaceholder => writer.raw_key(&format!("{PLACEHOLDER}{}", field.raw_key())).push(b'0'),
                 Part::Gets(_) | Part::GetsGiven => {
                     if let Some(value) = part.value(source)? {
                         source.append(writer.raw_key(field.raw_key()), &value)?;
@@ -260,18 +269,41 @@ impl Shape {
                 }
             }
         }
-        for ((name, part), _) in self.parts.iter().zip(is_present).filter(|(_, is_present)| !is_present) {
-            match part {
-                Part::Inside(shape) if shape.sets => shape.write_object(b"{}", source, writer.key(name))?,
-                part => {
-                    if let Some(value) = part.value(source)? {
-                        source.append(writer.key(name), &value)?;
-                    }
-                }
-            }
+        for n in (0..is_present.len()).filter(|n| !is_present[*n]) {
+            self.write_new(n, source, &mut writer)?;
         }
         writer.end();
         Ok(())
+    }
+
+    /// Writes the field of part `n` into an object that lacks it.
+    fn write_new(&self, n: usize, source: Source<'_>, writer: &mut ObjectWriter<'_>) -> Result<()> {
+        match &self.parts[n] {
+            (name, Part::Inside(shape)) if shape.sets => shape.write_object(b"{}", source, writer.key(name)),
+            (name, part) => part.value(source)?.map_or(Ok(()), |value| source.append(writer.key(name), &value)),
+        }
+    }
+
+    /// Makes the removal of each path that `is_set_later` accepts leave a placeholder.
+    pub(super) fn keep_positions(&mut self, above: &[&str], is_set_later: &mut dyn FnMut(&[&str]) -> bool) {
+        for (name, part) in self.parts.iter_mut().filter(|_| self.others_stay) {
+            let path = [above, &[name]].concat();
+            match part {
+                Part::Goes if is_set_later(&path) => *part = Part::LeavesPlaceholder,
+                Part::Inside(shape) => shape.keep_positions(&path, is_set_later),
+                _ => {}
+            }
+        }
+    }
+
+    /// Whether it fills a placeholder at this path; `None` if the placeholder passes unchanged.
+    pub(super) fn fills(&self, path: &[&str]) -> Option<bool> {
+        let Some((name, below)) = path.split_first().filter(|_| self.others_stay) else { return Some(false) };
+        match &self.parts[self.position(name)?].1 {
+            part if below.is_empty() => part.sets().then_some(true),
+            Part::Inside(shape) => shape.fills(below),
+            _ => Some(false),
+        }
     }
 
     /// The top-level fields that it needs in its input, given those that are needed in its output.
@@ -283,12 +315,13 @@ impl Shape {
         fields
     }
 
-    fn add_expression_inputs(&self, fields: &mut FieldSet) {
+    /// Adds the top-level fields that its expressions read.
+    pub(super) fn add_expression_inputs(&self, fields: &mut FieldSet) {
         for (_, part) in &self.parts {
             match part {
                 Part::Gets(expression) => expression.add_inputs(fields),
                 Part::Inside(shape) => shape.add_expression_inputs(fields),
-                Part::Stays | Part::Goes | Part::GetsGiven => {}
+                Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::GetsGiven => {}
             }
         }
     }
@@ -317,11 +350,15 @@ impl Shape {
 }
 
 impl Part {
+    fn sets(&self) -> bool {
+        matches!(self, Part::Gets(_) | Part::GetsGiven) || matches!(self, Part::Inside(shape) if shape.sets)
+    }
+
     fn value<'a>(&'a self, source: Source<'a>) -> Result<Evaluated<'a>> {
         match self {
             Part::Gets(expression) => expression.evaluate(source.document),
             Part::GetsGiven => Ok(source.given.map(Into::into)),
-            Part::Stays | Part::Goes | Part::Inside(_) => Ok(None),
+            Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::Inside(_) => Ok(None),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::document::field_set::FieldSet;
 use crate::document::metadata;
-use crate::query::logical::{Operator, Plan, SortKey};
+use crate::query::logical::{Operator, Plan};
 
 pub(super) fn rewrite(plan: &mut Plan) {
     let stages = &mut plan.pipeline.stages;
@@ -13,7 +13,7 @@ pub(super) fn rewrite(plan: &mut Plan) {
     for stage in stages[first..].iter_mut().rev() {
         // Metadata also passes the stages that drop all other fields.
         let needs_metadata = needed.names().is_none_or(|names| names.iter().any(|name| &**name == metadata::FIELD));
-        needed = inputs(&stage.operator, needed);
+        needed = stage.operator.inputs(needed);
         if needs_metadata && stage.operator.is_one_to_one() {
             needed.add(metadata::FIELD);
         }
@@ -23,32 +23,6 @@ pub(super) fn rewrite(plan: &mut Plan) {
             Arc::make_mut(unwind).needed = needed.clone();
         }
     }
-}
-
-/// The fields that an operator needs in its input, given those that are needed in its output.
-fn inputs(operator: &Operator, mut fields: FieldSet) -> FieldSet {
-    match operator {
-        Operator::Group(group) | Operator::AutoBuckets(group, _) => return group.inputs(),
-        Operator::Count(_) => return FieldSet::EMPTY,
-        Operator::Shape(shape) => return shape.inputs(fields),
-        Operator::Replace(root) => {
-            fields = FieldSet::EMPTY;
-            root.add_inputs(&mut fields);
-        }
-        Operator::Match(filter) => filter.test.add_inputs(&mut fields),
-        Operator::Sort { key: SortKey::Paths(sort), .. } => {
-            sort.parts.iter().for_each(|part| fields.add_path(&part.path));
-            fields.add("_id");
-        }
-        Operator::Unwind(unwind) => fields.add_path(&unwind.path),
-        Operator::Lookup(lookup) => {
-            lookup.operands.on.iter().for_each(|on| fields.add_path(&on.local));
-            lookup.operands.variables.iter().for_each(|(_, value)| value.add_inputs(&mut fields));
-        }
-        Operator::Skip(_) | Operator::Limit(_) | Operator::Union(_) => {}
-        _ => return FieldSet::ALL,
-    }
-    fields
 }
 
 #[cfg(test)]

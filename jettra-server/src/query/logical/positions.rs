@@ -1,0 +1,99 @@
+//! As in MongoDB, a field that one stage removes and a later one sets returns to its position.
+//!
+//! The first stage leaves a placeholder, but only if the second is certain to replace it before any stage can see it.
+
+use std::sync::Arc;
+
+use super::plan::{Operator, Stage};
+use crate::document::field_set::FieldSet;
+
+/// The comparisons of a removed field with a later stage, for one pipeline.
+const MAX_COMPARISONS: usize = 4_096;
+
+pub(super) fn keep(stages: &mut [Stage]) {
+    let mut comparisons = 0..MAX_COMPARISONS;
+    for n in 1..stages.len() {
+        let (earlier, later) = stages.split_at_mut(n);
+        let removal = match &mut earlier[n - 1].operator {
+            Operator::Shape(shape) => Arc::make_mut(shape),
+            Operator::Unwind(unwind) if unwind.keeps_empty => &mut Arc::make_mut(unwind).without,
+            _ => continue,
+        };
+        removal.keep_positions(&[], &mut |path| {
+            later.iter().zip(&mut comparisons).find_map(|(stage, _)| fills(&stage.operator, path)) == Some(true)
+        });
+    }
+}
+
+/// Whether an operator fills a placeholder at this path; `None` if the placeholder passes unseen.
+fn fills(operator: &Operator, path: &[&str]) -> Option<bool> {
+    let mut read = FieldSet::EMPTY;
+    match operator {
+        Operator::Shape(shape) => shape.add_expression_inputs(&mut read),
+        _ => read = operator.inputs(read),
+    }
+    if read.names().is_none_or(|names| path.len() > 1 && names.iter().any(|name| **name == *path[0])) {
+        return Some(false);
+    }
+    match operator {
+        Operator::Shape(shape) => shape.fills(path),
+        Operator::Lookup(lookup) => lookup.operands.into.fills(path),
+        Operator::Match(_) | Operator::Sort { .. } | Operator::Skip(_) | Operator::Limit(_) => None,
+        _ => Some(false),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use proptest::prelude::*;
+
+    use crate::document::ValueModel;
+    use crate::query::exec::run_on_documents;
+    use crate::query::logical::Pipeline;
+    use crate::query::memory::Budget;
+
+    const STAGES: &[&str] = &[
+        r#"{"$unset":["a","d.e"]}"#,
+        r#"{"$project":{"b":0}}"#,
+        r#"{"$project":{"a":1,"d":1}}"#,
+        r#"{"$unwind":{"path":"$b","preserveNullAndEmptyArrays":true}}"#,
+        r#"{"$unwind":{"path":"$b","preserveNullAndEmptyArrays":true,"includeArrayIndex":"b"}}"#,
+        r#"{"$set":{"a":{"$ifNull":["$a",7]}}}"#,
+        r#"{"$set":{"a":"$$REMOVE","b.z":1}}"#,
+        r#"{"$set":{"d.e":2}}"#,
+        r#"{"$set":{"d":"$c"}}"#,
+        r#"{"$set":{"copy":"$d"}}"#,
+        r#"{"$set":{"copy":"$$ROOT"}}"#,
+        r#"{"$lookup":{"from":"f","localField":"b","foreignField":"y","as":"b"}}"#,
+        r#"{"$match":{"a":{"$exists":false}}}"#,
+        r#"{"$sort":{"a":1}}"#,
+    ];
+
+    fn run(stages: &[&str], rows: &[Bytes]) -> Vec<Bytes> {
+        let pipeline = Pipeline::parse(format!("[{}]", stages.join(",")).as_bytes(), ValueModel::Bson).unwrap();
+        run_on_documents(&pipeline, rows, Budget::standalone(|| Ok(()))).unwrap()
+    }
+
+    fn documents() -> [Bytes; 1] {
+        [Bytes::from(r#"{"_id":1,"a":1,"b":[],"\u0002a":3,"d":[{"e":1,"f":2}],"c":4}"#)]
+    }
+
+    #[test]
+    fn a_field_returns_to_its_position() {
+        let stages = [STAGES[0], STAGES[3], STAGES[12], STAGES[11], STAGES[7], STAGES[5]];
+        let expected = r#"{"_id":1,"a":7,"b":[],"\u0002a":3,"d":[{"e":2,"f":2}],"c":4}"#;
+        assert_eq!(run(&stages, &documents()), [expected]);
+    }
+
+    proptest! {
+        #[test]
+        fn placeholders_change_only_the_order_of_fields(stages in prop::collection::vec(prop::sample::select(STAGES), 2..6)) {
+            let unordered = |rows: Vec<Bytes>| -> Vec<serde_json::Value> {
+                rows.iter().map(|row| serde_json::from_slice(row).unwrap()).collect()
+            };
+            let one_by_one = stages.chunks(1).fold(documents().to_vec(), |rows, stage| run(stage, &rows));
+            prop_assert_eq!(unordered(run(&stages, &documents())), unordered(one_by_one));
+        }
+    }
+}
