@@ -28,6 +28,11 @@ const REMEMBERED_BYTES: usize = 128;
 
 /// The matching documents of an [ordered](Access::is_ordered) path.
 pub fn hits(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
+    reader.verified(candidates(reader, path), path)
+}
+
+/// The hits of an ordered path before [`Reader::verify`].
+pub fn candidates(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
     let mut streams = Vec::new();
     for branch in path.branches() {
         if let Access::Documents { ids, .. } = branch {
@@ -39,7 +44,7 @@ pub fn hits(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
             streams.extend(each.map(|mut stream| (items(move || stream.next_hit()), Some(access.clone()))));
         }
     }
-    reader.verified(if streams.len() == 1 { streams.remove(0).0 } else { merge(reader.clone(), streams) }, path)
+    if streams.len() == 1 { streams.remove(0).0 } else { merge(reader.clone(), streams) }
 }
 
 /// Merges ordered streams. A document that is in several of them is returned once.

@@ -2,8 +2,8 @@
 //!
 //! Each round doubles a cost allowance. A path wins if its index entries end while their documents would still fit
 //! into the allowance, which is found without reading those documents. If only the first rows are wanted, an ordered
-//! path also wins by producing them. The winner continues where its trial ended, and the work of each loser is within a
-//! small multiple of the winner's.
+//! path also wins by producing them. Each trial continues where its last round ended, and so does the winner. The work
+//! of each loser is within a small multiple of the winner's.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::ordered;
 use super::reader::{FETCH_COST, Hit, Reader, Work};
 use super::unordered::{Collector, max_ids};
 use crate::error::Result;
-use crate::query::optimize::access::Access;
+use crate::query::optimize::access::{Access, Sortedness};
 use crate::query::source::Items;
 
 /// The documents that the first round allows beyond the wanted ones.
@@ -19,7 +19,9 @@ const FIRST_DOCUMENTS: u64 = 14;
 /// A larger number of wanted rows is extrapolated.
 const MAX_TRIAL_ROWS: u64 = 256;
 /// Further documents of a trial are read again if it wins.
-const MAX_KEPT_BYTES: usize = 1 << 20;
+const MAX_KEPT_BYTES: usize = 512 << 10;
+/// In the first round, a path that sorts ties by their keys gets this share of the allowance for one run.
+const FIRST_RUN_DIVISOR: u64 = 4;
 
 /// The work that the winner has already done.
 pub enum Progress {
@@ -54,10 +56,12 @@ fn compete(
     let goal = reader.scan.row_goal().map(|goal| (goal as u64).clamp(1, max_ids(reader)));
     let narrowed = paths.iter().enumerate().filter(|(_, path)| path.is_narrowed());
     let mut collectors: Vec<_> = narrowed.map(|(n, path)| (n, Collector::new(fork(n), path))).collect();
-    // The ordered paths, each with an estimate of the cost at which it reaches the goal.
     let ordered = (0..paths.len()).filter(|n| paths[*n].is_ordered());
-    let mut estimates: Vec<_> = ordered.filter_map(|n| Some((goal? * FETCH_COST, n))).collect();
-    let mut allowance = FETCH_COST * (FIRST_DOCUMENTS + goal.unwrap_or(0).min(MAX_TRIAL_ROWS));
+    let runner = |path| Some(Runner { path, estimate: goal? * FETCH_COST, trial: None });
+    let mut runners: Vec<_> = ordered.filter_map(runner).collect();
+    let (goal, wanted) = goal.map_or((1, 0), |goal| (goal, goal.min(MAX_TRIAL_ROWS)));
+    let first_allowance = FETCH_COST * (FIRST_DOCUMENTS + wanted);
+    let mut allowance = first_allowance;
     loop {
         let (mut best, mut limit) = (None, allowance);
         for (position, (_, collector)) in collectors.iter_mut().enumerate() {
@@ -68,34 +72,88 @@ fn compete(
         if let Some((n, collector)) = best.map(|position| collectors.swap_remove(position)) {
             return Ok((n, (!paths[n].is_ordered()).then(|| Progress::Ids(collector.into()))));
         }
-        estimates.sort_unstable();
-        for (estimate, n) in estimates.iter_mut().filter(|(estimate, _)| *estimate <= allowance) {
-            match try_rows(fork(*n), &paths[*n], goal.unwrap_or(1), 3 * allowance / 2) {
-                Ok(progress) => return Ok((*n, Some(progress))),
-                Err(cost) => *estimate = cost,
+        runners.sort_unstable_by_key(|runner| (runner.estimate, runner.path));
+        let (limit, has_rival) = ((3 * allowance / 2 * wanted / goal).max(1), runners.len() > 1);
+        for runner in runners.iter_mut().filter(|runner| runner.estimate <= allowance) {
+            let path = &paths[runner.path];
+            let sorts_keys = path.sortedness() == Sortedness::Prefix && path.is_covered();
+            let is_brief = sorts_keys && has_rival && allowance == first_allowance;
+            let step_limit = if is_brief { limit.div_ceil(FIRST_RUN_DIVISOR) } else { limit };
+            let mut trial = runner.trial.take().unwrap_or_else(|| Trial::new(fork(runner.path), path));
+            let result = trial.advance(path, wanted as usize, limit, step_limit);
+            runner.estimate = trial.reader.work.cost() * goal / (trial.rows.len() as u64 + 1);
+            match result {
+                Ok(true) => return Ok((runner.path, Some(trial.finish(path)))),
+                Ok(false) => runner.trial = Some(trial),
+                Err(_) if !trial.reader.work.is_over_limit() => {
+                    // The error recurs in the winner, unless it concerns a document that the winner does not read.
+                    runner.estimate = u64::MAX;
+                }
+                // The run may end soon after the brief limit.
+                Err(_) if is_brief => runner.estimate = 2 * allowance,
+                Err(_) => {}
             }
         }
         // No path is much better than a scan of the collection.
         if allowance / FETCH_COST > max_ids(reader) {
-            let best = estimates.iter().filter(|(estimate, _)| *estimate < u64::MAX).min();
-            return Ok((best.map_or(0, |(_, n)| *n), None));
+            let usable = runners.into_iter().filter(|runner| runner.estimate < u64::MAX);
+            let Some(Runner { path, trial, .. }) = usable.min_by_key(|runner| (runner.estimate, runner.path)) else {
+                return Ok((0, None));
+            };
+            return Ok((path, trial.map(|trial| trial.finish(&paths[path]))));
         }
         allowance *= 2;
     }
 }
 
-/// Reads the first `goal` rows of an ordered path within a cost. Otherwise returns an estimate of the cost that it needs.
-fn try_rows(reader: Arc<Reader>, path: &Access, goal: u64, cost: u64) -> std::result::Result<Progress, u64> {
-    let wanted = goal.min(MAX_TRIAL_ROWS);
-    reader.work.set_limit(Some((cost * wanted / goal).max(1)));
-    let (mut hits, mut rows, mut bytes) = (ordered::hits(&reader, path).fuse(), Vec::new(), 0);
-    for hit in hits.by_ref().take(wanted as usize) {
-        // Any other error recurs in the winner, unless it concerns a document that the winner does not read.
-        let estimate = |_| if reader.work.is_over_limit() { cost * wanted / (rows.len() as u64 + 1) } else { u64::MAX };
-        let hit = hit.map_err(estimate)?;
-        bytes += hit.body.as_ref().map_or(0, |body| body.len());
-        rows.push(Ok(Hit { body: hit.body.filter(|_| bytes <= MAX_KEPT_BYTES), ..hit }));
+/// An ordered path in a race for the first rows.
+struct Runner {
+    /// The position of the path.
+    path: usize,
+    /// The cost at which it is expected to reach the goal.
+    estimate: u64,
+    /// `None` at first, and after a step that had to be abandoned.
+    trial: Option<Trial>,
+}
+
+/// The first rows of an ordered path. Reading them can pause between two candidates.
+struct Trial {
+    reader: Arc<Reader>,
+    candidates: Items<Hit>,
+    rows: Vec<Hit>,
+    bytes: usize,
+}
+
+impl Trial {
+    fn new(reader: Arc<Reader>, path: &Access) -> Trial {
+        Trial { candidates: ordered::candidates(&reader, path), reader, rows: Vec::new(), bytes: 0 }
     }
-    reader.work.set_limit(None);
-    Ok(Progress::Rows(reader, Box::new(rows.into_iter().chain(hits))))
+
+    /// Returns whether it has `wanted` rows, or all that exist, before its cost reaches `limit`. With half of the rows
+    /// it may spend twice that, since the next path's trial would cost as much.
+    ///
+    /// # Errors
+    /// If the way to one candidate costs more than `step_limit`, as for a long run of ties. The trial cannot continue.
+    fn advance(&mut self, path: &Access, wanted: usize, limit: u64, step_limit: u64) -> Result<bool> {
+        let (work, residual) = (&self.reader.work, path.as_index().map(|access| &access.residual));
+        while self.rows.len() < wanted {
+            if work.cost() >= if 2 * self.rows.len() < wanted { limit } else { 2 * limit } {
+                return Ok(false);
+            }
+            work.set_limit(Some(work.cost() + step_limit));
+            let Some(hit) = self.candidates.next().transpose()? else { break };
+            work.set_limit(None);
+            if let Some(hit) = self.reader.verify(hit, residual)? {
+                self.bytes += hit.body.as_ref().map_or(0, |body| body.len());
+                self.rows.push(Hit { body: hit.body.filter(|_| self.bytes <= MAX_KEPT_BYTES), ..hit });
+            }
+        }
+        work.set_limit(None);
+        Ok(true)
+    }
+
+    fn finish(self, path: &Access) -> Progress {
+        let rest = self.reader.verified(self.candidates, path);
+        Progress::Rows(self.reader, Box::new(self.rows.into_iter().map(Ok).chain(rest)))
+    }
 }
