@@ -1,28 +1,39 @@
-//! The threads that queries run on. Most queries take hardly longer than it takes to wake a thread, and a thread for each would
-//! push the others out of the processors' caches. So they wait in one queue, which one thread a processor works off without
-//! sleeping in between: a lane. A query that turns out to be long keeps its thread, and another thread takes the lane over.
+//! The threads that run queries.
+//!
+//! Most queries take little longer than waking a thread, and a thread for each would evict the others from the CPU caches.
+//! Queries therefore wait in one queue, which one thread per core serves: a *lane*. A long query keeps its thread, and
+//! another thread takes over the lane.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 
-/// A job that has run so long is waited for no longer.
+/// A job that has run this long loses its lane.
 const LONG: Duration = Duration::from_millis(4);
+/// An idle thread keeps its lane this long. The runtime would give each query the thread that has been idle longest, whose
+/// stack and heap have left the CPU caches.
+const LINGER: Duration = Duration::from_millis(50);
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// The lanes of a node. A clone is the same ones.
+/// The lanes of a node. Clones share them.
 #[derive(Clone)]
-pub struct QueryPool(Arc<Mutex<Inner>>);
+pub struct QueryPool(Arc<Shared>);
 
-struct Inner {
-    /// Jobs that have not begun, with their numbers: one for each caller who waits.
+struct Shared {
+    state: Mutex<State>,
+    /// One for the idle thread of each lane.
+    wakeups: Vec<Condvar>,
+}
+
+struct State {
+    /// The jobs that have not started, by number. Each has a waiting caller.
     queue: VecDeque<(u64, Job)>,
-    /// `None` where no thread has the lane.
+    /// `None` for a lane without a thread.
     lanes: Vec<Option<Runner>>,
-    /// The last number that a job or a runner was given.
+    /// The last number of a job or a runner.
     numbers: u64,
 }
 
@@ -30,8 +41,15 @@ struct Inner {
 #[derive(Clone, Copy)]
 struct Runner {
     number: u64,
-    /// When it took its job; `None` while it is being woken, which would take another thread no less long.
-    since: Option<Instant>,
+    activity: Activity,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Activity {
+    Idle,
+    /// It has been woken, and another thread would start no sooner.
+    Starting,
+    RunningSince(Instant),
 }
 
 impl Default for QueryPool {
@@ -42,15 +60,15 @@ impl Default for QueryPool {
 
 impl QueryPool {
     fn new(count: usize) -> Self {
-        QueryPool(Arc::new(Mutex::new(Inner { queue: VecDeque::new(), lanes: vec![None; count], numbers: 0 })))
+        let state = Mutex::new(State { queue: VecDeque::new(), lanes: vec![None; count], numbers: 0 });
+        QueryPool(Arc::new(Shared { state, wakeups: (0..count).map(|_| Condvar::new()).collect() }))
     }
 
-    /// Has `job` run on a thread that may block, and waits for what is `told` by it. Where this is dropped before the job has
-    /// begun, the job is dropped too.
+    /// Runs `job` on a thread that may block, and waits for its `result`. Dropping the future drops a job that has not started.
     pub(super) async fn run<T>(
         &self,
         job: impl FnOnce() + Send + 'static,
-        mut told: impl Future<Output = T> + Unpin,
+        mut result: impl Future<Output = T> + Unpin,
     ) -> T {
         let queued = self.enqueue(Box::new(job));
         while queued.waits() {
@@ -58,78 +76,94 @@ impl QueryPool {
             if self.staff() == Some(queued.number) {
                 break;
             }
-            if let Ok(told) = tokio::time::timeout(LONG, &mut told).await {
-                return told;
+            if let Ok(result) = tokio::time::timeout(LONG, &mut result).await {
+                return result;
             }
         }
-        told.await
+        result.await
     }
 
     fn enqueue(&self, job: Job) -> Queued<'_> {
-        let mut inner = self.0.lock();
-        let number = inner.next_number();
-        inner.queue.push_back((number, job));
-        Queued { lanes: self, number }
+        let mut state = self.0.state.lock();
+        let number = state.next_number();
+        state.queue.push_back((number, job));
+        Queued { pool: self, number }
     }
 
-    /// Gives a lane to another thread, if one is free or held up. Returns the number of the job that is then sure to start.
+    /// Starts the first lane that is idle or has a long job. Returns the number of the job that is then sure to start.
     fn staff(&self) -> Option<u64> {
-        let mut inner = self.0.lock();
-        let is_held_up = |runner: Runner| runner.since.is_some_and(|since| since.elapsed() >= LONG);
-        let is_open = |lane: &Option<Runner>| lane.is_none_or(is_held_up);
-        let lane = inner.lanes.iter().position(is_open)?;
-        let first = inner.queue.front().map(|(number, _)| *number);
-        let number = inner.next_number();
-        inner.lanes[lane] = Some(Runner { number, since: None });
-        drop(inner);
-        let lanes = self.clone();
+        let mut state = self.0.state.lock();
+        let is_open = |runner: Runner| match runner.activity {
+            Activity::Idle => true,
+            Activity::Starting => false,
+            Activity::RunningSince(since) => since.elapsed() >= LONG,
+        };
+        let lane = state.lanes.iter().position(|lane| lane.is_none_or(is_open))?;
+        let first = state.queue.front().map(|(number, _)| *number);
+        if let Some(Runner { activity: activity @ Activity::Idle, .. }) = &mut state.lanes[lane] {
+            *activity = Activity::Starting;
+            drop(state);
+            self.0.wakeups[lane].notify_one();
+            return first;
+        }
+        let number = state.next_number();
+        state.lanes[lane] = Some(Runner { number, activity: Activity::Starting });
+        drop(state);
+        let pool = self.clone();
         tokio::task::spawn_blocking(move || {
-            while let Some(job) = lanes.next_job(lane, number) {
+            while let Some(job) = pool.next_job(lane, number) {
                 job();
             }
         });
         first
     }
 
-    /// What the runner `number` does next; nothing where none waits, or the lane is another runner's now.
+    /// The next job of the runner `number`. `None` if it has lost its lane, or has been idle for [`LINGER`].
     fn next_job(&self, lane: usize, number: u64) -> Option<Job> {
-        let mut inner = self.0.lock();
-        inner.lanes[lane].take_if(|runner| runner.number == number)?;
-        let (_, job) = inner.queue.pop_front()?;
-        inner.lanes[lane] = Some(Runner { number, since: Some(Instant::now()) });
-        Some(job)
+        let mut state = self.0.state.lock();
+        loop {
+            state.lanes[lane].filter(|runner| runner.number == number)?;
+            if let Some((_, job)) = state.queue.pop_front() {
+                state.lanes[lane] = Some(Runner { number, activity: Activity::RunningSince(Instant::now()) });
+                return Some(job);
+            }
+            state.lanes[lane] = Some(Runner { number, activity: Activity::Idle });
+            if self.0.wakeups[lane].wait_for(&mut state, LINGER).timed_out() {
+                state.lanes[lane].take_if(|runner| runner.activity == Activity::Idle);
+            }
+        }
     }
 }
 
-impl Inner {
+impl State {
     fn next_number(&mut self) -> u64 {
         self.numbers += 1;
         self.numbers
     }
 
-    fn place_of(&self, number: u64) -> Option<usize> {
+    fn position(&self, number: u64) -> Option<usize> {
         self.queue.binary_search_by_key(&number, |(number, _)| *number).ok()
     }
 }
 
-/// A job that somebody waits for.
+/// A caller's job, which leaves the queue when this is dropped.
 struct Queued<'a> {
-    lanes: &'a QueryPool,
+    pool: &'a QueryPool,
     number: u64,
 }
 
 impl Queued<'_> {
     fn waits(&self) -> bool {
-        self.lanes.0.lock().place_of(self.number).is_some()
+        self.pool.0.state.lock().position(self.number).is_some()
     }
 }
 
 impl Drop for Queued<'_> {
     fn drop(&mut self) {
-        let mut inner = self.lanes.0.lock();
-        let job = inner.place_of(self.number).and_then(|place| inner.queue.remove(place));
-        // What the job holds goes without the lock.
-        drop((inner, job));
+        let mut state = self.pool.0.state.lock();
+        let job = state.position(self.number).and_then(|position| state.queue.remove(position));
+        // The job's resources are released outside the lock.
+        drop((state, job));
     }
 }
 
@@ -154,6 +188,22 @@ mod tests {
         assert_eq!(result_of(&lanes, || panic!("a bug")).await, None::<()>);
         let jobs = vec![all_run; 8].into_iter().map(|all_run| result_of(&lanes, move || all_run.wait()));
         assert!(futures_util::future::join_all(jobs).await.iter().all(Option::is_some));
+    }
+
+    #[tokio::test]
+    async fn a_lane_serves_jobs_before_and_after_its_thread_has_left() {
+        let pool = QueryPool::new(1);
+        for _ in 0..3 {
+            for n in 0..100 {
+                assert_eq!(result_of(&pool, move || n).await, Some(n));
+            }
+            let left = async {
+                while pool.0.state.lock().lanes[0].is_some() {
+                    tokio::time::sleep(LONG).await;
+                }
+            };
+            tokio::time::timeout(Duration::from_secs(60), left).await.unwrap();
+        }
     }
 
     #[tokio::test]
