@@ -122,7 +122,7 @@ fn add_documents(
             }
             if index.definition.unique
                 && clashes.len() < MAX_REPORTED_IDS
-                && let Some(other) = stage.other_holder(index.id, key, id)?
+                && let Some(other) = stage.other_holder_in_build(index.id, key, id)?
             {
                 clashes
                     .extend([other, id.to_owned()].into_iter().filter(|id| !clashes.contains(id)).collect::<Vec<_>>());

@@ -9,6 +9,8 @@ use crate::storage::keys::CollectionId;
 
 /// Keys the hash of a document for its collection's digest; never change it: replicas compare digests.
 const DIGEST_KEY: &[u8; 32] = b"jettradb collection digest, v. 1";
+/// Input up to this size, such as an index entry, is hashed without the large state of an incremental hasher.
+const SHORT_INPUT_BYTES: usize = 128;
 
 /// Count, bytes and digest of the live documents of a collection: logical content only, so it is the same on every
 /// replica, whatever has been reclaimed.
@@ -58,15 +60,24 @@ impl Stats {
 }
 
 fn hash(id: &str, rev: u64, body: &[u8]) -> u128 {
-    let mut hasher = blake3::Hasher::new_keyed(DIGEST_KEY);
-    let mut head = Vec::with_capacity(10 + id.len());
     // The length of an id fits into 16 bits.
-    head.extend_from_slice(&(id.len() as u16).to_be_bytes());
-    head.extend_from_slice(id.as_bytes());
-    head.extend_from_slice(&rev.to_be_bytes());
-    hasher.update(&head);
-    hasher.update(body);
-    hasher.finalize().as_bytes().first_chunk().map_or(0, |first| u128::from_be_bytes(*first))
+    let parts = [&(id.len() as u16).to_be_bytes(), id.as_bytes(), &rev.to_be_bytes(), body];
+    let mut short = [0; SHORT_INPUT_BYTES];
+    let joined = parts.iter().try_fold(0, |start, part| {
+        short.get_mut(start..start + part.len())?.copy_from_slice(part);
+        Some(start + part.len())
+    });
+    let hash = match joined {
+        Some(length) => blake3::keyed_hash(DIGEST_KEY, &short[..length]),
+        None => {
+            let mut hasher = blake3::Hasher::new_keyed(DIGEST_KEY);
+            for part in parts {
+                hasher.update(part);
+            }
+            hasher.finalize()
+        }
+    };
+    hash.as_bytes().first_chunk().map_or(0, |first| u128::from_be_bytes(*first))
 }
 
 const SHARDS: usize = 64;
@@ -105,4 +116,18 @@ impl StatsMap {
 fn shard(collection: CollectionId) -> usize {
     // Ids are a revision and a small number in the low 16 bits.
     ((collection.0 >> 16) ^ collection.0) as usize % SHARDS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_and_long_inputs_have_the_same_hash_function() {
+        for length in 0..2 * SHORT_INPUT_BYTES {
+            let body = vec![b'x'; length];
+            let input = [&[0, 2][..], b"id", &7_u64.to_be_bytes(), &body].concat();
+            assert_eq!(hash("id", 7, &body).to_be_bytes(), blake3::keyed_hash(DIGEST_KEY, &input).as_bytes()[..16]);
+        }
+    }
 }

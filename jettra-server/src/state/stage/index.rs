@@ -1,8 +1,11 @@
 //! Adds and removes index entries.
 
+use std::ops::Bound;
+
 use super::Stage;
 use crate::state::model::{EffectKind, Halt, Lives, Note};
 use crate::storage::keys::{self, CollectionId};
+use crate::storage::{Batch, Order};
 
 impl Stage<'_> {
     /// Adds an index entry, unless it is already live.
@@ -46,7 +49,12 @@ impl Stage<'_> {
         self.gaps.fill(&place);
         self.redo.record(EffectKind::Enter, index, id, key);
         // The length of an id fits into 16 bits.
-        self.create(place, Lives { id_length: id.len() as u16, spans: vec![(self.rev, 0)] }.encode());
+        let content = (id.len() as u16, self.rev);
+        if self.first_entry.as_ref().is_none_or(|(known, _)| *known != content) {
+            self.first_entry = Some((content, Lives { id_length: content.0, spans: vec![(self.rev, 0)] }.encode()));
+        }
+        let value = self.first_entry.as_ref().map(|(_, value)| value.clone()).unwrap_or_default();
+        self.create(place, value);
     }
 
     /// Removes an index entry if it is live. Pinned views still see it.
@@ -74,7 +82,7 @@ impl Stage<'_> {
     pub fn other_holder(&self, index: CollectionId, key: &[u8], id: &str) -> Result<Option<String>, Halt> {
         let mut from = keys::entry(index, key, "");
         let Some(end) = keys::after_prefix(&from) else { return Ok(None) };
-        while let Some((place, value)) = self.first(&from, &end, crate::storage::Order::Ascending)? {
+        while let Some((place, value)) = self.first(&from, &end, Order::Ascending)? {
             let lives = Lives::decode(&value)?;
             let holder = keys::entry_id(&place, lives.id_length)
                 .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
@@ -84,6 +92,25 @@ impl Stage<'_> {
             from = place;
         }
         Ok(None)
+    }
+
+    /// [`Stage::other_holder`] for an index that is being built. One seek serves all keys up to the next stored entry,
+    /// which are many if the keys ascend with the ids.
+    pub fn other_holder_in_build(&mut self, index: CollectionId, key: &[u8], id: &str) -> Result<Option<String>, Halt> {
+        let from = keys::entry(index, key, "");
+        let Some(end) = keys::after_prefix(&from) else { return Ok(None) };
+        if !self.unstored.contains(&from) {
+            let index_end = keys::entry(CollectionId(index.0 + 1), &[], "");
+            let next = self.store.first(Bound::Included(&from), Bound::Excluded(&index_end), Order::Ascending)?;
+            self.unstored = from.clone()..next.map_or(index_end, |(place, _)| place.to_vec());
+        }
+        let is_own = |place: &[u8]| place[from.len()..] == *id.as_bytes();
+        let is_alone =
+            |batch: &Batch| batch.range(Bound::Included(&from), Bound::Excluded(&end)).all(|(place, _)| is_own(place));
+        if end <= self.unstored.end && is_alone(&self.entry) && is_alone(&self.run) {
+            return Ok(None);
+        }
+        self.other_holder(index, key, id)
     }
 
     /// Whether a pinned revision is in this half-open span. An end of 0 means that the span is open.

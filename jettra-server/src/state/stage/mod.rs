@@ -99,6 +99,10 @@ pub struct Stage<'a> {
     pub expiry_cursors: BTreeMap<CollectionId, Vec<u8>>,
     /// Stretches of indexes that are known to have no live entry.
     pub gaps: Gaps,
+    /// The value of the latest new index entry, with its id length and revision. The next entries usually share it.
+    first_entry: Option<((u16, u64), Bytes)>,
+    /// Keys from the first on and before the second that the store does not have. Only deletions reach it during a run.
+    unstored: std::ops::Range<Vec<u8>>,
     /// The greatest id ever written to each collection created since startup. A greater id needs no lookup in the
     /// store.
     pub highest_ids: BTreeMap<CollectionId, String>,
@@ -165,6 +169,8 @@ impl<'a> Stage<'a> {
             queue_fronts: BTreeMap::new(),
             expiry_cursors: BTreeMap::new(),
             gaps: Gaps::default(),
+            first_entry: None,
+            unstored: Vec::new()..Vec::new(),
             highest_ids: BTreeMap::new(),
             created_collections: Vec::new(),
             queue_fronts_before: None,

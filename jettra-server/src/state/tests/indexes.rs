@@ -189,6 +189,22 @@ fn what_violates_a_unique_index_that_is_built_is_named() {
 }
 
 #[test]
+fn a_build_finds_a_duplicate_in_any_earlier_step() {
+    for (first, second) in [(0, 1), (0, 8_999), (3_999, 4_000), (5_000, 8_500), (4_500, 4_600)] {
+        let mut replica = Replica::new();
+        let put = |n: usize| {
+            let number = if n == second { first } else { n };
+            write("db", "c", save(&format!("{n:04}"), &format!(r#"{{"number":"N{number}"}}"#)))
+        };
+        replica.run(Op::Batch((0..9_000).map(put).collect())).unwrap();
+        create(&mut replica, r#"{"field":"number","unique":true}"#).unwrap();
+        build(&mut replica);
+        let IndexState::Failed { ids, .. } = index(&replica, "number").0.state else { panic!("{first}, {second}") };
+        assert_eq!(ids, [first, second].map(|n| format!("{n:04}")));
+    }
+}
+
+#[test]
 fn documents_expire_by_cluster_time() {
     let mut replica = Replica::new();
     create(&mut replica, r#"{"field":"until","expireAfterSeconds":10}"#).unwrap();
