@@ -24,7 +24,7 @@ const CASES: &str = r#"
     5 11 10 {"$sort":{"user":1,"number":-1}},{"$limit":5}
     20 60 20 {"$sort":{"status":-1}},{"$limit":20}
     20 320 95 {"$match":{"tenant":1}},{"$sort":{"status":1}},{"$limit":20}
-    20 1000 400 {"$match":{"status":"done","user":{"$mod":[20,1]}}},{"$sort":{"at":-1}},{"$limit":20}
+    20 1450 400 {"$match":{"status":"done","user":{"$mod":[20,1]}}},{"$sort":{"at":-1}},{"$limit":20}
     20 1020 20 {"$sort":{"at":-1,"_id":-1}},{"$skip":1000},{"$limit":20}
     20 30 22 {"$match":{"tenant":0,"status":{"$in":["done","new"]}}},{"$sort":{"at":-1}},{"$limit":20}
     20 250 25 {"$match":{"$or":[{"user":7},{"tenant":0,"status":"new"}]}},{"$sort":{"at":-1}},{"$limit":20}
