@@ -179,7 +179,10 @@ fn logarithm<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 fn power<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some([base, exponent]) = pair(args, "$pow:second")? else { return null() };
     if base.to_f64() == 0.0 {
-        EXPONENT_OF_ZERO.check(args, exponent)?;
+        // MongoDB takes the decimal -0 for negative.
+        let is_signed = matches!(exponent, Numeric::Decimal(_)) && exponent.to_f64().is_sign_negative();
+        let domain = if is_signed { Domain { contains: |_| false, ..EXPONENT_OF_ZERO } } else { EXPONENT_OF_ZERO };
+        domain.check(args, exponent)?;
     }
     if let Some(exact) = exact_power(base, exponent, args) {
         return number(exact);

@@ -1,5 +1,6 @@
 //! As in MongoDB, a field that one stage removes and a later one sets returns to its position.
 //!
+//! MongoDB does this only in a document that the pipeline has already changed; from a stored one it removes the position too.
 //! The first stage leaves a placeholder, but only if the second is certain to replace it before any stage can see it.
 
 use std::sync::Arc;
@@ -11,17 +12,33 @@ use crate::document::field_set::FieldSet;
 const MAX_COMPARISONS: usize = 4_096;
 
 pub(super) fn keep(stages: &mut [Stage]) {
-    let mut comparisons = 0..MAX_COMPARISONS;
+    let (mut comparisons, mut is_changed) = (0..MAX_COMPARISONS, false);
     for n in 1..stages.len() {
         let (earlier, later) = stages.split_at_mut(n);
+        is_changed |= changes_documents(&earlier[n - 1].operator);
         let removal = match &mut earlier[n - 1].operator {
-            Operator::Shape(shape) => Arc::make_mut(shape),
+            Operator::Shape(shape) if is_changed => Arc::make_mut(shape),
             Operator::Unwind(unwind) if unwind.keeps_empty => &mut Arc::make_mut(unwind).without,
             _ => continue,
         };
         removal.keep_positions(&[], &mut |path| {
             later.iter().zip(&mut comparisons).find_map(|(stage, _)| fills(&stage.operator, path)) == Some(true)
         });
+    }
+}
+
+fn changes_documents(operator: &Operator) -> bool {
+    match operator {
+        Operator::Shape(shape) => shape.computes(),
+        Operator::Replace(root) => root.as_path().is_none(),
+        _ => matches!(
+            operator,
+            Operator::Unwind(_)
+                | Operator::Lookup(_)
+                | Operator::GraphLookup(_)
+                | Operator::Group(_)
+                | Operator::AutoBuckets(..)
+        ),
     }
 }
 
@@ -81,9 +98,11 @@ mod tests {
 
     #[test]
     fn a_field_returns_to_its_position() {
-        let stages = [STAGES[0], STAGES[3], STAGES[12], STAGES[11], STAGES[7], STAGES[5]];
+        let stages = [STAGES[3], STAGES[0], STAGES[12], STAGES[11], STAGES[7], STAGES[5]];
         let expected = r#"{"_id":1,"a":7,"b":[],"\u0002a":3,"d":[{"e":2,"f":2}],"c":4}"#;
         assert_eq!(run(&stages, &documents()), [expected]);
+        let expected = r#"{"_id":1,"b":[],"\u0002a":3,"d":[{"f":2}],"c":4,"a":7}"#;
+        assert_eq!(run(&[STAGES[0], STAGES[5]], &documents()), [expected], "removed from a stored document");
     }
 
     proptest! {
