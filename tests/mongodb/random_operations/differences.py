@@ -20,8 +20,10 @@ from .recognizers import (
     fails_in_a_skipped_operand,
     fails_on_an_unneeded_document,
     follows_a_pattern,
+    follows_null_through_an_array,
     has_a_late_year,
     has_a_passing_duplicate,
+    has_a_position_outside_an_array,
     has_a_remainder_of_another_type,
     has_a_zero_of_another_sign,
     has_another_code,
@@ -29,6 +31,7 @@ from .recognizers import (
     is_accepted_despite,
     is_atomic_failure,
     lacks_only_the_zone_letter,
+    overflows_a_negative_power,
     picks_another_equal_number,
     picks_another_equal_string,
     reorders_a_removed_field,
@@ -140,6 +143,18 @@ DIFFERENCES = {
         follows_a_pattern,
         needs_reduction=True,
     ),
+    "$graphLookup finds null in an array whatever the earlier documents were": Difference(
+        {
+            "aggregate": "c",
+            "pipeline": [
+                {"$graphLookup": {"from": "c", "startWith": "$b", **EDGES, "connectToField": "a.x", "as": "set"}}
+            ],
+            "cursor": {},
+        },
+        [{"_id": 1, "a": [{"x": 7}, {}]}, {"_id": 2, "a": [{"x": None}], "b": [None]}, {"_id": 3, "b": [None]}],
+        follows_null_through_an_array,
+        needs_reduction=True,
+    ),
     "an operand is not evaluated for a document that a later stage drops": Difference(
         {"aggregate": "c", "pipeline": [{"$set": {"v": {"$size": "$a"}}}, {"$match": {"b": 1}}], "cursor": {}},
         [{"_id": 1}],
@@ -180,7 +195,7 @@ DIFFERENCES = {
     "a removed field comes last when it is set again": Difference(
         {
             "aggregate": "c",
-            "pipeline": [{"$unset": "a"}, {"$set": {"a": {"$type": "$$ROOT"}}}],
+            "pipeline": [{"$set": {"b": 2}}, {"$unset": "a"}, {"$set": {"a": {"$type": "$$ROOT"}}}],
             "cursor": {},
         },
         [{"_id": 1, "a": [], "b": 1}],
@@ -238,6 +253,14 @@ DIFFERENCES = {
     ),
     "_id may be set to an equal number of another type": Difference(
         update({"$set": {"_id": 1.0}}), [{"_id": 1}], sets_an_equal_id, needs_reduction=True
+    ),
+    "an overflowing power keeps its sign": Difference(
+        evaluate({"$pow": ["$a", 2**31 - 1]}), [{"_id": 1, "a": Decimal128("-1.5")}], overflows_a_negative_power
+    ),
+    "the positional $ needs an array": Difference(
+        {"update": "c", "updates": [{"q": {"a.x": 1}, "u": {"$set": {"a.$.y": 2}}}]},
+        [{"_id": 1, "a": {"x": [1]}}],
+        has_a_position_outside_an_array,
     ),
     "$zip evaluates all inputs": Difference(
         evaluate({"$zip": {"inputs": ["$a", {"$size": "$a"}]}}), [{"_id": 1}], fails_in_a_skipped_operand

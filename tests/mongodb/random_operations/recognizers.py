@@ -109,9 +109,29 @@ def follows_a_pattern(case: Case) -> bool:
     return "$graphLookup" in show(case.command) and has_pattern and not case.ours.codes and not case.theirs.codes
 
 
+def follows_null_through_an_array(case: Case) -> bool:
+    """MongoDB's cache of `$graphLookup` lacks the documents that matched null only by an element without the field."""
+    is_nested = re.search(r'connectToField: "\w+\.', show(case.command))
+    has_null = any(value is None for value in scalars([case.data.c, case.data.d]))
+    return bool(is_nested) and has_null and len(case.ours.result) > len(case.theirs.result) > 0
+
+
 def fails_in_a_skipped_operand(case: Case) -> bool:
     """MongoDB's `$zip` stops at the first null input."""
-    return "$zip" in show(case.command) and bool(case.ours.codes) and "null" in case.theirs.result + case.theirs.stored
+    command = show(case.command)
+    has_null = "null" in case.theirs.result + case.theirs.stored or "$ifNull: [{$zip" in command
+    return "$zip" in command and bool(case.ours.codes) and has_null
+
+
+def overflows_a_negative_power(case: Case) -> bool:
+    """An odd power of a negative decimal is negative, but MongoDB's overflows to positive infinity."""
+    ours, theirs = str(case.ours), str(case.theirs)
+    return "$pow" in show(case.command) and ours != theirs and ours.replace("-inf", "inf") == theirs
+
+
+def has_a_position_outside_an_array(case: Case) -> bool:
+    """MongoDB takes the position in an inner array for the name of a new field."""
+    return "a positional operator requires an array" in case.ours.message and not case.theirs.codes
 
 
 def has_a_remainder_of_another_type(case: Case) -> bool:
