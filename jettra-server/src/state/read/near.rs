@@ -13,6 +13,9 @@ const MOST: usize = 256;
 const BYTES: usize = 256 << 10;
 /// The number of single lookups before a read-ahead. It grows eightfold after each useless one.
 const PATIENCE: u32 = 4;
+/// The lookups against the direction of a read-ahead that leave it in place. The newest documents come in descending
+/// order, but their ties in ascending order.
+const MAX_BACKWARD: u32 = 16;
 
 /// The read-ahead buffer and its hit statistics.
 #[derive(Debug)]
@@ -25,7 +28,11 @@ pub(super) struct Near {
     /// The lookups that remain before the next read-ahead.
     wait: u32,
     patience: u32,
-    last: Vec<u8>,
+    /// The key of the last read-ahead, or else of the first lookup. The next direction is the one away from it.
+    anchor: Vec<u8>,
+    /// The direction of the last read-ahead, and the lookups against it since.
+    order: Order,
+    backward: u32,
     /// The announced lookups that remain.
     announced: usize,
 }
@@ -38,7 +45,9 @@ impl Default for Near {
             pairs: FIRST,
             wait: PATIENCE,
             patience: PATIENCE,
-            last: Vec::new(),
+            anchor: Vec::new(),
+            order: Order::Ascending,
+            backward: 0,
             announced: 0,
         }
     }
@@ -74,14 +83,26 @@ impl Near {
             }
             // The buffer has no gaps, so the document is absent.
             Err(place) if place > 0 && place < self.read.len() => return Ok(None),
+            Err(place)
+                if !self.read.is_empty()
+                    && (place == 0) == (self.order == Order::Ascending)
+                    && self.backward < MAX_BACKWARD =>
+            {
+                self.backward += 1;
+                return store.get(&key);
+            }
             Err(_) => self.judge(),
         }
-        let order = if key < self.last { Order::Descending } else { Order::Ascending };
-        self.last.clone_from(&key);
         if self.wait > 0 {
             self.wait -= 1;
+            if self.anchor.is_empty() {
+                self.anchor.clone_from(&key);
+            }
             return store.get(&key);
         }
+        let order = if key < self.anchor { Order::Descending } else { Order::Ascending };
+        self.anchor.clone_from(&key);
+        (self.order, self.backward) = (order, 0);
         let limit = ChunkLimit { pairs: self.pairs, bytes: BYTES };
         let (start, end) = (keys::current_prefix(collection), keys::current_end(collection));
         self.read = match order {
@@ -136,7 +157,8 @@ mod tests {
         let downwards = upwards.iter().rev().copied().collect();
         let scattered = upwards.iter().map(|n| n * 1_237 % 2_000).collect();
         let mixed = upwards.iter().map(|n| if n / 100 % 2 == 0 { *n } else { n * 1_237 % 2_000 }).collect();
-        for (order, most) in [(upwards, 5), (downwards, 5), (scattered, 2_001), (mixed, 2_001)] {
+        let with_ties = upwards.rchunks(3).flatten().copied().collect();
+        for (order, most) in [(upwards, 5), (downwards, 5), (with_ties, 8), (scattered, 2_001), (mixed, 2_001)] {
             let (mut near, mut alone) = (Near::default(), 0);
             for n in order {
                 let found = near.get(&store, one, &name(n)).unwrap();
