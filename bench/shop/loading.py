@@ -74,11 +74,16 @@ class Store:
 
 
 def warm_up(server: Server) -> None:
-    """Reads all documents, and fills MongoDB's cache with the indexes. JettraDB relies on the page cache for them."""
+    """Reads all documents and ordinary indexes, so that each server's cache has as much of them as it can hold."""
     for collection in [*INDEXES, "stock", "embeddings", "reviews"]:
         server.client.command({"count": collection, "query": {"absent": 1}, **server.client.max_time})
         if server.name == MongoDB.name:
             for fields in ["_id", *INDEXES.get(collection, [])]:
                 server.client.command({"count": collection, "hint": keys(fields)})
+        else:
+            # JettraDB would count without the index.
+            for fields in INDEXES.get(collection, []):
+                walk = {"find": collection, "sort": keys(fields), "hint": keys(fields), "skip": 10**9, "limit": 1}
+                server.client.command(walk | server.client.max_time)
     server.settle()
     server.measure_idle_rate()
