@@ -131,11 +131,13 @@ class Generator(random.Random):
         query, collation = self.query(), self.collation()
         page = {"sort": self.order(), "limit": self.choice([3, 100]), "skip": self.randrange(2)}
         change = {"update": {"$set": {"t": self.string()}}, "sort": self.order()}
+        # MongoDB reads the distinct values of `s` from the index on `n, s` even if it has another collation.
+        distinct_keys = "llo" if "'n'" in str(query) else "slo"
         commands: list[Document] = [
             {"find": "c", "filter": query, "projection": self.choice([{}, {"s": 1, "_id": 0}]), **page, **collation},
             {"aggregate": "c", "pipeline": [{"$match": query}, *self.stages()], "cursor": {}, **collation},
             {"count": "c", "query": query, **collation},
-            {"distinct": "c", "key": self.choice("slo"), "query": query, **collation},
+            {"distinct": "c", "key": self.choice(distinct_keys), "query": query, **collation},
             {"findAndModify": "c", "query": query, **change, **collation},
             {"update": "c", "updates": [self.update() | collation]},
             {"insert": "c", "documents": [self.document() | self.choice([{}, {}, {"u": "U2"}])]},
