@@ -65,7 +65,9 @@ class Case:
         """Whether both succeed with an input for which an operator was corrected, or differ only in field order."""
         if self.old.code or self.new.code:
             return False
-        is_reordered = "$elemMatch" in self.text and json.loads(self.old.result) == json.loads(self.new.result)
+        removes = self.kind.endswith("bson") and re.search(r"\$unset|preserveNullAndEmptyArrays", self.text)
+        may_reorder = "$elemMatch" in self.text or bool(removes)
+        is_reordered = may_reorder and json.loads(self.old.result) == json.loads(self.new.result)
         patterns = {
             "json": r"\$getField",
             "bson": r"\$(add|subtract)\b.*(Decimal|numberDecimal)",
