@@ -66,8 +66,10 @@ class Case:
         if self.old.code or self.new.code:
             return False
         removes = self.kind.endswith("bson") and re.search(r"\$unset|preserveNullAndEmptyArrays", self.text)
-        may_reorder = "$elemMatch" in self.text or bool(removes)
-        is_reordered = may_reorder and json.loads(self.old.result) == json.loads(self.new.result)
+        # A driver's results are not JSON.
+        old, new = (sorted(re.findall(r"[^\s{},]+", one.result)) for one in (self.old, self.new))
+        is_reordered = bool(removes) and old == new
+        is_reordered |= "$elemMatch" in self.text and json.loads(self.old.result) == json.loads(self.new.result)
         patterns = {
             "json": r"\$getField",
             "bson": r"\$(add|subtract)\b.*(Decimal|numberDecimal)",
