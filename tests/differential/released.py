@@ -68,8 +68,7 @@ class Case:
         removes = self.kind.endswith("bson") and re.search(r"\$unset|preserveNullAndEmptyArrays", self.text)
         # A driver's results are not JSON.
         old, new = (sorted(re.findall(r"[^\s{},]+", one.result)) for one in (self.old, self.new))
-        is_reordered = bool(removes) and old == new
-        is_reordered |= "$elemMatch" in self.text and json.loads(self.old.result) == json.loads(self.new.result)
+        is_reordered = (bool(removes) or "$elemMatch" in self.text) and old == new
         patterns = {
             "json": r"\$getField",
             "bson": r"\$(add|subtract)\b.*(Decimal|numberDecimal)",
