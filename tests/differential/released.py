@@ -59,7 +59,11 @@ class Case:
     def may_choose_another_match(self) -> bool:
         """Whether an unsorted write of one document has a negation, for which the release could not use an index."""
         is_unsorted = re.search(r"(update|replace|delete)One\(.*\$(nor|not|ne|nin)\b", self.text)
-        return bool(is_unsorted) and (self.old.code, self.old.result) == (self.new.code, self.new.result)
+        if not is_unsorted or self.old.code != self.new.code:
+            return False
+        # An update may change one match and leave another as it is.
+        old, new = (re.sub(r'"modified": ?[01]', "", one.result) for one in (self.old, self.new))
+        return old == new
 
     def has_a_corrected_operator(self) -> bool:
         """Whether both succeed with an input for which an operator was corrected, or differ only in field order."""
