@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use crate::browser::Browser;
-use crate::common::{Cluster, Http, LIMIT, Node, SECOND, eventually, run_to_end, send};
+use crate::common::{Cluster, Http, LIMIT, Node, SECOND, eventually, free_ports, run_to_end, send};
 use jettra_client::{JettraClient, Tls};
 use rcgen::{CertificateParams, Issuer, KeyPair};
 use reqwest::Method;
@@ -168,8 +168,9 @@ async fn files_that_do_not_fit_are_named() {
     let other = certificates(&dir.path().join("others")).await;
     let (cert, key) = (folder.join("cert.pem"), other.join("key.pem"));
     let data = dir.path().join("data");
+    let port = free_ports(1).to_string();
     let refused = async |arguments: &[&str]| {
-        let all = [&["--port", "1", "--data-dir", data.to_str().unwrap()], arguments].concat();
+        let all = [&["--port", &port, "--data-dir", data.to_str().unwrap()], arguments].concat();
         let ended = run_to_end(dir.path(), &all).await;
         assert_eq!(ended.status.code(), Some(2));
         String::from_utf8(ended.stderr).unwrap()

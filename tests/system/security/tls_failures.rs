@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use crate::common::{LIMIT, Node, SECOND, eventually, member_config, run_to_end};
+use crate::common::{LIMIT, Node, SECOND, eventually, free_ports, member_config, run_to_end};
 use jettra_client::{Error, JettraClient, Tls};
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use serde_json::json;
@@ -143,7 +143,8 @@ async fn an_unusable_file_stops_the_node_with_the_remedy() {
         ((key, certificate), "not swapped"),
     ] {
         write_identity(dir.path(), identity);
-        let ended = run_to_end(dir.path(), &["--port", "1", "--data-dir", "data", "--tls-cert", "cert.pem"]).await;
+        let port = free_ports(1).to_string();
+        let ended = run_to_end(dir.path(), &["--port", &port, "--data-dir", "data", "--tls-cert", "cert.pem"]).await;
         let message = String::from_utf8(ended.stderr).unwrap();
         assert!(ended.status.code() == Some(2) && message.contains(expected), "{expected}: {message}");
     }
