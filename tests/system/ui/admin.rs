@@ -1,6 +1,4 @@
 //! The Backups and Users pages in a real browser against three nodes.
-//!
-//! Without chromedriver a developer is told so and the tests pass unseen; with `CI=true` they fail.
 
 use crate::browser::Browser;
 use crate::common::{Cluster, SECOND, eventually};

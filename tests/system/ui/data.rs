@@ -1,8 +1,5 @@
 //! The Data page in a real browser, against three nodes: what it shows is what the API has, what it does reaches it,
 //! and nothing that others did is overwritten unseen.
-//!
-//! Without chromedriver a developer is told so and the tests pass unseen; with `CI=true` they fail.
-//! `cargo test -p jettra-server --test ui_data -- --ignored screenshots` makes pictures of this page.
 
 use std::time::Instant;
 

@@ -1,8 +1,5 @@
 //! The Query page and the indexes of a collection, in a real browser against three nodes: what is asked in any language is
 //! answered, what is wrong is shown where it is, and what a plan advises helps.
-//!
-//! Without chromedriver a developer is told so and the tests pass unseen; with `CI=true` they fail.
-//! `cargo test -p jettra-server --test ui_query -- --ignored screenshots` makes pictures of this page.
 
 use crate::browser::Browser;
 use crate::common::{Cluster, Node, SECOND, eventually};

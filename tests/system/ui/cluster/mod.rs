@@ -1,7 +1,4 @@
 //! The page in a real browser: what it shows is the API's, and what it does reaches the cluster.
-//!
-//! Without chromedriver a developer is told so and the tests in the browser pass unseen; with `CI=true` they fail.
-//! `cargo test -p jettra-server --test ui --test ui_data -- --ignored screenshots` makes pictures of each page.
 
 mod screenshots;
 
