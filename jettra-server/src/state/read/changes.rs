@@ -68,7 +68,7 @@ impl State {
     }
 
     /// The next changes after `after`, up to revision `upto`, whose names are `wanted`. A rename matches by either
-    /// name. Nothing is pinned, so a concurrent compaction gives [`Changes::Compacted`].
+    /// name. Nothing is pinned, so a concurrent compaction gives `Changes::Compacted`.
     pub fn changes(
         &self,
         after: Position,
