@@ -17,6 +17,9 @@ pub const SLOW_LINK_RATE: u32 = 300_000;
 /// The size at which the server closes a log chunk, for the retention limits used here.
 const LOG_CHUNK_BYTES: u64 = 8 * MIB;
 
+/// Lets the cache grow once. The default depends on the machine's memory, and so would the check for leaks.
+const CACHE_BYTES: u64 = 48 * MIB;
+
 /// `DiskReserveBytes` in `tight-disks`. A node accepts a snapshot only while 64 MiB stay free, so this is a little more.
 pub const TIGHT_RESERVE_MIB: u64 = 80;
 
@@ -86,6 +89,7 @@ impl Environment {
         let reserve = if self == Self::TightDisks { TIGHT_RESERVE_MIB } else { 8 };
         let mut settings = json!({
             "LogRetainBytes": self.log_retain_bytes(), "DiskReserveBytes": reserve * MIB, "BackupDir": "backups",
+            "CacheBytes": CACHE_BYTES,
         });
         if self == Self::Local {
             let longest = u64::try_from(election.as_millis()).unwrap();
