@@ -1,22 +1,22 @@
 //! A folder in an S3 bucket. Every request has a time limit, and every error is a message that names the bucket.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::StreamExt as _;
+use object_store::ObjectStoreExt as _;
 use object_store::aws::AmazonS3;
-use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
+use object_store::list::{PaginatedListOptions, PaginatedListResult, PaginatedListStore as _};
 use object_store::path::Path as Key;
-use object_store::{ObjectStore, ObjectStoreExt};
 use tokio::fs::File;
 use tokio::io::AsyncReadExt as _;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::sys::s3;
+use crate::sys::supervise::contain;
 
 /// The size of one part of an upload, unless that would exceed [`MAX_PARTS`].
 const PART_BYTES: u64 = 8 << 20;
@@ -28,6 +28,24 @@ const MIN_BYTES_PER_SECOND: u64 = 16 << 10;
 /// The approximate size of a full page of a listing.
 const PAGE_BYTES: u64 = 128 << 10;
 const PROBE_NAME: &str = "probe";
+/// The limits that end a listing which would otherwise continue forever.
+const MAX_LISTED_NAMES: usize = 20_000_000;
+const MAX_PAGES_WITHOUT_PROGRESS: usize = 10_000;
+/// An error may quote a whole response.
+const MAX_ERROR_CHARS: usize = 700;
+
+/// The direct children of a folder.
+#[derive(Default)]
+struct Listing {
+    files: BTreeMap<String, u64>,
+    folders: BTreeSet<String>,
+}
+
+impl Listing {
+    fn len(&self) -> usize {
+        self.files.len() + self.folders.len()
+    }
+}
 
 /// A folder in a bucket.
 #[derive(Clone)]
@@ -57,44 +75,93 @@ impl Bucket {
         self.folder.clone().join(name)
     }
 
-    /// Waits for a request that transfers about `bytes`.
+    /// Waits for a request that transfers about `bytes`. A panic of the library becomes an error.
     async fn send<T>(&self, bytes: u64, request: impl Future<Output = object_store::Result<T>>) -> Result<T, String> {
         let limit = RESPONSE_TIMEOUT + Duration::from_secs(bytes / MIN_BYTES_PER_SECOND);
         // Any response will do, even "not found".
-        let probe = || async { drop(self.store.head(&self.key(PROBE_NAME)).await) };
+        let probe = || async { drop(contain(self.store.head(&self.key(PROBE_NAME))).await) };
         let started = Instant::now();
         tokio::select! {
-            response = request => response.map_err(|e| format!("{}: {e}", self.url)),
+            response = contain(request) => match response {
+                Ok(response) => response.map_err(|error| self.describe(&error)),
+                Err(panic) => Err(format!(
+                    "{}: the S3 client failed on a malformed AWS_* variable, credential or response: {panic}",
+                    self.url
+                )),
+            },
             _ = timeout(limit, until_unresponsive(RESPONSE_TIMEOUT, probe)) => {
                 Err(format!("{}: no response within {} s", self.url, started.elapsed().as_secs()))
             }
         }
     }
 
+    fn describe(&self, error: &object_store::Error) -> String {
+        let cause: String = error.to_string().chars().take(MAX_ERROR_CHARS).collect();
+
+        // The library exposes the error code of S3 only as text.
+        let suspects = [
+            ("InvalidAccessKeyId", "AWS_ACCESS_KEY_ID"),
+            ("SignatureDoesNotMatch", "AWS_SECRET_ACCESS_KEY"),
+            ("ExpiredToken", "AWS_SESSION_TOKEN"),
+            ("AuthorizationHeaderMalformed", "AWS_REGION and AWS_ACCESS_KEY_ID"),
+        ];
+        match suspects.iter().find(|(code, _)| cause.contains(code)) {
+            Some((_, variable)) => format!("{}: {cause}: check {variable}", self.url),
+            None => format!("{}: {cause}", self.url),
+        }
+    }
+
     /// Checks that this node may list the folder.
     pub async fn check_access(&self) -> Result<(), String> {
-        self.send(PAGE_BYTES, async { self.store.list(Some(&self.folder)).next().await.transpose() }).await.map(drop)
+        self.page(None).await.map(drop)
     }
 
     /// The names and sizes of the files that begin with `beginning`, without those in sub-folders.
     pub async fn list(&self, beginning: &str) -> Result<BTreeMap<String, u64>, String> {
-        // Directory buckets list in any order and accept only prefixes that end in the delimiter, so the whole folder is read.
-        let prefix = Some(format!("{}/", self.folder)).filter(|prefix| prefix != "/");
-        let (mut files, mut page_token) = (BTreeMap::new(), None);
+        // Directory buckets list in any order and accept only prefixes that end in the delimiter.
+        let mut files = self.listing().await?.files;
+        files.retain(|name, _| name.starts_with(beginning));
+        Ok(files)
+    }
+
+    /// The names of the sub-folders.
+    pub async fn folders(&self) -> Result<BTreeSet<String>, String> {
+        Ok(self.listing().await?.folders)
+    }
+
+    async fn listing(&self) -> Result<Listing, String> {
+        let child = |key: &Key| key.filename().filter(|name| self.key(name) == *key).map(str::to_owned);
+        let mut listing = Listing::default();
+        let mut token = None;
+        // The hashes of the tokens since the last page with a new name.
+        let mut tokens = BTreeSet::new();
+
         loop {
-            let options = PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
-            let page = self.send(PAGE_BYTES, self.store.list_paginated(prefix.as_deref(), options)).await?;
-            for file in page.result.objects {
-                let name = file.location.filename().filter(|name| name.starts_with(beginning));
-                files.extend(
-                    name.filter(|name| self.key(name) == file.location).map(|name| (name.to_owned(), file.size)),
-                );
+            let PaginatedListResult { result, page_token } = self.page(token).await?;
+            let known = listing.len();
+            listing.files.extend(result.objects.iter().filter_map(|file| Some((child(&file.location)?, file.size))));
+            listing.folders.extend(result.common_prefixes.iter().filter_map(child));
+            if listing.len() > known {
+                tokens.clear();
             }
-            page_token = page.page_token;
-            if page_token.is_none() {
-                return Ok(files);
+
+            // Some stores send an empty token on the last page.
+            token = page_token.filter(|token| !token.trim().is_empty());
+            let Some(next) = &token else { return Ok(listing) };
+
+            if !tokens.insert(*blake3::hash(next.as_bytes()).as_bytes()) {
+                return Err(format!("{}: the listing does not end: the store repeats a continuation token", self.url));
+            }
+            if tokens.len() > MAX_PAGES_WITHOUT_PROGRESS || listing.len() > MAX_LISTED_NAMES {
+                return Err(format!("{}: the listing does not end after {} names", self.url, listing.len()));
             }
         }
+    }
+
+    async fn page(&self, page_token: Option<String>) -> Result<PaginatedListResult, String> {
+        let prefix = Some(format!("{}/", self.folder)).filter(|prefix| prefix != "/");
+        let options = PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
+        self.send(PAGE_BYTES, self.store.list_paginated(prefix.as_deref(), options)).await
     }
 
     /// The part of `range` that a file has, or `None` if there is no such file.
@@ -133,7 +200,7 @@ impl Bucket {
                 if chunk.is_empty() {
                     return self.send(part, upload.complete()).await.map(drop);
                 }
-                self.send(part, upload.put_part(chunk.into())).await?;
+                self.send(part, async { upload.put_part(chunk.into()).await }).await?;
             }
         };
         let sent = sent.await;
@@ -145,7 +212,14 @@ impl Bucket {
     }
 
     pub async fn remove(&self, name: &str) -> Result<(), String> {
-        self.send(0, self.store.delete(&self.key(name))).await
+        self.send(0, async {
+            match self.store.delete(&self.key(name)).await {
+                // Another member was faster.
+                Err(object_store::Error::NotFound { .. }) => Ok(()),
+                other => other,
+            }
+        })
+        .await
     }
 }
 
@@ -188,7 +262,7 @@ mod tests {
 
     #[test]
     fn an_address_names_a_bucket_and_a_folder() {
-        for wrong in ["", "dir", "s3://", "s3:///a", "https://a/b", "s3://a/b//c"] {
+        for wrong in ["", "dir", "s3://", "s3:///a", "https://a/b", "s3://a/b//c", "s3://a b", "s3://a\n", "s3://a?b"] {
             assert!(Bucket::open(wrong).is_err(), "{wrong}");
         }
         let bucket = Bucket::open("s3://backups/shop/").map(|bucket| bucket.folder.to_string());

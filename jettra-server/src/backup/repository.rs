@@ -1,6 +1,6 @@
 //! A place that holds scheduled backups and archives: a folder in a bucket, or a directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -53,6 +53,14 @@ impl Repository {
                 files.retain(|name, _| name.starts_with(beginning));
                 Ok(files)
             }
+        }
+    }
+
+    /// The names of the sub-folders.
+    pub async fn folders(&self) -> Result<BTreeSet<String>, String> {
+        match self {
+            Repository::Bucket(bucket) => bucket.folders().await,
+            Repository::Directory(dir) => on_disk(dir.clone(), list_subdirectories).await,
         }
     }
 
@@ -129,6 +137,17 @@ fn list_directory(dir: &Path) -> io::Result<BTreeMap<String, u64>> {
         }
     }
     Ok(files)
+}
+
+fn list_subdirectories(dir: &Path) -> io::Result<BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    for entry in if_found(std::fs::read_dir(dir))?.into_iter().flatten() {
+        let entry = entry?;
+        if entry.path().is_dir() {
+            names.insert(entry.file_name().to_string_lossy().into_owned());
+        }
+    }
+    Ok(names)
 }
 
 fn read_file(path: &Path, range: Range<u64>) -> io::Result<Bytes> {

@@ -36,7 +36,7 @@ impl Space {
     /// [`io::ErrorKind::StorageFull`].
     pub fn check(&self, bytes: u64) -> io::Result<()> {
         let (free, reserved) = (self.free(), self.reserved());
-        if free.saturating_sub(reserved) >= bytes + STEP_BYTES {
+        if free.saturating_sub(reserved) >= bytes.saturating_add(STEP_BYTES) {
             return Ok(());
         }
         let message = format!(

@@ -18,10 +18,15 @@ pub fn spawn(
     died: impl FnOnce(String) + Send + 'static,
 ) {
     tokio::spawn(async move {
-        if let Err(panic) = AssertUnwindSafe(work).catch_unwind().await {
-            died(format!("{name} panicked, which is a bug in this program: {}", panic_text(&*panic)));
+        if let Err(panic) = contain(work).await {
+            died(format!("{name} panicked, which is a bug in this program: {panic}"));
         }
     });
+}
+
+/// Runs `work`, and returns the message of its panic as an error.
+pub async fn contain<T>(work: impl Future<Output = T>) -> Result<T, String> {
+    AssertUnwindSafe(work).catch_unwind().await.map_err(|panic| panic_text(&*panic).to_owned())
 }
 
 /// What a panic said.

@@ -20,6 +20,7 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::raft::{Consensus, ServerState};
 use crate::state::{Backlog, Halt, Redo};
+use crate::sys::supervise::contain;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A follower uploads once the head has been behind it and unchanged for this long.
@@ -86,7 +87,8 @@ impl Archiver {
             }
         };
         tokio::select! {
-            result = self.advance(cx, consensus) => result,
+            // No content of a bucket may stop the node.
+            result = contain(self.advance(cx, consensus)) => result.flatten(),
             never = trimming => never,
         }
     }
