@@ -64,6 +64,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has no recent off-site backup."
+      - alert: JettraBackupTurnedOff
+        expr: max by (job) (jettra_backup_turned_off) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A part of the backup schedule of {{ $labels.job }} was turned off; run show backup schedule."
       - alert: JettraArchiveLags
         expr: max by (job) (jettra_backup_archive_age_seconds) > 60
         for: 5m

@@ -1,86 +1,200 @@
-//! A bucket that speaks as much S3 as backups need.
+//! A mock bucket with the part of S3 that backups need, and with faults on request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::fmt::Write as _;
+use std::path::Path;
+use std::process::Output;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, State};
+use axum::body::{Body, Bytes};
+use axum::extract::{DefaultBodyLimit, Query, State};
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
+use axum::response::{IntoResponse as _, Response};
 use parking_lot::Mutex;
 
-/// The files in it, by their paths.
-#[derive(Clone, Default)]
-pub struct Bucket {
-    files: Arc<Mutex<BTreeMap<String, Bytes>>>,
-    /// Where it is.
-    pub url: String,
-}
+use crate::common::{LIMIT, Node, program};
 
-/// Who may use it, and who may only look.
+/// Every access key that begins like this has full access.
 pub const KEY: &str = "AKIATEST";
+/// An access key that may only read.
 pub const READER: &str = "AKIAREADER";
 
 /// Files in one page of a listing.
 const PAGE: usize = 2;
+
+#[derive(Clone, Default)]
+pub struct Bucket {
+    content: Arc<Mutex<Content>>,
+    /// The endpoint.
+    pub url: String,
+}
+
+#[derive(Default)]
+struct Content {
+    files: BTreeMap<String, Bytes>,
+    /// The files that are listed, but cannot be read.
+    denied: BTreeSet<String>,
+    /// The number of listings of backups that each access key has started.
+    listings: BTreeMap<String, usize>,
+    quirk: Option<Quirk>,
+}
+
+/// A deviation from S3 in listings.
+pub enum Quirk {
+    /// The last page has this continuation token.
+    LastToken(String),
+    /// The response announces more bytes than fit into memory, and keeps sending.
+    EndlessBody,
+}
 
 impl Bucket {
     /// A bucket `backups` at a port of its own.
     pub async fn start() -> Bucket {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let bucket = Bucket { url: format!("http://{}", listener.local_addr().unwrap()), ..Bucket::default() };
-        let app = Router::new().fallback(answer).layer(DefaultBodyLimit::disable()).with_state(bucket.clone());
+        let app = Router::new().fallback(respond).layer(DefaultBodyLimit::disable()).with_state(bucket.clone());
         tokio::spawn(async move { axum::serve(listener, app).await });
         bucket
     }
 
-    /// Stores an empty file.
-    pub fn put(&self, path: &str) {
-        self.files.lock().insert(path.to_owned(), Bytes::new());
+    /// With an explicit endpoint and keys, a client contacts no other address.
+    pub fn environment(&self) -> [(&str, &str); 5] {
+        [
+            ("AWS_ENDPOINT_URL", &self.url),
+            ("AWS_ENDPOINT_URL_S3", &self.url),
+            ("AWS_ALLOW_HTTP", "true"),
+            ("AWS_ACCESS_KEY_ID", KEY),
+            ("AWS_SECRET_ACCESS_KEY", "secret"),
+        ]
     }
 
-    /// What is there.
+    /// Gives a node access from its next start.
+    pub fn admit(&self, node: &mut Node) {
+        self.environment().iter().for_each(|(name, value)| node.set_env(name, value));
+    }
+
+    /// Runs `jettra-server` in `dir` with access to the bucket, and with `variables` on top of that.
+    pub async fn run(&self, dir: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Output {
+        let mut command = tokio::process::Command::new(program());
+        command.args(arguments).current_dir(dir).envs(self.environment()).envs(variables.iter().copied());
+        tokio::time::timeout(2 * LIMIT, command.kill_on_drop(true).output()).await.unwrap().unwrap()
+    }
+
+    /// Stores an empty file.
+    pub fn put(&self, path: &str) {
+        self.content.lock().files.insert(path.to_owned(), Bytes::new());
+    }
+
+    pub fn copy(&self, from: &str, to: &str) {
+        let files = &mut self.content.lock().files;
+        files.insert(to.to_owned(), files[from].clone());
+    }
+
+    pub fn remove(&self, path: &str) {
+        self.content.lock().files.remove(path);
+    }
+
+    /// Rejects reads of a file, as a cold storage class does.
+    pub fn deny(&self, path: &str) {
+        self.content.lock().denied.insert(path.to_owned());
+    }
+
+    pub fn set_quirk(&self, quirk: Quirk) {
+        self.content.lock().quirk = Some(quirk);
+    }
+
+    /// All files with their paths.
     pub fn files(&self) -> Vec<(String, Bytes)> {
-        self.files.lock().clone().into_iter().collect()
+        self.content.lock().files.clone().into_iter().collect()
+    }
+
+    /// The paths that contain `part`.
+    pub fn names(&self, part: &str) -> Vec<String> {
+        self.content.lock().files.keys().filter(|path| path.contains(part)).cloned().collect()
+    }
+
+    /// How often the access key `key` has started to list the full backups.
+    pub fn listings(&self, key: &str) -> usize {
+        self.content.lock().listings.get(key).copied().unwrap_or(0)
     }
 }
 
-async fn answer(
+async fn respond(
     State(bucket): State<Bucket>,
+    Query(query): Query<BTreeMap<String, String>>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
     body: Bytes,
-) -> (StatusCode, [(&'static str, &'static str); 1], String) {
-    let reply = |status, text| (status, [("etag", "\"1\"")], text);
-    let signed = headers.get("authorization").map(|value| value.to_str().unwrap().to_owned()).unwrap_or_default();
-    let path = uri.path().strip_prefix("/backups").map(|path| path.trim_start_matches('/').to_owned());
-    let is_by = |key: &str| signed.starts_with(&format!("AWS4-HMAC-SHA256 Credential={key}/"));
-    let Some(path) = path.filter(|_| is_by(KEY) || (is_by(READER) && method == Method::GET)) else {
-        return reply(StatusCode::FORBIDDEN, "<Error><Code>AccessDenied</Code></Error>".to_owned());
-    };
-    let mut files = bucket.files.lock();
+) -> Response {
+    let header = |name| headers.get(name).map_or("", |value| value.to_str().unwrap());
+    let credential = header("authorization").strip_prefix("AWS4-HMAC-SHA256 Credential=").unwrap_or_default();
+    let key = credential.split('/').next().unwrap();
+    let denial = (StatusCode::FORBIDDEN, "<Error><Code>AccessDenied</Code></Error>").into_response();
+
+    let is_allowed = key.starts_with(KEY) || (key == READER && method == Method::GET);
+    let Some(path) = uri.path().strip_prefix("/backups").filter(|_| is_allowed) else { return denial };
+    let path = path.trim_start_matches('/');
+
+    let mut content = bucket.content.lock();
     match method {
-        Method::PUT => drop(files.insert(path, body)),
-        Method::DELETE => drop(files.remove(&path)),
-        _ => {
-            // Like a directory bucket, it does not list in ascending order. Its pages are short.
-            let mut parameters = uri.query().unwrap_or_default().split('&');
-            let skipped = parameters.find_map(|one| one.strip_prefix("continuation-token=")?.parse().ok()).unwrap_or(0);
-            let mut list = "<ListBucketResult>".to_owned();
-            if skipped + PAGE < files.len() {
-                write!(list, "<NextContinuationToken>{}</NextContinuationToken>", skipped + PAGE).unwrap();
-            }
-            for (name, bytes) in files.iter().rev().skip(skipped).take(PAGE) {
-                let time = "2026-12-19T00:00:00.000Z";
-                let size = bytes.len();
-                let file =
-                    format!("<Key>{name}</Key><LastModified>{time}</LastModified><ETag>1</ETag><Size>{size}</Size>");
-                write!(list, "<Contents>{file}</Contents>").unwrap();
-            }
-            return reply(StatusCode::OK, list + "</ListBucketResult>");
-        }
+        Method::PUT => drop(content.files.insert(path.to_owned(), body)),
+        Method::DELETE => drop(content.files.remove(path)),
+        Method::GET if content.denied.contains(path) => return denial,
+        _ if path.is_empty() => return content.list(key, &query),
+        _ => return content.read(path, header("range")),
     }
-    reply(StatusCode::OK, String::new())
+    [("etag", "\"1\"")].into_response()
+}
+
+impl Content {
+    /// Like a directory bucket, it does not list in ascending order. Its pages are short, and include sub-folders.
+    fn list(&mut self, key: &str, query: &BTreeMap<String, String>) -> Response {
+        let prefix = query.get("prefix").map_or("", String::as_str);
+        let token = query.get("continuation-token");
+        if token.is_none() && !prefix.contains('_') {
+            *self.listings.entry(key.to_owned()).or_default() += 1;
+        }
+
+        let is_listed = |name: &String| name.starts_with(prefix) && token.is_none_or(|last| name < last);
+        let files: Vec<_> = self.files.iter().rev().filter(|(name, _)| is_listed(name)).collect();
+        let next = match &self.quirk {
+            Some(Quirk::EndlessBody) => return endless_body(),
+            _ if files.len() > PAGE => Some(files[PAGE - 1].0),
+            Some(Quirk::LastToken(token)) => Some(token),
+            None => None,
+        };
+
+        let mut list = "<ListBucketResult>".to_owned();
+        if let Some(next) = next {
+            write!(list, "<NextContinuationToken>{next}</NextContinuationToken>").unwrap();
+        }
+        for (name, bytes) in files.iter().take(PAGE) {
+            let details = "<LastModified>2026-12-19T00:00:00.000Z</LastModified><ETag>1</ETag>";
+            write!(list, "<Contents><Key>{name}</Key>{details}<Size>{}</Size></Contents>", bytes.len()).unwrap();
+        }
+        (list + "</ListBucketResult>").into_response()
+    }
+
+    fn read(&self, path: &str, range: &str) -> Response {
+        let Some(file) = self.files.get(path) else { return StatusCode::NOT_FOUND.into_response() };
+        let Some((first, last)) = range.trim_start_matches("bytes=").split_once('-') else {
+            return file.clone().into_response();
+        };
+
+        let start: usize = first.parse().unwrap();
+        let end = file.len().min(last.parse::<usize>().unwrap() + 1);
+        if start >= end {
+            return StatusCode::RANGE_NOT_SATISFIABLE.into_response();
+        }
+        let content_range = format!("bytes {start}-{}/{}", end - 1, file.len());
+        (StatusCode::PARTIAL_CONTENT, [("content-range", content_range)], file.slice(start..end)).into_response()
+    }
+}
+
+fn endless_body() -> Response {
+    let chunks = futures_util::stream::repeat(Ok::<_, Infallible>(Bytes::from(vec![b' '; 1 << 20])));
+    ([("content-length", (1_u64 << 60).to_string())], Body::from_stream(chunks)).into_response()
 }

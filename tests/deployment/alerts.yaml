@@ -18,6 +18,7 @@ tests:
       - { series: 'jettra_backup_interval_seconds{job="jettra"}', values: 3600x61 }
       - { series: 'jettra_backup_copy_age_seconds{job="jettra"}', values: 3000x30 8000x30 }
       - { series: 'jettra_backup_archive_age_seconds{job="jettra"}', values: 5x30 65+60x30 }
+      - { series: 'jettra_backup_turned_off{job="jettra"}', values: 0x30 1x30 }
       - { series: 'jettra_tls_expiry_timestamp_seconds{job="jettra"}', values: 89000x61 }
       - { series: 'jettra_rpc_refused_total{reason="url", job="jettra"}', values: 0x30 1+1x30 }
       - { series: 'jettra_logins_total{result="wrong", job="jettra"}', values: 0+1x30 100+60x30 }
@@ -39,6 +40,7 @@ tests:
           - { labels: '{alertname="JettraStorageFull"}', value: 1 }
           - { labels: '{alertname="JettraBackupOverdue"}', value: 1 }
           - { labels: '{alertname="JettraOffSiteCopyOverdue"}', value: 1 }
+          - { labels: '{alertname="JettraBackupTurnedOff"}', value: 1 }
           - { labels: '{alertname="JettraArchiveLags"}', value: 1 }
           - { labels: '{alertname="JettraCertificateExpires"}', value: 1 }
           - { labels: '{alertname="JettraPeerCallsRejected"}', value: 1 }

@@ -4,7 +4,7 @@ use crate::common::{Cluster, Node, SECOND, activity};
 use serde_json::json;
 
 /// Runs commands in the database `shop`. Gives the exit code, what was printed, and what was complained of.
-async fn run(node: &Node, commands: &str) -> (i32, String, String) {
+pub async fn run(node: &Node, commands: &str) -> (i32, String, String) {
     let mut shell = tokio::process::Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
     shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").kill_on_drop(true);
     let shell =
@@ -16,7 +16,7 @@ async fn run(node: &Node, commands: &str) -> (i32, String, String) {
 }
 
 /// What was printed, after checking that all commands succeeded.
-async fn printed(node: &Node, commands: &str) -> String {
+pub async fn printed(node: &Node, commands: &str) -> String {
     let (code, printed, err) = run(node, commands).await;
     assert_eq!((code, err.as_str()), (0, ""), "{commands}: {printed}");
     printed

@@ -42,7 +42,7 @@ begin; commit; begin; rollback
 watch c {$unknown: 1}; tail missing
 show operations; kill missing; show slow queries
 export c c.json; import c.json copy
-backup shop; show backups; schedule backups never; show backup schedule
+backup shop; show backups; schedule backups never; alter backup schedule keep=3; show backup schedule
 verify backup missing.zip; fetch backup missing.zip copy.zip; drop backup missing.zip
 restore missing.zip other; restore ./c.json other; undo shop missing at=1 as=back; show restores
 show storage; set retention c versions=1; purge history shop

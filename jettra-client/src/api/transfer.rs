@@ -21,7 +21,8 @@ use crate::request::{Request, Source, place};
 use crate::retry::Safety;
 use crate::spec::{ExportOptions, ImportOptions};
 use crate::wire::{
-    BackupFile, BackupMade, BackupPolicy, BackupSchedule, BackupStatus, BackupVerified, Imported, Restored,
+    BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
+    BackupVerified, Imported, Restored,
 };
 
 /// How long a file may take.
@@ -250,7 +251,31 @@ impl JettraClient {
     /// # Errors
     /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
     pub async fn set_backup_policy(&self, policy: &BackupPolicy) -> Result<BackupStatus> {
+        Ok(self.replace_backup_schedule(policy).await?.status)
+    }
+
+    /// The [status](JettraClient::backup_status) of the schedule, with warnings about parts that were turned off.
+    ///
+    /// # Errors
+    /// As any read.
+    pub async fn backup_report(&self) -> Result<BackupReport> {
+        self.call_json(Request::read("/api/backup/schedule")).await
+    }
+
+    /// Replaces the backup schedule, and returns it with warnings about parts that were turned off.
+    ///
+    /// # Errors
+    /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
+    pub async fn replace_backup_schedule(&self, policy: &BackupPolicy) -> Result<BackupReport> {
         self.call_json(Request::write(Method::PUT, "/api/backup/schedule").json(&json!(policy))).await
+    }
+
+    /// Changes the fields of the backup schedule that `change` names, and keeps the others.
+    ///
+    /// # Errors
+    /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
+    pub async fn alter_backup_schedule(&self, change: &BackupScheduleChange) -> Result<BackupReport> {
+        self.call_json(Request::write(Method::PATCH, "/api/backup/schedule").json(&json!(change))).await
     }
 
     /// A backup's bytes.

@@ -1,6 +1,6 @@
 //! Backups and restores.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A new backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,6 +124,64 @@ impl From<BackupSchedule> for BackupStatus {
             archived_time: None,
         }
     }
+}
+
+/// The backup schedule, with the state of its copies and its archive as the responding node last saw them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "BackupSchedule"))]
+#[non_exhaustive]
+pub struct BackupReport {
+    /// The schedule and its state.
+    #[serde(flatten)]
+    pub status: BackupStatus,
+    /// The parts of the schedule that were turned off or reset in the last 7 days, unless that was acknowledged.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+impl From<BackupStatus> for BackupReport {
+    fn from(status: BackupStatus) -> Self {
+        BackupReport { status, warnings: Vec::new() }
+    }
+}
+
+/// A change of the backup schedule. Omitted fields keep their values.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct BackupScheduleChange {
+    /// The interval, such as `6h`, at least 10 s. `never`, or null in JSON, suspends backups and the archive.
+    #[serde(default, deserialize_with = "null_as_never", skip_serializing_if = "Option::is_none")]
+    pub every: Option<String>,
+    /// The number of backups to keep.
+    #[serde(default, deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "u64", range(min = 1)))]
+    pub keep: Option<u64>,
+    /// `dir` for the node's `BackupDir` only, or a bucket that also gets a copy, such as `s3://bucket/folder`.
+    #[serde(default, deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "String"))]
+    pub to: Option<String>,
+    /// Archive all changes between the backups.
+    #[serde(default, deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "bool"))]
+    pub continuous: Option<bool>,
+    /// Delete each backup from its node once it is in the bucket.
+    #[serde(default, deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "bool"))]
+    pub remove_uploaded: Option<bool>,
+    /// Confirm that the resulting schedule is intended, which ends its warnings.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub acknowledge: bool,
+}
+
+fn null_as_never<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    Ok(Option::deserialize(deserializer)?.or_else(|| Some("never".to_owned())))
+}
+
+/// Rejects null, which could mean either "unchanged" or "reset".
+fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
+    T::deserialize(deserializer).map(Some)
 }
 
 /// A scheduled backup.

@@ -25,7 +25,8 @@ pub use activity::{
     IndexUsage, IndexUsageList, OperationList, QueryShape, RunningOperation, SlowQuery, SlowQueryList, SuggestedIndex,
 };
 pub use backup::{
-    BackupFile, BackupMade, BackupPolicy, BackupSchedule, BackupStatus, BackupVerified, LastBackup, Restored,
+    BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
+    BackupVerified, LastBackup, Restored,
 };
 pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,

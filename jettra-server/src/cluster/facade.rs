@@ -25,7 +25,7 @@ use super::status::samples::Sample;
 use super::tasks::digests::{DigestAnswer, DigestRequest, digests};
 use super::tasks::missing_backups::{check_backups, replace_missing_backups};
 use super::tasks::sampler::{SamplesResponse, samples_for_peer};
-use super::tasks::schedule::{Logged, backup_schedule};
+use super::tasks::schedule::{Logged, backup_schedule, backup_warnings};
 use crate::error::Result;
 use crate::raft::{Committed, Consensus};
 use crate::state::{By, Command, State};
@@ -197,6 +197,14 @@ impl Cluster {
     /// `unavailable` while the node is no member.
     pub async fn backup_schedule(self: &Arc<Self>) -> Result<(BackupSchedule, Vec<Logged>)> {
         backup_schedule(&self.tasks).await
+    }
+
+    /// A sentence for each recent reduction of the backup schedule that has not been acknowledged.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is not a member.
+    pub async fn backup_warnings(self: &Arc<Self>) -> Result<Vec<String>> {
+        backup_warnings(&self.tasks).await
     }
 
     /// Checks for missing scheduled backups now, after one may have been deleted on this node.

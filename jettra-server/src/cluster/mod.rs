@@ -38,6 +38,7 @@ pub use self::routing::forward_batch::MAX_COMMANDS as MAX_FORWARDED_COMMANDS;
 pub use self::routing::messages::Forward;
 pub use self::status::events::EventQuery;
 pub use self::status::samples::Samples;
+pub use self::status::schedule_changes;
 pub use self::tasks::digests::DigestRequest;
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The backups in this node's backup directory, and the backup schedule.
+//! The backups in this node's backup directory.
 
 use std::fs::File;
 use std::io::{Read, Seek as _, SeekFrom, Write as _};
@@ -8,12 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use jettra_client::wire::{BackupMade, BackupPolicy};
-use serde_json::Map;
+use jettra_client::wire::BackupMade;
 use tempfile::TempPath;
 
 use super::access::{ADMINISTER, CHANGE_SCHEMA, Grant};
-use super::admin;
 use super::context::Context;
 use super::restore::{self, RestoreOptions, Restored};
 use super::shared::{Service, blocking, internal};
@@ -24,16 +22,12 @@ use crate::backup::repository::Repository;
 use crate::backup::shelf::{failed, stamp};
 use crate::cluster::{Call, Consistency};
 use crate::document::DatabaseName;
-use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::formats::compressed;
-use crate::state::{BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO};
 use crate::sys::supervise::{DropGuard, Waiting};
 
 /// How long an operation on a backup file waits for the leader before it continues without one.
 const LEADER_WAIT: Duration = Duration::from_secs(1);
-/// The default number of scheduled backups to keep.
-const DEFAULT_KEEP: u64 = 28;
 
 /// Writes a backup of one database, or of everything, on this node.
 pub async fn create(service: &Service, context: &Context, db: Option<DatabaseName>) -> Result<BackupMade> {
@@ -242,62 +236,4 @@ pub async fn restore_upload(
 pub fn restores_in_progress(service: &Service, context: &Context) -> Result<Vec<u64>> {
     context.principal.require(CHANGE_SCHEMA)?;
     Ok(service.restores.progress(&service.cluster.state()?, &context.call.principal, |db| context.principal.sees(db)))
-}
-
-/// Waits until the schedule can be read as the context requires, and returns the log index that it reflects.
-pub async fn prepare_schedule_read(service: &Service, context: &Context) -> Result<u64> {
-    context.principal.require(ADMINISTER)?;
-    service.wait_until_readable(context).await
-}
-
-/// Replaces the backup schedule.
-pub async fn set_schedule(service: &Service, context: &Context, policy: BackupPolicy) -> Result<()> {
-    context.principal.require(ADMINISTER)?;
-    let BackupPolicy { every, keep, to, continuous, remove_uploaded, .. } = policy;
-    if keep == Some(0) {
-        return Err(Error::bad_request("keep: must be at least 1, because the newest backup is always kept"));
-    }
-    let to = to.filter(|to| to != "dir").unwrap_or_default();
-    if !to.is_empty() {
-        check_bucket(&to, context.call.left()).await.map_err(|problem| {
-            Error::bad_request(format!(
-                "to: {}: {problem}; use \"dir\" to keep backups in the BackupDir of the node that writes them",
-                shown(&to)
-            ))
-        })?;
-    }
-    let every_ms = match every.as_deref() {
-        None | Some("never") => 0,
-        Some(text) => {
-            let every = humantime::parse_duration(text).ok().map(|every| every.as_millis());
-            every.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0).ok_or_else(|| {
-                Error::bad_request(format!("every: {} is not a duration like \"6h\", \"30m\" or \"1d\"", shown(text)))
-            })?
-        }
-    };
-    if continuous && every_ms == 0 {
-        return Err(Error::bad_request("continuous: a restore starts from a full backup, so every is required"));
-    }
-    if remove_uploaded && to.is_empty() {
-        return Err(Error::bad_request("removeUploaded: nothing is uploaded unless to names a bucket"));
-    }
-    let mut changes = Map::new();
-    if continuous || remove_uploaded || service.cluster.state()?.feature_level() >= crate::feature::CONTINUOUS_BACKUP {
-        changes.insert(BACKUP_CONTINUOUS.to_owned(), u64::from(continuous).into());
-        changes.insert(BACKUP_REMOVE_UPLOADED.to_owned(), u64::from(remove_uploaded).into());
-    }
-    changes.insert("backupEveryMs".to_owned(), every_ms.into());
-    changes.insert("backupKeep".to_owned(), keep.unwrap_or(DEFAULT_KEEP).into());
-    changes.insert(BACKUP_TO.to_owned(), to.into());
-    admin::change_settings(service, context, changes).await.map(drop)
-}
-
-/// Finds a wrong URL or missing credentials now rather than when the first backup is due.
-async fn check_bucket(url: &str, timeout: Duration) -> Result<(), String> {
-    let bucket = Bucket::open(url)?;
-    tokio::time::timeout(timeout, bucket.check_access()).await.map_err(|_| {
-        "the bucket does not respond; outside its cloud, each node needs AWS_ACCESS_KEY_ID and the related variables in \
-         its environment"
-            .to_owned()
-    })?
 }

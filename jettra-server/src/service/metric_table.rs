@@ -101,6 +101,8 @@ pub const METRICS: &[Metric] = &[
         help: "Age of the newest scheduled backup in the bucket; 0 without a bucket." },
     Metric { name: "jettra_backup_archive_age_seconds", kind: Kind::Gauge,
         help: "Age of the end of the continuous backup, as this node last saw it; 0 if it is off." },
+    Metric { name: "jettra_backup_turned_off", kind: Kind::Gauge,
+        help: "Parts of the backup schedule that were turned off or reset in the last 7 days, unless acknowledged." },
     Metric { name: "jettra_backup_backlog_bytes", kind: Kind::Gauge,
         help: "Changes that this node holds until they are archived." },
     Metric { name: "jettra_digest_checks_total", kind: Kind::Counter,

@@ -10,7 +10,7 @@
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
-//! - [`users`], [`admin`], [`health`]: administration
+//! - [`users`], [`admin`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage
 //! - [`history`]: the size, retention and erasure of history
 //! - [`relay`]: operations of a transaction that another node owns
@@ -19,6 +19,7 @@
 pub mod access;
 pub mod activity;
 pub mod admin;
+pub mod backup_schedule;
 pub mod backups;
 mod bulk_load;
 pub mod bulk_write;

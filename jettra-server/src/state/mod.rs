@@ -70,10 +70,10 @@ pub use command::{
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{
-    Answer, Audit, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed, CheckedCollection,
-    DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome, Payload, RESTORING,
-    RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User, UserRole, When,
-    WriteResult, made_at, staging_name,
+    Answer, Audit, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed,
+    CheckedCollection, DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome,
+    Payload, RESTORING, RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User,
+    UserRole, When, WriteResult, made_at, staging_name,
 };
 pub use pins::Pin;
 pub use read::{

@@ -17,6 +17,9 @@ export function backupsPage(main) {
   const list = h("tbody");
   const [outcome, trouble] = [h("div", { "aria-live": "polite" }), h("div", { "aria-live": "polite" })];
   const plan = h("span", { id: "backup-plan" });
+  const warnings = h("p");
+  const reduced = h("div", { class: "callout warn", id: "backup-warnings", hidden: true },
+    warnings, button("This is intended", acknowledge, "small"));
   const file = h("input", { type: "file", accept: ".zip", hidden: true, "aria-label": "Local backup file" });
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);
   const mayUse = session.may("admin");
@@ -25,7 +28,7 @@ export function backupsPage(main) {
       mayUse ? h("div", { class: "row" }, button("Undo", () => undoDialog()), button("Restore from a file", () => file.click()), button("New backup", make, "primary")) : h("span", { class: "muted" }, "This page requires the admin role.")),
     h("p", { class: "muted" }, "A backup is a snapshot of one or all databases at a single revision. Store copies on another machine to survive a disk failure."),
     h("div", { class: "row" }, plan, mayUse ? button("Schedule", schedule) : null),
-    file, trouble, outcome,
+    file, reduced, trouble, outcome,
     mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" },
       h("thead", null, h("tr", null, head("File"), head("Node"), head("Size", "number"), head(""))), list)) : null));
 
@@ -39,6 +42,8 @@ export function backupsPage(main) {
       const remote = (status.copies ?? []).filter((name) => local.every((one) => one.file !== name));
       const all = [...remote.map((name) => ({ file: name, node: status.to, isRemote: true })), ...local];
       if (mayUse && !left) fill(plan, planned(status));
+      reduced.hidden = !status.warnings;
+      setText(warnings, status.warnings ? `The schedule has changed: ${status.warnings.join("; ")}.` : "");
       if (!left) fill(trouble);
       const told = JSON.stringify(all);
       if (told !== shown && !left) {
@@ -110,6 +115,11 @@ export function backupsPage(main) {
   const planned = ({ every, keep, to, last, continuous, archivedTime }) => (every
     ? `All databases are backed up every ${every}${to === "dir" ? "" : ` and copied to ${to}`}, retaining ${counted(keep, "backup")}. ${last ? `The latest was created ${ago(last.time)} on ${last.node}.` : "The first backup is due now."}${continuous ? archived(archivedTime) : ""}`
     : "No backups are scheduled.");
+
+  function acknowledge() {
+    const body = { acknowledge: true };
+    doing("Saving the schedule", async () => planned(await ask("PATCH", "/api/backup/schedule", { body })));
+  }
 
   async function schedule() {
     const known = await api.get("/api/backup/schedule").catch((error) => {

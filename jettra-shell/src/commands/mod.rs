@@ -91,6 +91,7 @@ pub const TABLE: &[Command] = &[
     backup::create_backup::COMMAND,
     backup::show_backups::COMMAND,
     backup::schedule_backups::COMMAND,
+    backup::alter_backup_schedule::COMMAND,
     backup::show_backup_schedule::COMMAND,
     backup::fetch_backup::COMMAND,
     backup::verify_backup::COMMAND,

@@ -289,7 +289,7 @@ async fn files(api: &mut Api, node: &Node) {
     }
     api.call(node, "uploadAndRestoreBackup", Changes::default().body(backup)).await;
     api.call(node, "deleteBackup", with("file", &file)).await;
-    api.examples(node, "setBackupSchedule").await;
+    api.examples(node, "setBackupSchedule alterBackupSchedule").await;
 }
 
 /// Runs the membership changes, and leaves node1 as the only member.

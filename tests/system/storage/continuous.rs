@@ -24,7 +24,7 @@ pub async fn start_cluster(size: usize, s3: &S3Server, prepare: impl Fn(&mut Nod
     cluster
 }
 
-async fn until(node: &Node, path: &str, what: &str, is_done: impl Fn(&Value) -> bool) -> Value {
+pub async fn until(node: &Node, path: &str, what: &str, is_done: impl Fn(&Value) -> bool) -> Value {
     eventually(2 * LIMIT, what, async || {
         let response = node.try_get(path).await?.success()?;
         if is_done(&response) { Ok(response) } else { Err(response.to_string()) }

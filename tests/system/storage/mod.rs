@@ -2,6 +2,7 @@
 
 mod backup;
 mod bad_blocks;
+mod bucket_faults;
 mod continuous;
 mod corruption;
 mod disaster_recovery;
@@ -9,6 +10,8 @@ mod disk_space;
 mod history;
 mod restart;
 mod restore;
+mod retention;
 mod schedule;
+mod schedule_changes;
 mod unattended;
 mod undo;

@@ -2,19 +2,12 @@
 
 use serde_json::{Value, json};
 
-use crate::bucket::{Bucket, KEY};
+use crate::bucket::Bucket;
 use crate::common::{Cluster, LIMIT, Node, eventually, faketime};
 
 /// Restarts the node with explicit credentials for `bucket`, so that it contacts no other address.
 async fn connect(node: &mut Node, bucket: &Bucket) {
-    for (name, value) in [
-        ("AWS_ENDPOINT_URL", bucket.url.as_str()),
-        ("AWS_ALLOW_HTTP", "true"),
-        ("AWS_ACCESS_KEY_ID", KEY),
-        ("AWS_SECRET_ACCESS_KEY", "secret"),
-    ] {
-        node.set_env(name, value);
-    }
+    bucket.admit(node);
     node.restart().await;
 }
 

@@ -6,7 +6,9 @@ use serde_json::Value;
 use super::finding::Found;
 use super::input::HealthInput;
 use super::text::shell;
-use crate::cluster::status::alarms::{ARCHIVE_FAILED, ARCHIVE_GAP, BACKUP_MISSING, RULE_NOT_ENFORCED};
+use crate::cluster::status::alarms::{
+    ARCHIVE_FAILED, ARCHIVE_GAP, BACKUP_MISSING, BACKUP_UNREADABLE, RULE_NOT_ENFORCED,
+};
 
 fn alarms<'a>(input: &'a HealthInput, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {
     input.alarms.iter().filter(move |alarm| alarm.details.get("alarm").is_some_and(|own| own == name))
@@ -26,6 +28,55 @@ pub(super) fn missing_backups(input: &HealthInput, found: &mut Vec<Found>) {
     }));
 }
 
+pub(super) fn reduced_schedule(input: &HealthInput, found: &mut Vec<Found>) {
+    let reductions = &input.backups.reductions;
+    let Some(since) = reductions.values().min() else { return };
+
+    found.push(Found {
+        key: "reduced backup schedule".to_owned(),
+        since: Some(*since),
+        what: reductions.keys().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+        works: "everything else, including restores from the existing backups".to_owned(),
+        at_risk: "less can be restored after an accident than before this change".to_owned(),
+        next: format!(
+            "set the lost fields again with alter backup schedule, or confirm that the change is intended: {}",
+            shell(input, "alter backup schedule acknowledge")
+        ),
+    });
+}
+
+pub(super) fn unreadable_backups(input: &HealthInput, found: &mut Vec<Found>) {
+    found.extend(alarms(input, BACKUP_UNREADABLE).map(|alarm| {
+        Found {
+            key: "unreadable backups".to_owned(),
+            since: Some(alarm.time),
+            what: alarm.message.clone(),
+            works: "everything else, including restores from the readable backups".to_owned(),
+            at_risk: "the times that need this backup cannot be restored".to_owned(),
+            next: "check the file's permissions and storage class; jettra-server backup inspect lists all such files"
+                .to_owned(),
+        }
+    }));
+}
+
+pub(super) fn interrupted_archive(input: &HealthInput, found: &mut Vec<Found>) {
+    let count = input.backups.interruptions;
+    if count < 2 {
+        return;
+    }
+
+    found.push(Found {
+        key: "interrupted archive".to_owned(),
+        since: None,
+        what: format!("the continuous backup was interrupted {count} times within one backup interval"),
+        works: "everything else; older backups are retained, and extra ones follow at growing intervals".to_owned(),
+        at_risk: "the time from each gap to the next full backup cannot be restored".to_owned(),
+        next: "reduce the write rate, speed up the link to the destination, or raise the setting backupBacklogBytes; \
+               the cluster event log names each cause"
+            .to_owned(),
+    });
+}
+
 pub(super) fn archive(input: &HealthInput, found: &mut Vec<Found>) {
     found.extend(alarms(input, ARCHIVE_FAILED).map(|alarm| Found {
         key: format!("archive access of {}", alarm.node.as_deref().unwrap_or_default()),
@@ -39,7 +90,7 @@ pub(super) fn archive(input: &HealthInput, found: &mut Vec<Found>) {
         key: "archive gap".to_owned(),
         since: Some(alarm.time),
         what: alarm.message.clone(),
-        works: "everything else; a full backup is being taken".to_owned(),
+        works: "everything else; a full backup starts automatically".to_owned(),
         at_risk: "the time from the gap to that backup cannot be restored from the archive".to_owned(),
         next: "wait for the backup; to outlast longer outages, raise the setting backupBacklogBytes".to_owned(),
     }));

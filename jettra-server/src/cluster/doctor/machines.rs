@@ -206,8 +206,9 @@ pub(super) fn backups(input: &HealthInput, found: &mut Vec<Found>) {
         works: "everything else, including local backups; the upload is retried automatically".to_owned(),
         at_risk: "the newest backups exist only on the cluster's own disks".to_owned(),
         next: format!(
-            "give the node write access to the bucket, or choose another bucket: {}",
-            shell(input, "schedule backups")
+            "correct the node's AWS_* variables and restart it, give it write access to the bucket, or choose another \
+             bucket: {}",
+            shell(input, "alter backup schedule to=s3://BUCKET/FOLDER")
         ),
     }));
     found.extend(input.alarms.iter().find(|alarm| is(alarm, BACKUP_FAILED)).map(|alarm| Found {

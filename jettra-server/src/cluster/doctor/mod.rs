@@ -29,11 +29,13 @@ use serde_json::json;
 
 use self::diagnose::diagnose;
 use self::finding::FirstSeen;
-use self::input::{HealthInput, MemberHealth, Standing};
+use self::input::{BackupInput, HealthInput, MemberHealth, Standing};
 use super::local::node::LocalNode;
 use super::status::alarms::{concerns, open_alarms};
 use super::status::events::recent_events;
+use super::status::extra_backups::interruptions;
 use super::status::report::Reports;
+use super::status::schedule_changes::reductions;
 use super::status::view::{MemberState, observe};
 use crate::error::Result;
 use crate::raft::Envelope;
@@ -95,6 +97,7 @@ impl Doctor {
             leaderless_since: None,
             members: Vec::new(),
             alarms: Vec::new(),
+            backups: BackupInput::default(),
             claim: match identity.membership {
                 Some(_) => self.local.split_brain.fence().cloned(),
                 None => self.local.split_brain.claim_on_empty_node(),
@@ -160,6 +163,12 @@ impl Doctor {
             input.members.iter().filter(|member| member.is_member).map(|member| member.id.clone()).collect();
         let open = open_alarms(&events).into_iter().filter(|(key, _)| concerns(key, &present));
         input.alarms = open.map(|(_, event)| event).collect();
+
+        input.backups.reductions = reductions(&events, now_ms);
+        let settings = consensus.state().settings();
+        if settings.is_backup_continuous() {
+            input.backups.interruptions = interruptions(&events, settings.backup_every_ms, now_ms);
+        }
         input
     }
 

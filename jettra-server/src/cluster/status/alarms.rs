@@ -17,6 +17,8 @@ pub const BACKUP_NOT_COPIED: &str = "backup_not_copied";
 pub const DIGEST_MISMATCH: &str = "digest_mismatch";
 /// A scheduled backup is missing or incomplete.
 pub const BACKUP_MISSING: &str = "backup_missing";
+/// A full backup in the repository of the continuous backup cannot be read.
+pub const BACKUP_UNREADABLE: &str = "backup_unreadable";
 /// A member has found corruption on its disk.
 pub const CORRUPTION: &str = "corruption";
 /// A rule lacks the index that enforces it.

@@ -5,15 +5,18 @@
 //! - `report`: each node's health report, for the doctor
 //! - `samples`: the last 15 minutes of throughput, latency and lag
 //! - `events`: the cluster event log; `alarms`: the alarms in it
+//! - `schedule_changes`, `extra_backups`: reductions of the backup schedule and interruptions of the archive in it
 //! - `audit`: the audit log
 
 pub mod alarms;
 pub mod audit;
 pub mod events;
+pub mod extra_backups;
 pub mod machines;
 pub mod render;
 pub mod report;
 pub mod samples;
+pub mod schedule_changes;
 pub mod view;
 
 use std::sync::Arc;

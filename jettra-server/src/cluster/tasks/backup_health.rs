@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use super::schedule::logged;
-use crate::cluster::status::alarms::{ARCHIVE_FAILED, ARCHIVE_GAP};
+use crate::cluster::status::alarms::{ARCHIVE_FAILED, ARCHIVE_GAP, BACKUP_UNREADABLE};
 use crate::cluster::status::events::recent_events;
+use crate::cluster::status::schedule_changes::reductions;
 use crate::raft::{Consensus, ServerState};
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -47,7 +48,6 @@ impl PeriodicTask for BackupHealth {
         if !is_scheduled && self.idle_run.is_some_and(|run| run.elapsed() < IDLE_INTERVAL) {
             return;
         }
-        self.idle_run = (!is_scheduled).then(Instant::now);
         let events = recent_events(consensus).await;
         let (observed, now_ms) = (cx.backups.observed.lock().clone(), cx.clock.time_ms());
         let made: Vec<_> = events.iter().rev().filter_map(logged).collect();
@@ -60,6 +60,10 @@ impl PeriodicTask for BackupHealth {
         metrics::gauge!("jettra_backup_copy_age_seconds").set(self.copy.seconds(is_copied, copied, now_ms));
         metrics::gauge!("jettra_backup_archive_age_seconds").set(self.archive.seconds(is_continuous, archived, now_ms));
         metrics::gauge!("jettra_backup_backlog_bytes").set(observed.backlog_bytes as f64);
+
+        let reductions = reductions(&events, now_ms);
+        metrics::gauge!("jettra_backup_turned_off").set(reductions.len() as f64);
+        self.idle_run = (!is_scheduled && reductions.is_empty()).then(Instant::now);
 
         let name = cx.local.name();
         let ended = if is_continuous { "the archive is reachable again" } else { "continuous backup was turned off" };
@@ -75,6 +79,7 @@ impl PeriodicTask for BackupHealth {
         }
         if !is_continuous && consensus.standing().0 == ServerState::Leader {
             cx.events.end_alarm(&events, ARCHIVE_GAP, None, ended).await;
+            cx.events.end_alarm(&events, BACKUP_UNREADABLE, None, ended).await;
         }
     }
 }

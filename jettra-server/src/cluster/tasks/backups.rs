@@ -6,13 +6,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use jettra_client::wire::{ClusterEvent, EventKind, LastBackup};
+use jettra_client::wire::EventKind;
 
+use super::backup_view::BackupView;
 use super::context::TaskContext;
 use super::missing_backups;
 use super::runner::{Due, PeriodicTask};
-use super::schedule::{BEGUN, RETRY, REVISION, is_needed, keep, latest, logged, maker, own_files, what};
-use crate::backup::retention::History;
+use super::schedule::{BEGUN, RETRY, REVISION, is_needed, maker, own_files, what};
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::BACKUP_FAILED;
@@ -43,9 +43,11 @@ impl PeriodicTask for Backups {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        let settings = consensus.state().settings();
+        let local = BackupView::local(cx, consensus).await;
+        tidy(cx, consensus, &local).await;
+
+        let BackupView { settings, events, .. } = local;
         let every = Duration::from_millis(settings.backup_every_ms);
-        let events = recent_events(consensus).await;
         let (_, _, view) = observe(&cx.local, consensus);
         let is_maker = maker(&view) == Some(consensus.id());
         missing_backups::check(cx, consensus, &events).await;
@@ -56,8 +58,7 @@ impl PeriodicTask for Backups {
             }
             return;
         }
-        let made: Vec<LastBackup> = events.iter().filter_map(logged).map(|one| one.backup).collect();
-        tidy(cx, &what(consensus), &made, &events, keep(&settings));
+
         let is_due = is_needed(&settings, &events, cx.clock.time_ms());
         let may_try = self.failed.is_none_or(|failed| failed.elapsed() >= RETRY.min(every));
         if !is_due || !may_try || !is_maker {
@@ -95,13 +96,28 @@ async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     Ok(())
 }
 
-/// Removes this node's files that are not among the newest `keep` of the cluster. A backup that is gone does not count.
-fn tidy(cx: &TaskContext, what: &str, made: &[LastBackup], events: &[ClusterEvent], keep: usize) {
-    let (own, now, missing) = (own_files(cx, what), latest(cx), missing_backups::reported(events, None));
-    let made = made.iter().map(|backup| backup.file.as_str());
-    let existing = made.clone().filter(|file| !missing.contains(file)).chain(own.iter().map(String::as_str));
-    let retained = History::new(made, &now).retained(existing, keep);
-    for name in own.iter().filter(|name| !retained.contains(name.as_str())) {
-        cx.backups.remove(name);
+/// Deletes this node's expired files.
+async fn tidy(cx: &TaskContext, consensus: &Consensus, local: &BackupView) {
+    if !expired(cx, consensus, local).is_empty()
+        && let Some(view) = local.confirm(cx, consensus).await
+    {
+        for name in expired(cx, consensus, &view) {
+            tracing::info!(name, "deleting an expired backup");
+            cx.backups.remove(&name);
+        }
     }
+}
+
+fn expired(cx: &TaskContext, consensus: &Consensus, view: &BackupView) -> Vec<String> {
+    if !view.is_scheduled() {
+        return Vec::new();
+    }
+
+    // A truncated file does not displace an intact one, but stays for as long as it would if it were intact.
+    let own = own_files(cx, &what(consensus));
+    let mut complete = own.clone();
+    complete.retain(|name| cx.backups.size(name).is_some_and(|size| view.is_complete(name, size)));
+
+    let retained = &view.retained(&own) | &view.retained(&complete);
+    own.iter().filter(|name| !retained.contains(name.as_str())).cloned().collect()
 }

@@ -1,26 +1,26 @@
 //! Copies scheduled backups to the bucket that the setting `backupTo` names.
 //!
-//! Each node lists the bucket regularly, uploads those of its newest `backupKeep` backups that are missing there, and removes
-//! older copies. It deletes uploaded files if it needs their space or is told to. A failure raises an alarm for the node.
+//! Each node lists the bucket regularly, uploads its retained backups that are missing there, and deletes expired
+//! copies. It deletes uploaded files if it needs their space or is told to. Every change needs a confirmed
+//! [`BackupView`]. A failure raises an alarm for the node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use jettra_client::wire::ClusterEvent;
-
 use super::archive_audit::Audit;
+use super::backup_view::BackupView;
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
-use super::schedule::{Destination, Logged, keep, latest, logged, own_files, what};
+use super::schedule::{Destination, own_files, what};
 use crate::backup::bucket::Bucket;
 use crate::backup::names::cluster_tag;
 use crate::backup::recovery::full_backups;
 use crate::backup::repository::Repository;
-use crate::backup::retention::History;
 use crate::cluster::status::alarms::BACKUP_NOT_COPIED;
-use crate::cluster::status::events::recent_events;
 use crate::raft::{Consensus, ServerState};
+use crate::state::Settings;
+use crate::sys::supervise::contain;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The interval between listings doubles from [`INTERVAL`] to this after each new backup.
@@ -32,8 +32,12 @@ pub(super) struct Copies {
     audit: Audit,
     /// The newest logged backup at the last run.
     newest: Option<String>,
+    /// The settings at the last run.
+    settings: Arc<Settings>,
     next_listing: Option<Instant>,
     listing_interval: Duration,
+    /// Whether this process has reported a failure for the current destination.
+    has_failed: bool,
 }
 
 impl PeriodicTask for Copies {
@@ -49,118 +53,187 @@ impl PeriodicTask for Copies {
             *self = Copies { destination: std::mem::take(&mut self.destination), ..Copies::default() };
             cx.backups.observed.lock().copies = None;
         }
-        let is_on = !settings.backup_to.is_empty() || settings.is_backup_continuous();
+        let is_on = !settings.backup_to.is_empty() || settings.backup_every_ms > 0;
         let is_due = self.next_listing.is_none_or(|next| next <= Instant::now());
-        if !is_on && !is_due {
+        if !is_due && settings.backup_to.is_empty() && !settings.is_backup_continuous() {
             return;
         }
-        let events = recent_events(consensus).await;
-        let made: Vec<Logged> = events.iter().filter_map(logged).collect();
-        let newest = made.last().map(|last| last.backup.file.clone());
-        if self.newest != newest {
-            (self.newest, self.listing_interval) = (newest, Duration::ZERO);
-        } else if !is_due && surplus(cx, consensus, &made).is_empty() {
+
+        let local = BackupView::local(cx, consensus).await;
+        if local.settings != settings {
             return;
         }
-        let (result, ended) = match is_on {
-            true => {
-                (self.synchronize(cx, consensus, &events, &made).await, "backups are being copied to the bucket again")
-            }
-            false => (Ok(()), "copying backups to a bucket was disabled"),
-        };
+        let newest = local.backups.last().map(|last| last.backup.file.clone());
+        if self.newest != newest || self.settings != settings {
+            self.newest = newest;
+            self.settings = settings;
+            self.listing_interval = Duration::ZERO;
+        } else if !is_due && surplus(cx, &local).is_empty() {
+            return;
+        }
+
+        // No content of a bucket may stop the node.
+        let result = if is_on { contain(self.synchronize(cx, consensus, &local)).await.flatten() } else { Ok(true) };
         self.listing_interval = (self.listing_interval * 2).clamp(INTERVAL, MAX_LISTING_INTERVAL);
         self.next_listing = Some(Instant::now() + self.listing_interval);
+
         let name = cx.local.name();
+        let ended = match local.settings.backup_to.is_empty() {
+            true => "no backup remains to be copied",
+            false => "backups are being copied to the bucket again",
+        };
         match result {
-            Ok(()) => cx.events.end_alarm(&events, BACKUP_NOT_COPIED, Some(&name), ended).await,
+            Ok(true) => cx.events.end_alarm(&local.events, BACKUP_NOT_COPIED, Some(&name), ended).await,
+            Ok(false) => {}
             Err(why) => {
                 let message = format!("{name} could not copy its backups: {why}");
-                cx.events.raise_alarm(&events, BACKUP_NOT_COPIED, Some(&name), &message).await;
+                let mut events = &local.events[..];
+                // An open alarm may name a variable or a bucket that has been corrected since.
+                if !std::mem::replace(&mut self.has_failed, true) {
+                    cx.events.end_alarm(events, BACKUP_NOT_COPIED, Some(&name), "a new alarm replaces this one").await;
+                    events = &[];
+                }
+                cx.events.raise_alarm(events, BACKUP_NOT_COPIED, Some(&name), &message).await;
             }
         }
     }
 }
 
 impl Copies {
+    /// Returns whether all of this node's backups are in the repository.
     async fn synchronize(
         &mut self,
         cx: &TaskContext,
         consensus: &Consensus,
-        events: &[ClusterEvent],
-        made: &[Logged],
-    ) -> Result<(), String> {
+        local: &BackupView,
+    ) -> Result<bool, String> {
         let repository = self.destination.open(cx)?;
-        let mut files = full_backups(&repository, &cluster_tag(consensus.cluster())).await?;
+        let mut files = match full_backups(&repository, &cluster_tag(consensus.cluster())).await {
+            // Nothing is copied, and the backup task reports an unusable directory.
+            Err(_) if local.settings.backup_to.is_empty() && !local.settings.is_backup_continuous() => return Ok(true),
+            files => files?,
+        };
+
+        let mut uploaded = Ok(true);
         if let Repository::Bucket(bucket) = &repository {
-            let copied = copy(cx, consensus, bucket, made, &mut files).await;
+            // Expiry comes first, because the listing is outdated after a long upload.
+            expire(cx, consensus, bucket, local, &mut files).await;
+            uploaded = upload(cx, consensus, bucket, local, &mut files).await;
             cx.backups.observed.lock().copies = Some(files.clone());
-            for name in surplus(cx, consensus, made) {
-                cx.backups.remove(name);
+
+            if !surplus(cx, local).is_empty()
+                && let Some(view) = local.confirm(cx, consensus).await
+            {
+                surplus(cx, &view).into_iter().for_each(|name| cx.backups.remove(name));
             }
-            copied?;
         }
-        if consensus.state().settings().is_backup_continuous() && consensus.standing().0 == ServerState::Leader {
-            files.retain(|name, size| is_complete(made, name, *size));
-            self.audit.run(cx, consensus, &repository, &files, events).await?;
+
+        let mut audited = Ok(());
+        if local.is_scheduled() && consensus.standing().0 == ServerState::Leader {
+            audited = self.audit.run(cx, consensus, &repository, &files, local).await;
         }
-        Ok(())
+        uploaded.and_then(|is_complete| audited.map(|()| is_complete))
     }
 }
 
-/// Whether a file has the size that the event log states, if it states one.
-fn is_complete(made: &[Logged], name: &str, size: u64) -> bool {
-    made.iter().rfind(|one| one.backup.file == name).is_none_or(|one| one.has_size(Some(size)))
-}
-
-/// Uploads the retained backups that `copies` lacks, then removes the expired ones, and updates `copies`.
-async fn copy(
+/// Uploads the retained backups that `copies` lacks, and adds them to it. Returns false without a confirmed view.
+async fn upload(
     cx: &TaskContext,
     consensus: &Consensus,
     bucket: &Bucket,
-    made: &[Logged],
+    local: &BackupView,
     copies: &mut BTreeMap<String, u64>,
-) -> Result<(), String> {
-    let sizes = own_files(cx, &what(consensus)).into_iter().filter_map(|name| Some((cx.backups.size(&name)?, name)));
-    let own: Vec<(u64, String)> = sizes.filter(|(size, name)| is_complete(made, name, *size)).collect();
-    let (listed, now) = (copies.clone(), latest(cx));
-    let history = History::new(made.iter().map(|one| one.backup.file.as_str()), &now);
-    let intact = listed.iter().filter(|(name, size)| is_complete(made, name, **size)).map(|(name, _)| name);
-    let names: Vec<&str> = intact.chain(own.iter().map(|(_, name)| name)).map(String::as_str).collect();
-    let keep = keep(&consensus.state().settings());
-    let retained = history.retained(names, keep);
-    for (size, name) in own.iter().rev() {
-        if retained.contains(name.as_str()) && listed.get(name) != Some(size) {
-            bucket.upload(&cx.backups.path(name).map_err(|e| e.to_string())?).await?;
-            copies.insert(name.clone(), *size);
+) -> Result<bool, String> {
+    for (name, size) in not_uploaded(cx, consensus, local, copies).into_iter().rev() {
+        let Some(view) = local.confirm(cx, consensus).await else { return Ok(false) };
+        if not_uploaded(cx, consensus, &view, copies).contains_key(&name) {
+            bucket.upload(&cx.backups.path(&name).map_err(|e| e.to_string())?).await?;
+            copies.insert(name, size);
         }
     }
-    // A follower that lags may not know yet that `backupKeep` was raised.
-    if *copies == listed && consensus.standing().0 != ServerState::Leader {
-        return Ok(());
-    }
-    // An incomplete copy of a recent backup is left for its node to replace.
-    let recent = &made[made.len().saturating_sub(keep)..];
-    for name in listed.keys() {
-        if !retained.contains(name.as_str()) && recent.iter().all(|one| one.backup.file != *name) {
-            match bucket.remove(name).await {
-                Ok(()) => copies.retain(|copy, _| copy != name),
-                Err(error) => tracing::warn!(error, name, "failed to remove an expired backup from the bucket"),
-            }
+    Ok(true)
+}
+
+/// The names and sizes of this node's backups that the bucket lacks and would retain.
+fn not_uploaded(
+    cx: &TaskContext,
+    consensus: &Consensus,
+    view: &BackupView,
+    copies: &BTreeMap<String, u64>,
+) -> BTreeMap<String, u64> {
+    let names = own_files(cx, &what(consensus));
+    let unexpired = view.retained(&names).into_iter();
+    let own: BTreeMap<String, u64> =
+        unexpired.filter_map(|name| Some((name.to_owned(), cx.backups.size(name)?))).collect();
+
+    let retained = retained_copies(view, copies.iter().chain(&own));
+    let mut missing = own.clone();
+    missing.retain(|name, size| {
+        retained.contains(name.as_str()) && view.is_complete(name, *size) && copies.get(name) != Some(size)
+    });
+    missing
+}
+
+/// Deletes the expired backups from the bucket and from `copies`.
+async fn expire(
+    cx: &TaskContext,
+    consensus: &Consensus,
+    bucket: &Bucket,
+    local: &BackupView,
+    copies: &mut BTreeMap<String, u64>,
+) {
+    let started = Instant::now();
+    for name in expired(local, copies) {
+        let Some(view) = local.confirm(cx, consensus).await else { return };
+        if !expired(&view, copies).contains(&name) {
+            continue;
+        }
+
+        tracing::info!(name, bucket = bucket.url(), "deleting an expired backup");
+        match bucket.remove(&name).await {
+            Ok(()) => copies.retain(|copy, _| *copy != name),
+            Err(error) => tracing::warn!(error, name, "failed to remove an expired backup from the bucket"),
+        }
+        // Uploads must not wait for long. The next run continues with a new listing.
+        if started.elapsed() > MAX_LISTING_INTERVAL {
+            return;
         }
     }
-    Ok(())
+}
+
+/// The copies that the other copies make unnecessary, oldest first.
+fn expired(view: &BackupView, copies: &BTreeMap<String, u64>) -> Vec<String> {
+    if !view.is_scheduled() {
+        return Vec::new();
+    }
+
+    // An incomplete copy of a retained backup is left for its node to replace.
+    let retained = &retained_copies(view, copies.iter()) | &view.retained(&[]);
+    let retention = view.retention();
+    copies
+        .keys()
+        .filter(|name| retention.is_accounted_for(name) && !retained.contains(name.as_str()))
+        .cloned()
+        .collect()
+}
+
+/// The files that a bucket with these names and sizes retains. Only complete backups of this cluster count.
+fn retained_copies<'a>(view: &BackupView, files: impl Iterator<Item = (&'a String, &'a u64)>) -> BTreeSet<&'a str> {
+    let retention = view.retention();
+    let usable = files.filter(|(name, size)| retention.is_accounted_for(name) && view.is_complete(name, **size));
+    retention.retained(usable.map(|(name, _)| name.as_str()))
 }
 
 /// The uploaded files that this node should delete, oldest first.
 ///
 /// Unless all must go, those stay that take less space than remains free after the reserve and the next backup.
-fn surplus<'a>(cx: &TaskContext, consensus: &Consensus, made: &'a [Logged]) -> Vec<&'a str> {
+fn surplus<'a>(cx: &TaskContext, view: &'a BackupView) -> Vec<&'a str> {
     let (observed, node, space) = (cx.backups.observed.lock().clone(), cx.local.name(), &cx.backups.space);
-    let own = made.iter().filter(|one| one.backup.node == node).map(|one| one.backup.file.as_str());
+    let own = view.backups.iter().filter(|one| one.backup.node == node).map(|one| one.backup.file.as_str());
     let mut files: Vec<(&str, u64)> = own.filter_map(|name| Some((name, cx.backups.size(name)?))).collect();
     let needed = space.reserved().saturating_add(files.last().map_or(0, |(_, size)| 2 * size));
     files.retain(|(name, size)| observed.copy_size(name) == Some(*size));
-    let removes_all = consensus.state().settings().backup_remove_uploaded == 1;
+    let removes_all = view.settings.backup_remove_uploaded == 1;
     let (mut free, mut used) = (space.free(), files.iter().map(|(_, size)| size).sum::<u64>());
     let must_go = |(_, size): &(&str, u64)| {
         let is_tight = free.saturating_sub(needed) < used;

@@ -18,7 +18,7 @@ use crate::cluster::status::alarms::{BACKUP_MISSING, open_alarms};
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::view::observe;
 use crate::raft::Consensus;
-use crate::state::NewEvent;
+use crate::state::{BACKUP_KEEP, NewEvent};
 
 /// The detail of the alarm that lists the files.
 const FILES: &str = "files";
@@ -48,7 +48,7 @@ pub(super) fn reported<'a>(events: &'a [ClusterEvent], node: Option<&str>) -> BT
 fn expected(events: &[ClusterEvent], keep: usize) -> Vec<Logged> {
     let changes_keep = |event: &ClusterEvent| {
         event.kind == EventKind::Settings
-            && event.details.get("changed").is_some_and(|changed| changed.get("backupKeep").is_some())
+            && event.details.get("changed").is_some_and(|changed| changed.get(BACKUP_KEEP).is_some())
     };
     let since = events.iter().rposition(changes_keep).unwrap_or(0);
     let recent = events[since..].iter().filter_map(logged).count();

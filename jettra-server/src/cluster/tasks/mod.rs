@@ -10,7 +10,7 @@
 //! - `history`: advances the recovery window, and shortens it if a disk is nearly full
 //! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
 //! - `archiver`, `archive_audit`: the continuous backup and its gaps; `backup_health`: the ages of backups
-//! - `schedule`: the backup schedule and history, which the backup tasks share
+//! - `schedule`: the backup schedule and history, which the backup tasks share; `backup_view`: their confirmed state
 //! - `rules`: raises an alarm for rules that lack their index
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: measures round-trip times
 //! - `full_leader`: transfers leadership away from a full disk
@@ -29,6 +29,7 @@ mod addresses;
 mod archive_audit;
 mod archiver;
 mod backup_health;
+mod backup_view;
 mod backups;
 pub mod context;
 mod copies;

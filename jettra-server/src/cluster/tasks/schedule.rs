@@ -9,13 +9,13 @@ use super::context::TaskContext;
 use crate::backup::bucket::Bucket;
 use crate::backup::names::{SCHEDULED, cluster_tag};
 use crate::backup::repository::Repository;
-use crate::backup::shelf::stamp;
-use crate::cluster::status::alarms::{ARCHIVE_GAP, BACKUP_MISSING};
 use crate::cluster::status::events::recent_events;
+use crate::cluster::status::extra_backups::{interruptions, interrupts_archive, pause_ms, starts_archive};
+use crate::cluster::status::schedule_changes::reductions;
 use crate::cluster::status::view::MembershipView;
 use crate::error::Result;
 use crate::raft::Consensus;
-use crate::state::{BACKUP_CONTINUOUS, BACKUP_TO, Settings};
+use crate::state::Settings;
 
 /// The revision that a backup contains, in its event.
 pub(super) const REVISION: &str = "revision";
@@ -57,32 +57,37 @@ impl Destination {
 
 /// The revision of the last event after which a continuous backup needs a new full backup, or 0.
 pub(super) fn base_requested_at(events: &[ClusterEvent]) -> u64 {
-    let is_request =
-        |event: &&ClusterEvent| match (event.kind, event.details.get("changed"), event.details.get("alarm")) {
-            (EventKind::Settings, Some(changed), _) => {
-                changed.get(BACKUP_CONTINUOUS).or(changed.get(BACKUP_TO)).is_some()
-            }
-            (EventKind::Alarm, _, Some(alarm)) => alarm == ARCHIVE_GAP || alarm == BACKUP_MISSING,
-            _ => false,
-        };
-    events.iter().rfind(is_request).map_or(0, |event| event.rev)
+    events.iter().rfind(|event| starts_archive(event) || interrupts_archive(event)).map_or(0, |event| event.rev)
+}
+
+/// The time from the last backup to the next. It is shorter than scheduled if the continuous backup needs a new base.
+fn interval_ms(settings: &Settings, events: &[ClusterEvent], last: &Logged, now_ms: u64) -> u64 {
+    let every = settings.backup_every_ms;
+    if settings.is_backup_continuous() && last.rev < base_requested_at(events) {
+        return pause_ms(interruptions(events, every, now_ms), every);
+    }
+    every
 }
 
 /// Whether the schedule or the continuous backup needs a full backup now.
 pub(super) fn is_needed(settings: &Settings, events: &[ClusterEvent], now_ms: u64) -> bool {
-    let (last, every) = (events.iter().rev().find_map(logged), settings.backup_every_ms);
-    (every > 0 && is_due(last.as_ref().map(|last| &last.backup), every, now_ms))
-        || (settings.is_backup_continuous() && last.is_some_and(|last| last.rev < base_requested_at(events)))
+    next_ms(settings, events, now_ms) == Some(now_ms)
+}
+
+/// When the next backup is due, if backups are scheduled; `now_ms` at the earliest.
+fn next_ms(settings: &Settings, events: &[ClusterEvent], now_ms: u64) -> Option<u64> {
+    if settings.backup_every_ms == 0 {
+        return None;
+    }
+    let Some(last) = events.iter().rev().find_map(logged) else { return Some(now_ms) };
+
+    let interval = interval_ms(settings, events, &last, now_ms);
+    Some(if is_due(&last.backup, interval, now_ms) { now_ms } else { last.backup.time + interval })
 }
 
 /// Whether the next one is, `every` ms after the last. One that lies ahead was made while a clock was wrong.
-pub fn is_due(last: Option<&LastBackup>, every: u64, now_ms: u64) -> bool {
-    last.is_none_or(|last| last.time > now_ms || last.time.saturating_add(every) <= now_ms)
-}
-
-/// What no name of a backup is later than, whose clock is right: those of the cluster differ by some seconds.
-pub(super) fn latest(cx: &TaskContext) -> String {
-    stamp(cx.clock.time_ms() + 60_000)
+fn is_due(last: &LastBackup, every: u64, now_ms: u64) -> bool {
+    last.time > now_ms || last.time.saturating_add(every) <= now_ms
 }
 
 /// The scheduled backups of this cluster that this node has.
@@ -137,28 +142,55 @@ pub(super) fn logged(event: &ClusterEvent) -> Option<Logged> {
 pub async fn backup_schedule(cx: &TaskContext) -> Result<(BackupSchedule, Vec<Logged>)> {
     let consensus = cx.local.consensus()?;
     let settings = consensus.state().settings();
-    let made: Vec<Logged> = recent_events(&consensus).await.iter().rev().filter_map(logged).collect();
+    let events = recent_events(&consensus).await;
+    let made: Vec<Logged> = events.iter().rev().filter_map(logged).collect();
+
     let every = Some(settings.backup_every_ms).filter(|ms| *ms > 0);
-    let now_ms = cx.clock.time_ms();
-    let next = every.map(|every| match made.first().map(|last| &last.backup) {
-        Some(last) if !is_due(Some(last), every, now_ms) => last.time + every,
-        _ => now_ms,
-    });
+    let next = next_ms(&settings, &events, cx.clock.time_ms());
     let to = if settings.backup_to.is_empty() { "dir".to_owned() } else { settings.backup_to.clone() };
     let every = every.map(|ms| humantime::format_duration(Duration::from_millis(ms)).to_string());
     Ok((BackupSchedule { every, keep: settings.backup_keep, to, last: None, next }, made))
 }
 
+/// A sentence for each recent reduction of the schedule that has not been acknowledged.
+///
+/// # Errors
+/// `unavailable` while the node is not a member.
+pub async fn backup_warnings(cx: &TaskContext) -> Result<Vec<String>> {
+    let consensus = cx.local.consensus()?;
+    let events = recent_events(&consensus).await;
+    Ok(reductions(&events, cx.clock.time_ms()).keys().map(ToString::to_string).collect())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::status::alarms::ARCHIVE_GAP;
+    use crate::state::NewEvent;
 
     #[test]
     fn a_clock_that_was_ahead_puts_nothing_off() {
         let last = |time| LastBackup { file: String::new(), node: String::new(), time };
-        assert!(is_due(None, 10, 100));
-        assert!(!is_due(Some(&last(95)), 10, 100));
-        assert!(is_due(Some(&last(90)), 10, 100));
-        assert!(is_due(Some(&last(9_000)), 10, 100));
+        assert!(!is_due(&last(95), 10, 100));
+        assert!(is_due(&last(90), 10, 100));
+        assert!(is_due(&last(9_000), 10, 100));
+    }
+
+    #[test]
+    fn constant_gaps_cause_full_backups_at_growing_intervals() {
+        let settings = Settings { backup_every_ms: 640, backup_continuous: 1, ..Settings::default() };
+        let mut events = Vec::new();
+
+        for time in 0..700 {
+            let NewEvent { kind, node, by, message, details } = if is_needed(&settings, &events, time) {
+                NewEvent::new(EventKind::Backup, "").with("file", "").with(REVISION, time)
+            } else {
+                NewEvent::new(EventKind::Alarm, "").with("alarm", ARCHIVE_GAP)
+            };
+            events.push(ClusterEvent { rev: time, time, kind, node, by, message, details });
+        }
+
+        let times: Vec<u64> = events.iter().filter_map(logged).map(|one| one.backup.time).collect();
+        assert_eq!(times, [0, 2, 12, 32, 72, 152, 312, 472, 632]);
     }
 }

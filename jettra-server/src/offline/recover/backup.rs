@@ -79,6 +79,9 @@ pub struct RestoreArgs {
     /// The new node's NodeID
     #[arg(long, value_name = "TEXT")]
     pub node_id: Option<String>,
+    /// Do not restore the backup schedule, so that a test restore writes nothing to the original's bucket
+    #[arg(long)]
+    pub no_schedule: bool,
     /// Also restore the users, decrypting them with this private key; see `jettra-server backup key`
     #[arg(long, value_name = "FILE")]
     pub users_key: Option<PathBuf>,
@@ -264,6 +267,9 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     let documents: u64 = state.held(&state.pin(), None).iter().map(|held| held.stats.count).sum();
     let applied = state.applied();
     let known = users.map(|users| state.take_users(&users)).transpose().map_err(|e| e.to_string())?;
+    if args.no_schedule {
+        state.clear_backup_schedule().map_err(|e| e.to_string())?;
+    }
     let mut identity = Identity::load_or_create(&workshop, args.node_id.as_deref()).map_err(failed)?;
     identity.feature_level = state.feature_level();
     let last = state.applied().index.unwrap_or(0);

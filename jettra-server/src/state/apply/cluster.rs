@@ -60,6 +60,19 @@ pub(super) fn change_settings(stage: &mut Stage<'_>, changes: &Map<String, Value
     set_settings(stage, &settings)
 }
 
+/// Removes the backup schedule from a restored state. It records no event, since the new cluster never had one.
+pub(in crate::state) fn clear_backup_schedule(stage: &mut Stage<'_>) -> Result<(), AnswerOrHalt> {
+    let settings = Settings {
+        backup_every_ms: 0,
+        backup_keep: 0,
+        backup_to: String::new(),
+        backup_continuous: 0,
+        backup_remove_uploaded: 0,
+        ..Settings::clone(&stage.core.settings)
+    };
+    write_settings(stage, &settings)
+}
+
 pub(super) fn raise_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<Answer, AnswerOrHalt> {
     let changed = set_feature_level(stage, level)?;
     if changed {

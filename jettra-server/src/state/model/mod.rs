@@ -70,7 +70,10 @@ pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use retention::{RetentionRule, Verdict, VersionWalk};
 pub use role::UserRole;
 pub use rules::{AllRules, RULES};
-pub use settings::{BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS, Settings};
+pub use settings::{
+    BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS,
+    Settings,
+};
 pub use staging::{RESTORING, Staging, StagingContents, staging_name};
 pub use stats::{Stats, StatsMap};
 pub use user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc};

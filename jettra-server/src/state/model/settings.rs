@@ -149,7 +149,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("eventMs", 60_000, 3_650 * DAY_MS),
     ("digestCheckMs", 1_000, DAY_MS),
     (BACKUP_EVERY, 0, 365 * DAY_MS),
-    ("backupKeep", 0, 1_000),
+    (BACKUP_KEEP, 0, 1_000),
     (BACKUP_CONTINUOUS, 0, 1),
     (BACKUP_BACKLOG, 0, 1 << 40),
     (BACKUP_REMOVE_UPLOADED, 0, 1),
@@ -160,6 +160,8 @@ const BOUNDS: &[(&str, u64, u64)] = &[
 pub const SCRAM_VERIFIERS: &str = "scramVerifiers";
 /// The setting that came with [`crate::feature::SCHEDULE`].
 pub const BACKUP_EVERY: &str = "backupEveryMs";
+/// The name of [`Settings::backup_keep`].
+pub const BACKUP_KEEP: &str = "backupKeep";
 /// The name of [`Settings::backup_continuous`].
 pub const BACKUP_CONTINUOUS: &str = "backupContinuous";
 /// The name of [`Settings::backup_backlog_bytes`].
@@ -273,7 +275,7 @@ impl Settings {
 
 /// Accepts a bucket URL or an empty string.
 fn check_bucket_url(place: &Value) -> Result<()> {
-    let fits = |place: &str| place.len() <= MAX_BUCKET_URL_BYTES && (place.is_empty() || s3::open(place).is_ok());
+    let fits = |place: &str| place.len() <= MAX_BUCKET_URL_BYTES && (place.is_empty() || s3::parse(place).is_ok());
     if place.as_str().is_some_and(fits) {
         return Ok(());
     }

@@ -7,7 +7,9 @@ use bytes::Bytes;
 
 use crate::state::apply;
 use crate::state::machine::State;
-use crate::state::model::{BackupUser, CLUSTER_DOC, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system};
+use crate::state::model::{
+    AnswerOrHalt, BackupUser, CLUSTER_DOC, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system,
+};
 
 impl State {
     /// Imports the users of a backup, replacing those with the same names. Returns whether they include an
@@ -26,6 +28,25 @@ impl State {
             Ok(())
         })?;
         Ok(has_admin)
+    }
+
+    /// Removes the backup schedule, so that the new cluster writes nothing to the original's bucket.
+    ///
+    /// # Errors
+    /// As [`State::apply_within`].
+    pub fn clear_backup_schedule(&self) -> Result<(), Halt> {
+        self.staged(|stage| {
+            let index = stage.meta.index.map_or(1, |applied| applied + 1);
+            let position = stage.meta.position.clone();
+            stage.begin(index, &position)?;
+
+            apply::clear_backup_schedule(stage).map_err(|error| match error {
+                AnswerOrHalt::Answer(error) => Halt::Misuse { what: error.to_string() },
+                AnswerOrHalt::Halt(halt) => halt,
+            })?;
+            stage.commit();
+            Ok(())
+        })
     }
 
     /// Replaces the cluster's id, token key and members in an entry at `index`, which may be far ahead of the applied

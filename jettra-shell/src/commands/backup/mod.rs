@@ -1,5 +1,6 @@
 //! Backups, their schedule, and restores.
 
+pub mod alter_backup_schedule;
 pub mod create_backup;
 pub mod drop_backup;
 pub mod fetch_backup;

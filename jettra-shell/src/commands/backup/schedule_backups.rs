@@ -1,9 +1,8 @@
 //! `schedule backups <time> [keep] [s3://bucket/folder]`
 
 use jettra_client::wire::BackupPolicy;
-use serde_json::json;
 
-use super::show_backup_schedule::said;
+use super::show_backup_schedule::report;
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -16,7 +15,7 @@ pub const COMMAND: Command = Command {
     usage: "schedule backups <time>|never [keep] [s3://bucket/folder] [continuous] [remove-uploaded]",
     help: "back up all databases at an interval such as 6h and retain the newest backups (default: 28); optionally \
            copy each one to an S3 bucket; continuous also archives the changes between backups; remove-uploaded \
-           deletes each backup from its node once it is in the bucket",
+           deletes each backup from its node once it is in the bucket; this replaces the whole schedule",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -38,6 +37,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     policy.to = to.map(str::to_owned);
     policy.continuous = flags.contains(&"continuous");
     policy.remove_uploaded = flags.contains(&"remove-uploaded");
-    let schedule = shell.client.set_backup_policy(&policy).await?;
-    Ok(Report::Message(said(&schedule), json!(schedule)))
+    Ok(report(&shell.client.replace_backup_schedule(&policy).await?))
 }

@@ -1,11 +1,11 @@
 //! `show backup schedule`
 
-use jettra_client::wire::BackupStatus;
+use jettra_client::wire::{BackupReport, BackupStatus};
 use serde_json::json;
 
 use crate::commands::command::{Command, exactly};
 use crate::failure::Failure;
-use crate::output::Report;
+use crate::output::{Report, note};
 use crate::shell::Shell;
 use crate::text::{counted, time};
 
@@ -21,12 +21,25 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
-    let schedule = shell.client.backup_status().await?;
-    Ok(Report::Message(said(&schedule), json!(schedule)))
+    Ok(report(&shell.client.backup_report().await?))
+}
+
+/// Prints the warnings of a schedule, and returns the rest as the command's result.
+pub fn report(schedule: &BackupReport) -> Report {
+    warn(schedule);
+    Report::Message(said(&schedule.status), json!(schedule.status))
+}
+
+/// Prints the warnings of a schedule to standard error.
+pub fn warn(schedule: &BackupReport) {
+    if !schedule.warnings.is_empty() {
+        schedule.warnings.iter().for_each(|warning| note(warning));
+        note("if this is intended, run: alter backup schedule acknowledge");
+    }
 }
 
 /// A schedule as a sentence.
-pub fn said(status: &BackupStatus) -> String {
+fn said(status: &BackupStatus) -> String {
     let schedule = &status.schedule;
     let Some(every) = &schedule.every else {
         return "No backups are scheduled; schedule them with: schedule backups 6h".to_owned();

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::commands::backup::show_backup_schedule;
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -30,6 +31,14 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         true => shell.client.get_settings().await?,
         false => shell.client.change_settings(&changes).await?,
     };
+
+    // The change has succeeded, even if its warnings cannot be read.
+    if changes.keys().any(|name| name.starts_with("backup"))
+        && let Ok(schedule) = shell.client.backup_report().await
+    {
+        show_backup_schedule::warn(&schedule);
+    }
+
     let rows = settings.iter().map(|(name, value)| vec![name.clone(), short(&value.to_string())]).collect();
     Ok(Report::Table { header: &["Setting", "Value"], rows, json: json!(settings) })
 }

@@ -6,7 +6,7 @@ mod schedule;
 
 use std::sync::Arc;
 
-use jettra_client::wire::{BackupPolicy, Undo};
+use jettra_client::wire::{BackupPolicy, BackupScheduleChange, Undo};
 use serde_json::{Value, json};
 
 use self::peers::Location;
@@ -34,6 +34,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(DELETE "/api/backup", Access::Role(ADMINISTER), Plain, ["file", "here?"], delete),
     route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], schedule::get),
     route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set, BodyKind::strict::<BackupPolicy>()),
+    route!(PATCH "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::alter, BodyKind::strict::<BackupScheduleChange>()),
     route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore, BodyKind::strict::<RestoreRequest>()),
     route!(POST "/api/undo" of "db", Access::Role(CHANGE_SCHEMA), Write, [], undo, BodyKind::strict::<Undo>()),
     route!(GET "/api/restore", Access::Role(CHANGE_SCHEMA), Plain, [], restoring),

@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use jettra_client::wire::{BackupSchedule, BackupStatus, Status};
+use jettra_client::wire::{BackupReport, BackupSchedule, BackupStatus, Status};
 
 use super::peers;
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::request::Request;
 use crate::http::response::Response;
-use crate::service::backups;
+use crate::service::backup_schedule;
 
 pub(super) async fn get(app: &Arc<App>, request: Request) -> Result<Response> {
-    let index = backups::prepare_schedule_read(&app.service, &request.context).await?;
+    let index = backup_schedule::prepare_read(&app.service, &request.context).await?;
     Ok(Response::json(&current(app, &request).await?)?.index(index))
 }
 
 /// The schedule, whose `last` is the newest scheduled backup that a reachable node or the bucket has now.
-async fn current(app: &Arc<App>, request: &Request) -> Result<BackupStatus> {
+async fn current(app: &Arc<App>, request: &Request) -> Result<BackupReport> {
     let (schedule, made) = app.service.cluster.backup_schedule().await?;
     let (directory, settings) = (&app.service.cluster.backups, app.service.cluster.state()?.settings());
     let observed = directory.observed.lock().clone();
@@ -43,10 +43,18 @@ async fn current(app: &Arc<App>, request: &Request) -> Result<BackupStatus> {
     status.remove_uploaded = settings.backup_remove_uploaded == 1;
     status.copies = observed.copies.unwrap_or_default().into_keys().collect();
     (status.archived_rev, status.archived_time) = observed.archived.map(|head| (head.rev, head.time)).unzip();
-    Ok(status)
+
+    let mut report = BackupReport::from(status);
+    report.warnings = app.service.cluster.backup_warnings().await?;
+    Ok(report)
 }
 
 pub(super) async fn set(app: &Arc<App>, request: Request) -> Result<Response> {
-    backups::set_schedule(&app.service, &request.context, request.json()?).await?;
+    backup_schedule::replace(&app.service, &request.context, request.json()?).await?;
+    Response::json(&current(app, &request).await?)
+}
+
+pub(super) async fn alter(app: &Arc<App>, request: Request) -> Result<Response> {
+    backup_schedule::alter(&app.service, &request.context, request.json()?).await?;
     Response::json(&current(app, &request).await?)
 }

@@ -1,7 +1,9 @@
 //! Imports, exports and backups.
 
 use jettra_client::import::ImportReport;
-use jettra_client::wire::{BackupMade, BackupPolicy, BackupStatus, BackupVerified, StatusAnswer, Undo};
+use jettra_client::wire::{
+    BackupMade, BackupPolicy, BackupReport, BackupScheduleChange, BackupVerified, StatusAnswer, Undo,
+};
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
@@ -96,11 +98,15 @@ pub fn backups() -> Vec<Operation> {
             .returns::<BackupVerified>(json!({"status": "verified", "documents": 4, "rev": 818}))
             .statuses(&[404, 409]),
         operation("GET /api/backup/schedule", "getBackupSchedule", "Get the backup schedule")
-            .returns::<BackupStatus>(schedule()),
+            .returns::<BackupReport>(schedule()),
         operation("PUT /api/backup/schedule", "setBackupSchedule", "Set the backup schedule")
-            .describe("If `to` is a bucket, the node first checks that it can access the bucket.")
+            .describe("Omitted fields get their defaults. If `to` is a bucket, the node first checks its access.")
             .body::<BackupPolicy>(json!({"every": "6h", "keep": 28}))
-            .returns::<BackupStatus>(schedule()),
+            .returns::<BackupReport>(schedule()),
+        operation("PATCH /api/backup/schedule", "alterBackupSchedule", "Change fields of the backup schedule")
+            .describe("Omitted fields keep their values.")
+            .body::<BackupScheduleChange>(json!({"keep": 28}))
+            .returns::<BackupReport>(schedule()),
         operation("POST /api/restore", "restoreBackup", "Restore a database or a collection from a backup")
             .describe(
                 "A restored database replaces the existing one atomically. A restored collection must not exist yet.",
