@@ -85,6 +85,8 @@ pub const DATES: u64 = 8;
 pub const VERIFIED_RESTORES: u64 = 8;
 /// From this level on, the settings for continuous backup and for the removal of uploaded backups exist.
 pub const CONTINUOUS_BACKUP: u64 = 9;
+/// From this level on, each redo record contains the hash of its predecessor, and an event can start a new timeline.
+pub const ARCHIVE_CHAIN: u64 = 10;
 /// From this level on, dropping a collection leaves a record for point-in-time restores.
 pub const DROP_RECORDS: u64 = 9;
 

@@ -180,6 +180,9 @@ pub(crate) async fn run_until(
     };
     if tokio::time::timeout(limits::STOP, stop).await.is_err() {
         tracing::warn!(limit = ?limits::STOP, "shutdown timed out; all acknowledged writes are on disk");
+        if cluster.local.lifecycle.last_upload.is_pending() {
+            tracing::warn!("the last writes may not be archived: the upload is unfinished; the next start resumes it");
+        }
     }
     outcome
 }

@@ -39,6 +39,8 @@ struct Content {
     /// The number of listings of backups that each access key has started.
     listings: BTreeMap<String, usize>,
     quirk: Option<Quirk>,
+    /// A part of the URLs whose reads fail with 503, and the number of failures that are left.
+    outage: (String, usize),
 }
 
 /// A deviation from S3 in listings.
@@ -101,6 +103,11 @@ impl Bucket {
         self.content.lock().denied.insert(path.to_owned());
     }
 
+    /// Fails the next `count` reads whose URL contains `part`, as a store that is temporarily unavailable does.
+    pub fn interrupt(&self, part: &str, count: usize) {
+        self.content.lock().outage = (part.to_owned(), count);
+    }
+
     pub fn set_quirk(&self, quirk: Quirk) {
         self.content.lock().quirk = Some(quirk);
     }
@@ -139,6 +146,12 @@ async fn respond(
     let path = path.trim_start_matches('/');
 
     let mut content = bucket.content.lock();
+    let (part, failures) = &mut content.outage;
+    if method == Method::GET && *failures > 0 && uri.to_string().contains(part.as_str()) {
+        *failures -= 1;
+        return StatusCode::SERVICE_UNAVAILABLE.into_response();
+    }
+
     match method {
         Method::PUT => drop(content.files.insert(path.to_owned(), body)),
         Method::DELETE => drop(content.files.remove(path)),

@@ -1,13 +1,15 @@
-//! The archive of a continuous backup: the redo records of one cluster, in the folder `_archive_<cluster tag>`.
+//! The archive of a continuous backup: the redo records of one timeline, in the folder `_archive_<tag>`.
 //!
 //! ```text
-//! head.json                      the end of the archive, which reveals the loss of the last segments
-//! <first>-<last>-<time>.redo     a segment: the revisions first to last, and every write acknowledged before time
+//! head.json                                  the end of the archive, which reveals the loss of the last segments
+//! <first>-<last>-<time>-<link>-<hash>.redo   the revisions first to last, and every write acknowledged before time
+//! <first>-<last>-<time>.redo                 such a segment whose records are not chained
 //!
 //! segment  u8 format, zstd((u32 length, record)*), BLAKE3 of the name and the preceding bytes
 //! ```
 //!
 //! All replicas produce the same records. Segments may therefore overlap, and nodes write them without a lock.
+//! The hash in a name covers the history, so a copy of the cluster cannot overwrite a segment with different records.
 
 use std::io::{self, Read, Write};
 
@@ -15,9 +17,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::file::moment;
+use super::outage::Retries;
 use super::repository::Repository;
-use crate::state::Redo;
+use crate::state::{Fingerprint, Redo};
 
+/// The name of an archive's folder, without its tag.
+pub const ARCHIVE: &str = "_archive_";
 const FORMAT: u8 = 1;
 const HEAD: &str = "head.json";
 const MAX_HEAD_BYTES: u64 = 1 << 10;
@@ -40,26 +45,64 @@ impl std::fmt::Display for Point {
     }
 }
 
+/// The end of an archive, and the history that leads to it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head {
+    pub rev: u64,
+    /// See [`Point::time`].
+    pub time: u64,
+    /// Version 0.3 neither writes nor reads it.
+    #[serde(default)]
+    pub fingerprint: Fingerprint,
+}
+
+impl Head {
+    pub fn point(self) -> Point {
+        Point { rev: self.rev, time: self.time }
+    }
+}
+
+/// Why a segment could not be read.
+#[derive(Debug)]
+pub enum ReadError {
+    /// The repository did not deliver it. It may be intact.
+    Unavailable(String),
+    /// It is missing or corrupt.
+    Lost(String),
+}
+
 /// A file with the records of consecutive revisions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Segment {
     pub first: u64,
     pub end: Point,
+    /// The [`Redo::link`] of its first record.
+    pub link: u64,
+    /// The [`Redo::hash`] of its last record.
+    pub hash: u64,
     bytes: u64,
 }
 
 impl Segment {
     pub fn name(&self) -> String {
-        format!("{:016}-{:016}-{}.redo", self.first, self.end.rev, self.end.time)
+        let chain = if self.hash == 0 { String::new() } else { format!("-{:016x}-{:016x}", self.link, self.hash) };
+        format!("{:016}-{:016}-{}{chain}.redo", self.first, self.end.rev, self.end.time)
     }
 
     fn parse(name: &str, bytes: u64) -> Option<Segment> {
-        let mut numbers = name.strip_suffix(".redo")?.split('-').map(|number| number.parse().ok());
-        let (first, rev, time) = (numbers.next()??, numbers.next()??, numbers.next()??);
-        Some(Segment { first, end: Point { rev, time }, bytes }).filter(|segment| first > 0 && segment.name() == name)
+        let mut parts = name.strip_suffix(".redo")?.split('-');
+        let mut next = |radix| u64::from_str_radix(parts.next()?, radix).ok();
+        let first = next(10)?;
+        let end = Point { rev: next(10)?, time: next(10)? };
+        let segment = Segment { first, end, link: next(16).unwrap_or(0), hash: next(16).unwrap_or(0), bytes };
+        ((1..=end.rev).contains(&first) && segment.name() == name).then_some(segment)
     }
 
-    fn hash(&self, content: &[u8]) -> [u8; 32] {
+    pub fn contains(&self, rev: u64) -> bool {
+        (self.first..=self.end.rev).contains(&rev)
+    }
+
+    fn checksum(&self, content: &[u8]) -> [u8; 32] {
         blake3::Hasher::new().update(self.name().as_bytes()).update(content).finalize().into()
     }
 
@@ -70,12 +113,12 @@ impl Segment {
             compressed.write_all(&record.bytes)?;
         }
         let mut file = compressed.finish()?;
-        file.extend(self.hash(&file));
+        file.extend(self.checksum(&file));
         Ok(file.into())
     }
 
     fn decode(&self, file: &[u8]) -> io::Result<Vec<Redo>> {
-        let verified = file.split_last_chunk().filter(|(content, hash)| self.hash(content) == **hash);
+        let verified = file.split_last_chunk().filter(|(content, hash)| self.checksum(content) == **hash);
         let (content, _) = verified.ok_or_else(|| io::Error::other("checksum mismatch"))?;
         let content = content.strip_prefix(&[FORMAT]).ok_or_else(|| io::Error::other("unknown format"))?;
         let mut input = zstd::Decoder::new(content)?.take(MAX_SEGMENT_BYTES);
@@ -109,15 +152,15 @@ pub struct Archive {
 
 impl Archive {
     pub fn new(repository: &Repository, tag: &str) -> Archive {
-        Archive { folder: repository.subfolder(&format!("_archive_{tag}")) }
+        Archive { folder: repository.subfolder(&format!("{ARCHIVE}{tag}")) }
     }
 
     /// The recorded end of the archive, or `None` if that record is missing or corrupt.
-    pub async fn head(&self) -> Result<Option<Point>, String> {
+    pub async fn head(&self) -> Result<Option<Head>, String> {
         Ok(self.folder.read(HEAD, 0..MAX_HEAD_BYTES).await?.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 
-    pub async fn set_head(&self, end: Point) -> Result<(), String> {
+    pub async fn set_head(&self, end: Head) -> Result<(), String> {
         self.folder.write(HEAD, serde_json::to_vec(&end).map_err(|e| e.to_string())?.into()).await
     }
 
@@ -126,24 +169,29 @@ impl Archive {
         Ok(self.folder.list("").await?.iter().filter_map(|(name, bytes)| Segment::parse(name, *bytes)).collect())
     }
 
-    /// Stores consecutive records that lead to `end`, if there are any, and then moves the head there.
-    pub async fn append(&self, records: Vec<Redo>, end: Point) -> Result<(), String> {
-        if let Some(first) = records.first() {
-            let segment = Segment { first: first.rev, end, bytes: 0 };
-            let file = tokio::task::spawn_blocking(move || segment.encode(&records)).await;
-            let file = file.map_err(io::Error::other).flatten().map_err(|e| e.to_string())?;
-            self.folder.write(&segment.name(), file).await?;
-        }
-        self.set_head(end).await
+    /// Stores consecutive records that lead to `end`, if there are any. The caller moves the head afterwards.
+    pub async fn store(&self, records: Vec<Redo>, end: Point) -> Result<(), String> {
+        let (Some(first), Some(last)) = (records.first().cloned(), records.last().cloned()) else { return Ok(()) };
+        debug_assert_eq!(last.rev, end.rev);
+
+        let encode = move || {
+            let segment = Segment { first: first.rev, end, link: first.link(), hash: last.hash(), bytes: 0 };
+            segment.encode(&records).map(|file| (segment.name(), file))
+        };
+        let encoded = tokio::task::spawn_blocking(encode).await;
+        let (name, file) = encoded.map_err(io::Error::other).flatten().map_err(|e| e.to_string())?;
+        self.folder.write(&name, file).await
     }
 
     /// The verified records of a segment.
-    pub async fn read(&self, segment: Segment) -> Result<Vec<Redo>, String> {
-        let (name, folder) = (segment.name(), &self.folder);
-        let file = folder.read(&name, 0..segment.bytes.clamp(1, MAX_SEGMENT_BYTES)).await?;
-        let file = file.ok_or_else(|| format!("the segment {folder}/{name} is missing"))?;
-        let records = tokio::task::spawn_blocking(move || segment.decode(&file)).await.map_err(|e| e.to_string())?;
-        records.map_err(|e| format!("the segment {folder}/{name} is corrupt: {e}"))
+    pub async fn read(&self, segment: Segment, retries: &Retries) -> Result<Vec<Redo>, ReadError> {
+        let name = segment.name();
+        let lost = |how: &str| ReadError::Lost(format!("the segment {}/{name} is {how}", self.folder));
+
+        let file = retries.run(|| self.folder.read(&name, 0..segment.bytes.clamp(1, MAX_SEGMENT_BYTES))).await;
+        let file = file.map_err(ReadError::Unavailable)?.ok_or_else(|| lost("missing"))?;
+        let records = tokio::task::spawn_blocking(move || segment.decode(&file)).await;
+        records.map_err(io::Error::other).flatten().map_err(|e| lost(&format!("corrupt: {e}")))
     }
 }
 
@@ -153,7 +201,7 @@ mod tests {
     use super::*;
 
     fn segment((first, rev): (u64, u64)) -> Segment {
-        Segment { first, end: Point { rev, time: 7 }, bytes: 0 }
+        Segment { first, end: Point { rev, time: 7 }, link: 1, hash: 2, bytes: 0 }
     }
 
     #[test]

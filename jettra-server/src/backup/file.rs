@@ -54,6 +54,9 @@ pub struct Manifest {
     /// Whether an archive continues it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub continuous: bool,
+    /// The hash of the redo record of its revision, if that record is chained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chain: Option<u64>,
     /// See [`crate::feature`].
     pub feature_level: u64,
     /// How many documents there are.
@@ -168,6 +171,7 @@ fn manifest(state: &State, pin: &Pin, cluster: &str, db: Option<&DatabaseName>) 
         users: None,
         since: None,
         continuous: db.is_none() && state.settings().is_backup_continuous(),
+        chain: Some(pin.chain().hash).filter(|hash| db.is_none() && *hash != 0),
         feature_level: state.feature_level(),
         documents: collections.iter().map(|collection| collection.documents).sum(),
         collections,

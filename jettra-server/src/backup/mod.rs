@@ -16,6 +16,8 @@
 //!
 //! - [`repository`], [`bucket`], [`names`]: where scheduled backups are stored, and under which names
 //! - [`archive`], [`recovery`]: the changes between them, and the way from a backup to a later point
+//! - [`timeline`], [`chain`]: keep the histories of a cluster and its copies apart
+//! - [`outage`]: the retries of a restore
 //! - [`space`], [`status`]: the disk reserve; the last observations of the repository
 //! - [`file`]: writing and reading such a file
 //! - [`shelf`]: the backups that a node has, and the one that it is writing
@@ -23,12 +25,15 @@
 
 pub mod archive;
 pub mod bucket;
+pub mod chain;
 pub mod file;
 pub mod names;
+pub mod outage;
 pub mod recovery;
 pub mod repository;
 pub mod retention;
 pub mod shelf;
 pub mod space;
 pub mod status;
+pub mod timeline;
 pub mod users;

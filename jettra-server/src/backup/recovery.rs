@@ -1,37 +1,57 @@
 //! Point-in-time recovery from a repository: the choice of a full backup, and the archived revisions that follow it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
 use futures_util::StreamExt as _;
 use tokio::runtime::Handle;
 
-use super::archive::{Archive, Point, Segment};
+use super::archive::{Archive, Head, Point, ReadError, Segment};
+use super::chain::{Selection, Selector};
 use super::names::{SCHEDULED, tag_in};
+use super::outage::{Retries, unavailable};
 use super::repository::{CONCURRENCY, Repository};
 use crate::state::{Redo, When};
 
 /// A full backup in a repository.
+#[derive(Clone)]
 pub struct Base {
     pub name: String,
     pub bytes: u64,
     pub point: Point,
+    /// The hash of the record of its revision; 0 without a chain.
+    hash: u64,
     is_continuous: bool,
 }
 
-/// The files of one cluster in a repository.
+/// A full backup that cannot be read.
+#[derive(Clone)]
+pub struct Unreadable {
+    pub name: String,
+    pub error: String,
+}
+
+/// The extent of a recovery.
+pub struct Progress {
+    pub reached: Point,
+    /// The hash of the last record.
+    hash: u64,
+    /// The number of segments that were read.
+    pub segments: u64,
+    /// The number of applied records that have no link to their predecessor.
+    pub unchained: u64,
+}
+
+/// The files of one timeline in a repository.
 pub struct Inventory {
     /// Oldest first.
     pub bases: Vec<Base>,
-    /// The errors of the full backups whose manifest cannot be read.
-    pub unreadable: Vec<String>,
+    /// The full backups whose manifest cannot be read, newest first.
+    pub unreadable: Vec<Unreadable>,
     archive: Archive,
-    head: Option<Point>,
+    retries: Retries,
+    head: Option<Head>,
     segments: Vec<Segment>,
-}
-
-/// The tags of the clusters that have a full backup in a repository.
-pub async fn clusters(repository: &Repository) -> Result<BTreeSet<String>, String> {
-    Ok(repository.list(SCHEDULED).await?.keys().filter_map(|name| tag_in(name)).map(str::to_owned).collect())
 }
 
 /// The names and sizes of one cluster's full backups.
@@ -58,22 +78,57 @@ impl Point {
 }
 
 impl Inventory {
-    pub async fn read(repository: &Repository, tag: &str) -> Result<Inventory, String> {
-        let (mut bases, mut unreadable) = (Vec::new(), Vec::new());
-        for (name, bytes) in full_backups(repository, tag).await? {
-            match repository.manifest(&name, bytes).await {
+    /// Lists the files of `tag`. A manifest is retried only if a recovery to `when` may need it.
+    pub async fn read(
+        repository: &Repository,
+        tag: &str,
+        when: Option<When>,
+        retries: &Retries,
+    ) -> Result<Inventory, String> {
+        let mut bases = Vec::new();
+        let mut unreadable = Vec::new();
+        let mut manifest_retries = retries.clone();
+        for (name, bytes) in retries.run(|| full_backups(repository, tag)).await?.into_iter().rev() {
+            match manifest_retries.run(|| repository.manifest(&name, bytes)).await {
                 Ok(manifest) => {
                     let point = Point { rev: manifest.rev, time: manifest.time };
-                    bases.push(Base { name, bytes, point, is_continuous: manifest.continuous });
+                    if !when.is_some_and(|when| point.is_after(when)) {
+                        manifest_retries = Retries::default();
+                    }
+                    let hash = manifest.chain.unwrap_or(0);
+                    bases.push(Base { name, bytes, point, hash, is_continuous: manifest.continuous });
                 }
-                Err(why) => unreadable.push(why),
+                Err(error) => unreadable.push(Unreadable { name, error }),
             }
         }
+        bases.reverse();
         bases.sort_by_key(|base| base.point);
-        let archive = Archive::new(repository, tag);
+
         // The head is read first: a cluster that is still running writes it after its segments.
-        let (head, segments) = (archive.head().await?, archive.segments().await?);
-        Ok(Inventory { bases, unreadable, archive, head, segments })
+        let archive = Archive::new(repository, tag);
+        let head = retries.run(|| archive.head()).await.map_err(|error| unavailable(&error))?;
+        let segments = retries.run(|| archive.segments()).await?;
+        Ok(Inventory { bases, unreadable, archive, retries: retries.clone(), head, segments })
+    }
+
+    /// The segments for a recovery from `base` to `when`, or `None` if `base` is from another history.
+    ///
+    /// If a cluster has left this timeline at the time `left_at`, an earlier backup beyond the head may be from it.
+    pub async fn select(&self, base: &Base, when: Option<When>, left_at: Option<u64>) -> Option<Selection> {
+        let is_beyond_head = self.head.is_some_and(|head| head.rev < base.point.rev);
+        if is_beyond_head && base.is_continuous && left_at >= Some(base.point.time) {
+            return None;
+        }
+
+        let selector = Selector { archive: &self.archive, retries: &self.retries };
+        let mut segments = self.segments.clone();
+        segments.retain(|segment| segment.end.rev >= base.point.rev);
+        let selection = selector.select(&segments, self.head, when).await;
+
+        match selector.record(&selection.own, base.point.rev).await {
+            Some(record) if record.hash() != base.hash || record.time_ms() != base.point.time => None,
+            _ => Some(selection),
+        }
     }
 
     /// Whether the archive extends to the newest readable backup, so that an older backup can serve as well.
@@ -83,7 +138,7 @@ impl Inventory {
 
     /// `point`, with a later time if the cluster has been idle since.
     fn prolonged(&self, point: Point) -> Point {
-        self.head.filter(|head| head.rev == point.rev).map_or(point, |head| head.max(point))
+        self.head.filter(|head| head.rev == point.rev).map_or(point, |head| head.point().max(point))
     }
 
     /// The restorable periods according to the file names, oldest first.
@@ -99,56 +154,62 @@ impl Inventory {
         periods
     }
 
-    /// Passes the records after `base` to `apply`, up to `when` or to the end, and returns the point reached. Blocks.
+    /// Passes the records of `segments` after `base` to `apply`, up to `when` or to the end. Blocks.
     ///
     /// # Errors
-    /// A required segment is missing or corrupt, or `apply` fails. The message names the last restorable time.
+    /// A required segment is unavailable. Or it is missing, corrupt or foreign, or `apply` fails; then the message
+    /// names the last restorable time.
     pub fn roll_forward(
         &self,
         runtime: &Handle,
-        base: Point,
+        base: &Base,
+        segments: &[Segment],
         when: Option<When>,
         mut apply: impl FnMut(&Redo) -> Result<(), String>,
-    ) -> Result<Point, String> {
-        let needed = self.segments.iter().copied().filter(|segment| segment.end.rev >= base.rev);
+    ) -> Result<Progress, String> {
         // Downloads are tasks, so that they continue while records are applied.
         let download = |segment: Segment| {
             let archive = self.archive.clone();
-            runtime.spawn(async move { (segment, archive.read(segment).await) })
+            let retries = self.retries.clone();
+            runtime.spawn(async move { archive.read(segment, &retries).await })
         };
-        let mut downloads = futures_util::stream::iter(needed).map(download).buffered(CONCURRENCY);
-        let (mut reached, mut failure) = (base, None);
-        while let Some(downloaded) = runtime.block_on(downloads.next()) {
-            let (segment, records) = downloaded.map_err(|e| e.to_string())?;
-            if segment.first > reached.rev + 1 {
+        let mut downloads = futures_util::stream::iter(segments.iter().copied()).map(download).buffered(CONCURRENCY);
+
+        let mut progress = Progress { reached: base.point, hash: base.hash, segments: 0, unchained: 0 };
+        let mut failures = Vec::new();
+        for segment in segments {
+            if segment.first > progress.reached.rev + 1 || when == Some(When::Rev(progress.reached.rev)) {
                 break;
             }
-            // An overlapping segment may replace an unreadable one.
-            let Ok(records) = records.map_err(|why| failure = Some((segment.end.rev, why))) else { continue };
-            let after = reached.rev;
-            for record in records.iter().filter(|record| record.rev > after) {
-                let next = Point { rev: record.rev, time: record.time_ms() };
-                if when.is_some_and(|when| next.is_after(when)) {
-                    return Ok(reached);
+            let Some(downloaded) = runtime.block_on(downloads.next()) else { break };
+            match downloaded.map_err(|e| e.to_string())? {
+                Ok(records) => {
+                    let flow = progress.advance(segment, &records, when, &mut apply);
+                    if flow.map_err(|why| stopped(&why, progress.reached))?.is_break() {
+                        return Ok(progress);
+                    }
                 }
-                apply(record).map_err(|why| stopped(&why, reached))?;
-                reached = next;
+                // An overlapping segment may replace an unreadable one.
+                Err(error) => failures.push((segment.end, error)),
             }
-            reached = reached.max(segment.end);
         }
-        let reached = self.prolonged(reached);
-        match (self.shortfall(reached, when), failure) {
-            (None, _) => Ok(reached),
-            (Some(_), Some((end, why))) if end > reached.rev => Err(stopped(&why, reached)),
-            (Some(why), _) => Err(stopped(&why, reached)),
+
+        progress.reached = self.prolonged(progress.reached);
+        let Some(mut why) = self.shortfall(segments, progress.reached, when) else { return Ok(progress) };
+        for (_, failure) in failures.into_iter().filter(|(end, _)| *end > progress.reached) {
+            match failure {
+                ReadError::Unavailable(error) => return Err(unavailable(&error)),
+                ReadError::Lost(error) => why = error,
+            }
         }
+        Err(stopped(&why, progress.reached))
     }
 
     /// Why a recovery that cannot continue after `reached` is incomplete, if it is.
-    fn shortfall(&self, reached: Point, when: Option<When>) -> Option<String> {
+    fn shortfall(&self, segments: &[Segment], reached: Point, when: Option<When>) -> Option<String> {
         let folder = &self.archive.folder;
-        let ends = self.segments.iter().map(|segment| segment.end).chain(self.bases.iter().map(|base| base.point));
-        let has_gap = ends.chain(self.head).any(|end| end.rev > reached.rev);
+        let ends = segments.iter().map(|segment| segment.end).chain(self.bases.iter().map(|base| base.point));
+        let has_gap = ends.chain(self.head.map(Head::point)).any(|end| end.rev > reached.rev);
         match when {
             Some(when) if reached.reaches(when) => None,
             _ if self.head.is_none() && self.segments.is_empty() => {
@@ -163,6 +224,37 @@ impl Inventory {
     }
 }
 
+impl Progress {
+    /// Applies the new records of a segment, and breaks at the first one after `when`.
+    fn advance(
+        &mut self,
+        segment: &Segment,
+        records: &[Redo],
+        when: Option<When>,
+        apply: &mut impl FnMut(&Redo) -> Result<(), String>,
+    ) -> Result<ControlFlow<()>, String> {
+        self.segments += 1;
+        let after = self.reached.rev;
+        for record in records.iter().filter(|record| record.rev > after) {
+            debug_assert_eq!(record.rev, self.reached.rev + 1);
+            if record.link() != self.hash {
+                return Err(format!("the segment {} continues another history of the cluster", segment.name()));
+            }
+            let next = Point { rev: record.rev, time: record.time_ms() };
+            if when.is_some_and(|when| next.is_after(when)) {
+                return Ok(ControlFlow::Break(()));
+            }
+
+            apply(record)?;
+            self.reached = next;
+            self.hash = record.hash();
+            self.unchained += u64::from(!record.is_chained());
+        }
+        self.reached = self.reached.max(segment.end);
+        Ok(ControlFlow::Continue(()))
+    }
+}
+
 fn stopped(why: &str, reached: Point) -> String {
     format!("{why}: the last restorable time is {reached}; restore it with --at {}", reached.rev)
 }
@@ -171,6 +263,57 @@ fn stopped(why: &str, reached: Point) -> String {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::state::Fingerprint;
+
+    fn base_at(rev: u64, hash: u64) -> Base {
+        Base { name: String::new(), bytes: 0, point: Point { rev, time: 10 * rev }, hash, is_continuous: true }
+    }
+
+    /// The chained records of revisions 0 to 9, which depend on `variant` from revision 4 on.
+    fn history(variant: u8) -> Vec<Redo> {
+        let mut records: Vec<Redo> = Vec::new();
+        for rev in 0..10_u64 {
+            let link = records.last().map_or(0, Redo::hash).to_be_bytes();
+            let bytes = [&(10 * rev).to_be_bytes()[..], &[7], &link, &[variant * u8::from(rev == 4)]].concat();
+            records.push(Redo { rev, bytes: bytes.into() });
+        }
+        records
+    }
+
+    #[test]
+    fn racing_uploads_of_two_histories_are_neither_overwritten_nor_mixed() {
+        let dir = tempfile::tempdir().unwrap();
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        let repository = Repository::Directory(dir.path().to_owned());
+        let archive = Archive::new(&repository, "tag");
+        let histories = [history(1), history(2)];
+        for (n, first, last) in [(0, 1, 3), (0, 4, 4), (0, 4, 5), (0, 6, 7), (1, 4, 5), (1, 6, 8), (1, 9, 9)] {
+            let end = base_at(last as u64, 0).point;
+            runtime.block_on(archive.store(histories[n][first..=last].to_vec(), end)).unwrap();
+        }
+
+        for (own, other, last) in [(&histories[0], &histories[1], 7), (&histories[1], &histories[0], 9)] {
+            let fingerprint = Fingerprint { chain: own[last].hash(), event: 0 };
+            runtime.block_on(archive.set_head(Head { rev: last as u64, time: 100, fingerprint })).unwrap();
+            let inventory = runtime.block_on(Inventory::read(&repository, "tag", None, &Retries::default())).unwrap();
+            let base = base_at(2, own[2].hash());
+            let selection = runtime.block_on(inventory.select(&base, None, None)).unwrap();
+            assert_eq!(selection.foreign.len(), 3);
+
+            let mut applied = Vec::new();
+            let apply = |record: &Redo| {
+                applied.push(record.clone());
+                Ok(())
+            };
+            inventory.roll_forward(runtime.handle(), &base, &selection.own, None, apply).unwrap();
+            assert_eq!(applied, own[3..=last]);
+
+            let foreign = base_at(5, other[5].hash());
+            assert!(runtime.block_on(inventory.select(&foreign, None, None)).is_none());
+            let mixed = inventory.roll_forward(runtime.handle(), &foreign, &selection.own, None, |_| Ok(()));
+            assert!(mixed.err().unwrap().contains("another history"));
+        }
+    }
 
     /// Recovers from revision 2 of an archive in which revision n has the time 10 n, after `damage` to its sorted files.
     fn recover(when: Option<When>, damage: impl Fn(&[std::path::PathBuf])) -> Result<u64, String> {
@@ -180,15 +323,17 @@ mod tests {
         let inventory = runtime.block_on(async {
             for (first, last) in [(1, 3), (4, 5), (4, 6), (7, 9_u64)] {
                 let records = (first..=last).map(|rev| Redo { rev, bytes: (10 * rev).to_be_bytes().to_vec().into() });
-                archive.append(records.collect(), Point { rev: last, time: 10 * last + 5 }).await.unwrap();
+                archive.store(records.collect(), Point { rev: last, time: 10 * last + 5 }).await.unwrap();
             }
-            archive.set_head(Point { rev: 9, time: 500 }).await.unwrap();
+            archive.set_head(Head { rev: 9, time: 500, fingerprint: Fingerprint::default() }).await.unwrap();
             let names = archive.folder.list("").await.unwrap().into_keys();
             damage(&names.map(|name| dir.path().join("_archive_tag").join(name)).collect::<Vec<_>>());
-            Inventory::read(&repository, "tag").await.unwrap()
+            Inventory::read(&repository, "tag", when, &Retries::default()).await.unwrap()
         });
         let mut applied = Vec::new();
-        let reached = inventory.roll_forward(runtime.handle(), Point { rev: 2, time: 20 }, when, |record| {
+        let base = base_at(2, 0);
+        let own = runtime.block_on(inventory.select(&base, when, None)).unwrap().own;
+        let Progress { reached, .. } = inventory.roll_forward(runtime.handle(), &base, &own, when, |record| {
             applied.push(record.rev);
             Ok(())
         })?;

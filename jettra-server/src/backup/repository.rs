@@ -15,7 +15,7 @@ use super::file::Manifest;
 use crate::sys::files;
 
 /// The bytes per request when a whole file is read, and when only its manifest is.
-const DOWNLOAD_BYTES: u64 = 8 << 20;
+pub const DOWNLOAD_BYTES: u64 = 8 << 20;
 const PEEK_BYTES: u64 = 64 << 10;
 /// The number of concurrent requests for small files.
 pub const CONCURRENCY: usize = 8;

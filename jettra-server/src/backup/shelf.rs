@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::file;
+use super::names::SCHEDULED;
 use super::space::Space;
 use super::status::Observed;
 use crate::document::DatabaseName;
@@ -160,7 +161,11 @@ impl Shelf {
         let turn =
             turn.map_err(|_| Error::busy("this node is already writing a backup: wait until it has finished"))?;
         self.open()?;
-        let stem = format!("{what}_{}", stamp(now_ms));
+        let stem = match state.chain().hash {
+            // A copy of the data directory has the same schedule, so its backup is due in the same second.
+            hash @ 1.. if what.starts_with(SCHEDULED) => format!("{what}_{}_{}", stamp(now_ms), hash as u32),
+            _ => format!("{what}_{}", stamp(now_ms)),
+        };
         let stem: String =
             stem.chars().map(|c| if c.is_ascii_alphanumeric() || "_-.".contains(c) { c } else { '_' }).collect();
         let mut names = (1..).map(|n| if n == 1 { format!("{stem}.zip") } else { format!("{stem}_{n}.zip") });

@@ -75,11 +75,12 @@ pub use model::{
     Payload, RESTORING, RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User,
     UserRole, When, WriteResult, made_at, staging_name,
 };
+pub use model::{Fingerprint, NEW_TIMELINE};
 pub use pins::Pin;
 pub use read::{
     AsOf, Changes, ChangesLimit, CollectionView, Doc, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
 };
 pub use salvage::{Loss, salvage};
-pub use upkeep::{Backlog, Difference, HistorySweep, SCRUB_STEP, Scrubbed, compare};
+pub use upkeep::{Backlog, Difference, HistorySweep, Replay, SCRUB_STEP, Scrubbed, compare};
 
 pub use crate::storage::keys::CollectionId;

@@ -1,5 +1,6 @@
 //! Programs and data of earlier releases and of JettraDBVM.
 
+mod archive;
 mod credentials;
 mod embedding;
 mod federated;

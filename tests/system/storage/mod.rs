@@ -1,9 +1,11 @@
 //! Corruption, disk space, restarts, backups and disaster recovery.
 
+pub mod archive_forks;
+pub mod archive_recovery;
 mod backup;
 mod bad_blocks;
 mod bucket_faults;
-mod continuous;
+pub mod continuous;
 mod corruption;
 mod disaster_recovery;
 mod disk_space;

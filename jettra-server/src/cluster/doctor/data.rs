@@ -7,7 +7,7 @@ use super::finding::Found;
 use super::input::HealthInput;
 use super::text::shell;
 use crate::cluster::status::alarms::{
-    ARCHIVE_FAILED, ARCHIVE_GAP, BACKUP_MISSING, BACKUP_UNREADABLE, RULE_NOT_ENFORCED,
+    ARCHIVE_FAILED, ARCHIVE_FORK, ARCHIVE_GAP, BACKUP_MISSING, BACKUP_UNREADABLE, RULE_NOT_ENFORCED,
 };
 
 fn alarms<'a>(input: &'a HealthInput, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {
@@ -78,6 +78,20 @@ pub(super) fn interrupted_archive(input: &HealthInput, found: &mut Vec<Found>) {
 }
 
 pub(super) fn archive(input: &HealthInput, found: &mut Vec<Found>) {
+    found.extend(alarms(input, ARCHIVE_FORK).map(|alarm| {
+        Found {
+            key: "archive fork".to_owned(),
+            since: Some(alarm.time),
+            what: alarm.message.clone(),
+            works: "everything else; each history has its own timeline, and a new one begins with a full backup"
+                .to_owned(),
+            at_risk: "a restore needs --timeline; after a rollback, this cluster lacks writes that were archived"
+                .to_owned(),
+            next: "list the timelines with jettra-server backup inspect, end the schedule of any copy, and delete a \
+                   timeline that you do not need with jettra-server backup remove"
+                .to_owned(),
+        }
+    }));
     found.extend(alarms(input, ARCHIVE_FAILED).map(|alarm| Found {
         key: format!("archive access of {}", alarm.node.as_deref().unwrap_or_default()),
         since: Some(alarm.time),

@@ -23,6 +23,21 @@ pub enum Stop {
     Failed(String),
 }
 
+/// Coordinates the last upload of the continuous backup with a graceful stop.
+#[derive(Default)]
+pub struct LastUpload {
+    /// Fires when Raft has stopped, so that the state no longer changes.
+    pub due: CancellationToken,
+    /// Fires when the upload has succeeded or was given up.
+    pub ended: CancellationToken,
+}
+
+impl LastUpload {
+    pub fn is_pending(&self) -> bool {
+        self.due.is_cancelled() && !self.ended.is_cancelled()
+    }
+}
+
 /// Owns the running Raft instance and the start and stop signals.
 pub struct Lifecycle {
     /// Named in the recovery hints of fatal errors.
@@ -35,6 +50,7 @@ pub struct Lifecycle {
     drain: CancellationToken,
     founding_status: Mutex<Option<String>>,
     stop: watch::Sender<Stop>,
+    pub last_upload: LastUpload,
 }
 
 impl Lifecycle {
@@ -49,6 +65,7 @@ impl Lifecycle {
             drain: CancellationToken::new(),
             founding_status: Mutex::default(),
             stop: watch::Sender::new(Stop::Running),
+            last_upload: LastUpload::default(),
         }
     }
 

@@ -7,6 +7,8 @@ use serde_json::Value;
 
 /// A node cannot read or write the archive of the continuous backup.
 pub const ARCHIVE_FAILED: &str = "archive_failed";
+/// Two data directories with this cluster's id and different histories have used the archive.
+pub const ARCHIVE_FORK: &str = "archive_fork";
 /// The archive does not lead from the newest full backup to the present.
 pub const ARCHIVE_GAP: &str = "archive_gap";
 /// A scheduled backup could not be created.

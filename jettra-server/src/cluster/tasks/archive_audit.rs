@@ -10,9 +10,8 @@ use jettra_client::wire::EventKind;
 
 use super::backup_view::BackupView;
 use super::context::TaskContext;
-use super::schedule::{base_requested_at, logged};
+use super::schedule::{base_requested_at, logged, tag};
 use crate::backup::archive::{Archive, Segment, unbroken_since};
-use crate::backup::names::cluster_tag;
 use crate::backup::repository::Repository;
 use crate::cluster::status::alarms::{ARCHIVE_GAP, BACKUP_UNREADABLE};
 use crate::cluster::status::events::recent_events;
@@ -64,7 +63,7 @@ impl Audit {
         self.bases.retain(|name, base| base.is_ok() && files.get(name) == self.files.get(name));
         self.files = files.clone();
 
-        let archive = Archive::new(repository, &cluster_tag(consensus.cluster()));
+        let archive = Archive::new(repository, &tag(consensus));
         let Some(head) = head else {
             if let Err(error) = self.retire(cx, consensus, repository, &archive, view).await {
                 tracing::warn!(error, "failed to remove the expired part of a former archive");

@@ -1,7 +1,8 @@
 //! Continuous backup: moves the backlog of redo records to the archive.
 //!
 //! The leader uploads. Every other member reads the head of the archive to trim its own backlog, and uploads if the head
-//! stalls. The archive therefore continues without a leader, and if only the leader cannot reach it.
+//! stalls. The archive therefore continues without a leader, and if only the leader cannot reach it. A node that stops
+//! uploads the rest of its backlog. No node relies on a head before it has compared it with its own history.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,16 +11,21 @@ use parking_lot::Mutex;
 
 use super::archive_audit::report_gap;
 use super::context::TaskContext;
+use super::forks::{self, Origin};
 use super::runner::{Due, PeriodicTask};
-use super::schedule::Destination;
-use crate::backup::archive::{Archive, Point, SEGMENT_BYTES};
+use super::schedule::{Destination, tag, timeline};
+use crate::backup::archive::{Archive, Head, Point, SEGMENT_BYTES};
 use crate::backup::names::cluster_tag;
+use crate::backup::recovery::full_backups;
 use crate::backup::repository::Repository;
+use crate::backup::timeline::{Fork, Timeline};
 use crate::cluster::local::disk_guard::log_limit;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
+use crate::cluster::status::alarms::{ARCHIVE_GAP, open_alarms};
+use crate::cluster::status::events::recent_events;
 use crate::raft::{Consensus, ServerState};
-use crate::state::{Backlog, Halt, Redo};
+use crate::state::{Backlog, Fingerprint, Halt, Redo, Settings};
 use crate::sys::supervise::contain;
 
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -30,17 +36,27 @@ const GAP_GRACE: Duration = Duration::from_secs(7);
 /// Without writes, the time in the head is refreshed at this age.
 const IDLE_MS: u64 = 3_000;
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a stopping node repeats a failed upload, and its pause before each attempt.
+const LAST_RETRIES: Duration = Duration::from_secs(2);
+const LAST_RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
 pub(super) struct Archiver {
     destination: Destination,
     /// Locked while records are read, because a trim between two parts of a record would truncate it.
     backlog: Arc<Mutex<Backlog>>,
-    /// The furthest head seen. A delayed write of another node can move the stored one back.
-    head: Option<Point>,
+    /// The furthest own head seen. A delayed write of another node can move the stored one back.
+    head: Option<Head>,
+    /// The timeline of `head` and `fork`.
+    timeline: Timeline,
+    /// The revision of a foreign head, and the fork with which the cluster is to leave it.
+    fork: Option<(u64, Fork)>,
     /// The revision at which the head has been behind this node, and since when.
     stall: Option<(u64, Instant)>,
     is_catching_up: bool,
+    /// Whether this node has been the leader with a current state since it started.
+    has_led: bool,
+    is_stopping: bool,
 }
 
 impl PeriodicTask for Archiver {
@@ -54,9 +70,7 @@ impl PeriodicTask for Archiver {
         // In this order, no record that is written after continuous backup is turned on counts as unwanted.
         let (applied, settings) = (consensus.state().applied().rev, consensus.state().settings());
         let is_on = settings.is_backup_continuous();
-        if self.destination.follow(&settings) || !is_on {
-            (self.head, self.stall) = (None, None);
-        }
+        self.follow(consensus, &settings);
         cx.backups.observed.lock().archiving_since.get_or_insert_with(Instant::now);
         let result = if is_on { self.advance_while_trimming(cx, consensus).await } else { Ok(false) };
         self.is_catching_up = result == Ok(true);
@@ -68,11 +82,57 @@ impl PeriodicTask for Archiver {
         }
         let since = observed.archive_failure.take().map_or_else(Instant::now, |(since, _)| since);
         observed.archive_failure = result.err().map(|why| (since, why));
-        observed.archived = self.head;
+        observed.archived = self.head.map(Head::point);
+    }
+
+    async fn finish(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let last_upload = &cx.local.lifecycle.last_upload;
+        last_upload.due.cancelled().await;
+        self.is_stopping = true;
+        self.follow(consensus, &consensus.state().settings());
+
+        match contain(self.upload_rest(cx, consensus)).await.flatten() {
+            Ok(()) => tracing::info!(revision = consensus.state().applied().rev, "all writes are archived"),
+            Err(error) => tracing::warn!(error, "the last writes may not be archived; the next start tries again"),
+        }
+        last_upload.ended.cancel();
     }
 }
 
 impl Archiver {
+    /// Forgets an archive that the cluster no longer writes.
+    fn follow(&mut self, consensus: &Consensus, settings: &Settings) {
+        let timeline = timeline(consensus);
+        if self.destination.follow(settings) || !settings.is_backup_continuous() || self.timeline != timeline {
+            self.timeline = timeline;
+            self.head = None;
+            self.fork = None;
+            self.stall = None;
+        }
+    }
+
+    /// Uploads until the archive has the final revision. The backlog stays, in case another node moves the head back.
+    async fn upload_rest(&mut self, cx: &TaskContext, consensus: &Consensus) -> Result<(), String> {
+        let started = Instant::now();
+        while self.archived() < consensus.state().applied().rev {
+            let before = self.archived();
+            match self.advance(cx, consensus).await {
+                Ok(_) if self.archived() > before => {}
+                Ok(_) => return Err(format!("the backlog of this node does not continue revision {before}")),
+                Err(error) if self.fork.is_some() || started.elapsed() >= LAST_RETRIES => return Err(error),
+                Err(_) => tokio::time::sleep(LAST_RETRY_PAUSE).await,
+            }
+        }
+
+        // Segments are of no use without a full backup that they continue.
+        let repository = self.destination.open(cx)?;
+        let has_gap = open_alarms(&recent_events(consensus).await).keys().any(|(alarm, ..)| alarm == ARCHIVE_GAP);
+        if has_gap || full_backups(&repository, &tag(consensus)).await?.is_empty() {
+            return Err(format!("the archive in {repository} is waiting for a full backup"));
+        }
+        Ok(())
+    }
+
     fn archived(&self) -> u64 {
         self.head.map_or(0, |head| head.rev)
     }
@@ -93,32 +153,82 @@ impl Archiver {
         }
     }
 
-    /// Uploads at most one segment. Returns whether more records are waiting.
+    /// Checks the head, and uploads at most one segment. Returns whether more work is waiting.
     async fn advance(&mut self, cx: &TaskContext, consensus: &Consensus) -> Result<bool, String> {
-        let archive = Archive::new(&self.destination.open(cx)?, &cluster_tag(consensus.cluster()));
-        self.head = self.head.max(archive.head().await.inspect_err(|_| self.stall = None)?);
+        let repository = self.destination.open(cx)?;
+        let archive = Archive::new(&repository, &self.timeline.tag(&cluster_tag(consensus.cluster())));
+
+        if let Some(stored) = archive.head().await.inspect_err(|_| self.stall = None)? {
+            match self.origin(cx, consensus, stored).await? {
+                Origin::Own => self.head = self.head.filter(|own| own.point() > stored.point()).or(Some(stored)),
+                Origin::Foreign => return self.leave(cx, consensus, &repository, stored).await.map(|()| false),
+                Origin::Unknown => return Ok(false),
+            }
+        }
+        self.fork = None;
+        self.upload(cx, consensus, &archive).await
+    }
+
+    async fn origin(&self, cx: &TaskContext, consensus: &Consensus, head: Head) -> Result<Origin, String> {
+        // A head of version 0.3 has no fingerprint, so it would look right once the cluster has passed its revision.
+        if self.fork.is_some_and(|(rev, _)| rev == head.rev) && head.fingerprint == Fingerprint::default() {
+            return Ok(Origin::Foreign);
+        }
+
+        // A stopping node cannot catch up. Other members may well be ahead of it, but a lone node has none.
+        let origin = forks::origin(cx, consensus, head).await?;
+        if origin == Origin::Unknown && self.is_stopping {
+            if consensus.state().members().len() > 1 {
+                return Ok(Origin::Own);
+            }
+            if self.has_led {
+                return Ok(Origin::Foreign);
+            }
+        }
+        Ok(origin)
+    }
+
+    /// Stops using an archive whose head is foreign. The leader moves the cluster to a new timeline.
+    async fn leave(
+        &mut self,
+        cx: &TaskContext,
+        consensus: &Consensus,
+        repository: &Repository,
+        foreign: Head,
+    ) -> Result<(), String> {
+        let new = || Fork { time: cx.clock.time_ms(), from: self.timeline, to: Timeline::random() };
+        let fork = self.fork.map_or_else(new, |(_, fork)| fork);
+        self.fork = Some((foreign.rev, fork));
+        self.head = None;
+        cx.backups.observed.lock().archived = None;
+
+        if consensus.standing().0 == ServerState::Leader || self.is_stopping {
+            return forks::branch(cx, consensus, repository, fork).await;
+        }
+        Err(forks::describe(repository))
+    }
+
+    /// Uploads at most one segment, if it is this node's turn. Returns whether more records are waiting.
+    async fn upload(&mut self, cx: &TaskContext, consensus: &Consensus, archive: &Archive) -> Result<bool, String> {
         let after = self.archived();
         let stalled = self.stalled_for(after, consensus.state().applied().rev);
-        let is_leader = consensus.standing().0 == ServerState::Leader;
+        let is_leader = consensus.standing().0 == ServerState::Leader && !self.is_stopping;
+        let is_alone = consensus.state().members().len() == 1;
         let is_directory = matches!(archive.folder, Repository::Directory(_));
-        if !is_leader && is_directory && self.head.is_none() {
+        if !is_leader && !is_alone && is_directory && self.head.is_none() {
             return Err(format!("{} has no archive: all nodes must share BackupDir", archive.folder));
         }
-        if !is_leader && stalled < TAKEOVER && !self.is_catching_up {
+        if !is_leader && stalled < TAKEOVER && !self.is_catching_up && !self.is_stopping {
             return Ok(false);
         }
 
-        let now = current_point(cx, consensus).await;
-        let (state, backlog) = (consensus.state(), self.backlog.clone());
-        let read = move || {
-            let _no_trim = backlog.lock();
-            state.read_backlog(after, now.rev, SEGMENT_BYTES)
-        };
-        let records = blocking(read).await?;
-        let (Some(first), Some(last)) = (records.first(), records.last()) else {
-            if self.head.is_some_and(|head| head.rev == now.rev && head.time + IDLE_MS <= now.time) {
-                archive.set_head(now).await?;
-                self.head = Some(now);
+        let (now, is_confirmed) = current_point(cx, consensus).await;
+        self.has_led |= is_leader && is_confirmed;
+        let Some((records, end)) = self.read_segment(consensus, now).await? else {
+            if let Some(head) = self.head.filter(|head| head.rev == now.rev && head.time + IDLE_MS <= now.time) {
+                let head = Head { time: now.time, ..head };
+                archive.set_head(head).await?;
+                self.head = Some(head);
             }
             // The backlog may have overflowed completely. The report then becomes its next record.
             if is_leader && stalled >= GAP_GRACE {
@@ -126,21 +236,41 @@ impl Archiver {
             }
             return Ok(false);
         };
-        let gap_end = Some(first.rev - 1).filter(|end| self.head.is_some() && *end > after);
-        if gap_end.is_some() && !(is_leader && (stalled >= GAP_GRACE || consensus.state().members().len() == 1)) {
+
+        let gap_end = records.first().map(|first| first.rev - 1).filter(|end| self.head.is_some() && *end > after);
+        if gap_end.is_some() && !(is_leader && (stalled >= GAP_GRACE || is_alone)) {
             return Ok(false);
         }
-        let end = if last.rev == now.rev { now } else { Point { rev: last.rev, time: last.time_ms() } };
         if is_directory {
             check_space(cx, &records).await?;
         }
-        archive.append(records, end).await?;
+
+        archive.store(records, end.point()).await?;
+        archive.set_head(end).await?;
         self.head = Some(end);
         if let Some(gap_end) = gap_end {
-            cx.backups.observed.lock().archived = self.head;
+            cx.backups.observed.lock().archived = Some(end.point());
             report_gap(cx, consensus, gap_end).await;
         }
         Ok(end.rev < now.rev)
+    }
+
+    /// The records of the next segment up to `now`, if there are any, and the head after them.
+    async fn read_segment(&self, consensus: &Consensus, now: Point) -> Result<Option<(Vec<Redo>, Head)>, String> {
+        let state = consensus.state();
+        let backlog = self.backlog.clone();
+        let after = self.archived();
+        blocking(move || {
+            let _no_trim = backlog.lock();
+            let records = state.read_backlog(after, now.rev, SEGMENT_BYTES)?;
+            let Some(last) = records.last() else { return Ok::<_, Halt>(None) };
+
+            let time = if last.rev == now.rev { now.time } else { last.time_ms() };
+            let fingerprint = Fingerprint { chain: last.hash(), ..state.fingerprint(last.rev)?.unwrap_or_default() };
+            let head = Head { rev: last.rev, time, fingerprint };
+            Ok(Some((records, head)))
+        })
+        .await
     }
 
     fn stalled_for(&mut self, archived: u64, applied: u64) -> Duration {
@@ -165,12 +295,13 @@ async fn trim(cx: &TaskContext, consensus: &Consensus, backlog: &Arc<Mutex<Backl
     }
 }
 
-/// The applied revision. Its time is the present if a majority confirms that no later write has been acknowledged.
-async fn current_point(cx: &TaskContext, consensus: &Consensus) -> Point {
+/// The applied revision, and whether a majority confirms it as the latest. If so, its time is the present.
+async fn current_point(cx: &TaskContext, consensus: &Consensus) -> (Point, bool) {
     let (now_ms, call) = (cx.clock.time_ms(), Call::internal(BARRIER_TIMEOUT));
     let confirmed = cx.reads.ready_to_read(&call, Consistency::Linearizable, None).await;
     let applied = consensus.state().applied();
-    Point { rev: applied.rev, time: applied.time_ms.max(confirmed.map_or(0, |_| now_ms)) }
+    let time = if confirmed.is_ok() { applied.time_ms.max(now_ms) } else { applied.time_ms };
+    (Point { rev: applied.rev, time }, confirmed.is_ok())
 }
 
 async fn check_space(cx: &TaskContext, records: &[Redo]) -> Result<(), String> {

@@ -7,8 +7,9 @@ use jettra_client::wire::ClusterEvent;
 
 use super::context::TaskContext;
 use super::missing_backups;
-use super::schedule::{Logged, keep, logged};
+use super::schedule::{Logged, keep, logged, timeline};
 use crate::backup::retention::{Policy, Retention};
+use crate::backup::timeline::Timeline;
 use crate::cluster::local::timeouts;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
@@ -20,8 +21,9 @@ use crate::state::Settings;
 pub(super) struct BackupView {
     pub settings: Arc<Settings>,
     pub events: Vec<ClusterEvent>,
-    /// The scheduled backups in `events`, oldest first.
+    /// The scheduled backups of the current timeline in `events`, oldest first.
     pub backups: Vec<Logged>,
+    timeline: Timeline,
     now_ms: u64,
 }
 
@@ -30,8 +32,9 @@ impl BackupView {
     pub async fn local(cx: &TaskContext, consensus: &Consensus) -> BackupView {
         let settings = consensus.state().settings();
         let events = recent_events(consensus).await;
-        let backups = events.iter().filter_map(logged).collect();
-        BackupView { settings, events, backups, now_ms: cx.clock.time_ms() }
+        let timeline = timeline(consensus);
+        let backups = events.iter().filter_map(logged).filter(|one| one.timeline() == timeline).collect();
+        BackupView { settings, events, backups, timeline, now_ms: cx.clock.time_ms() }
     }
 
     /// A new view, if a majority confirms that it is current, this node is a member, and the destination is unchanged.
@@ -43,8 +46,9 @@ impl BackupView {
         let is_member = consensus.picture().member(consensus.id()).is_some() && cx.local.peers.removed_at().is_none();
         // The event log is empty only if it cannot be read.
         let is_consistent = !view.events.is_empty() && view.settings == consensus.state().settings();
+        let is_same_place = view.settings.backup_to == self.settings.backup_to && view.timeline == self.timeline;
 
-        (is_member && is_consistent && view.settings.backup_to == self.settings.backup_to).then_some(view)
+        (is_member && is_consistent && is_same_place).then_some(view)
     }
 
     /// Whether backups are scheduled. Otherwise nothing expires.

@@ -10,9 +10,11 @@ use jettra_client::wire::EventKind;
 
 use super::backup_view::BackupView;
 use super::context::TaskContext;
+use super::forks;
 use super::missing_backups;
 use super::runner::{Due, PeriodicTask};
 use super::schedule::{BEGUN, RETRY, REVISION, is_needed, maker, own_files, what};
+use crate::backup::repository::Repository;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::BACKUP_FAILED;
@@ -59,9 +61,9 @@ impl PeriodicTask for Backups {
             return;
         }
 
-        let is_due = is_needed(&settings, &events, cx.clock.time_ms());
+        let is_due = is_needed(&settings, &events, cx.clock.time_ms()) || forks::needs_base(consensus, &events);
         let may_try = self.failed.is_none_or(|failed| failed.elapsed() >= RETRY.min(every));
-        if !is_due || !may_try || !is_maker {
+        if !is_due || !may_try || !is_maker || !may_write(cx, consensus).await {
             return;
         }
         match make(cx, consensus).await {
@@ -84,7 +86,7 @@ async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     cx.reads.ready_to_read(&Call::internal(CATCH_UP), Consistency::Linearizable, None).await?;
     // One that was away has seen only now what was made meanwhile.
     let (events, now_ms) = (recent_events(consensus).await, cx.clock.time_ms());
-    if !is_needed(&consensus.state().settings(), &events, now_ms) {
+    if !is_needed(&consensus.state().settings(), &events, now_ms) && !forks::needs_base(consensus, &events) {
         return Ok(());
     }
     let what = what(consensus);
@@ -96,9 +98,19 @@ async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     Ok(())
 }
 
+/// [`forks::may_write`] for `BackupDir`, if that is the destination. An unreadable archive must not prevent backups.
+async fn may_write(cx: &TaskContext, consensus: &Consensus) -> bool {
+    if !consensus.state().settings().backup_to.is_empty() {
+        return true;
+    }
+    let directory = Repository::Directory(cx.backups.space.backup_dir.clone());
+    forks::may_write(cx, consensus, &directory).await.unwrap_or(true)
+}
+
 /// Deletes this node's expired files.
 async fn tidy(cx: &TaskContext, consensus: &Consensus, local: &BackupView) {
     if !expired(cx, consensus, local).is_empty()
+        && may_write(cx, consensus).await
         && let Some(view) = local.confirm(cx, consensus).await
     {
         for name in expired(cx, consensus, &view) {

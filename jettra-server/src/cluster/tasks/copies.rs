@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use super::archive_audit::Audit;
 use super::backup_view::BackupView;
 use super::context::TaskContext;
+use super::forks;
 use super::runner::{Due, PeriodicTask};
-use super::schedule::{Destination, own_files, what};
+use super::schedule::{Destination, own_files, tag, what};
 use crate::backup::bucket::Bucket;
-use crate::backup::names::cluster_tag;
 use crate::backup::recovery::full_backups;
 use crate::backup::repository::Repository;
 use crate::cluster::status::alarms::BACKUP_NOT_COPIED;
@@ -108,11 +108,14 @@ impl Copies {
         local: &BackupView,
     ) -> Result<bool, String> {
         let repository = self.destination.open(cx)?;
-        let mut files = match full_backups(&repository, &cluster_tag(consensus.cluster())).await {
+        let mut files = match full_backups(&repository, &tag(consensus)).await {
             // Nothing is copied, and the backup task reports an unusable directory.
             Err(_) if local.settings.backup_to.is_empty() && !local.settings.is_backup_continuous() => return Ok(true),
             files => files?,
         };
+        if forks::needs_base(consensus, &local.events) || !forks::may_write(cx, consensus, &repository).await? {
+            return Ok(false);
+        }
 
         let mut uploaded = Ok(true);
         if let Repository::Bucket(bucket) = &repository {

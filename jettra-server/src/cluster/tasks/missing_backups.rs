@@ -10,7 +10,7 @@ use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::Value;
 
 use super::context::TaskContext;
-use super::schedule::{Logged, keep, logged, maker};
+use super::schedule::{Logged, keep, logged, maker, timeline};
 use crate::cluster::local::timeouts;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
@@ -66,6 +66,7 @@ fn missing(cx: &TaskContext, consensus: &Arc<Consensus>, events: &[ClusterEvent]
     // The backups of a node that has left survive only in a shared directory.
     let is_own = |made_by: &str| made_by == name || (is_maker && members.iter().all(|member| member.id != made_by));
     let mut files = expected(events, keep(&settings));
+    files.retain(|one| one.timeline() == timeline(consensus));
     files.retain(|one| is_own(&one.backup.node) && !one.has_size(cx.backups.size(&one.backup.file)));
     if !settings.backup_to.is_empty() {
         // A bucket that cannot be listed has its own alarm.

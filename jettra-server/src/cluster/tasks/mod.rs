@@ -10,6 +10,7 @@
 //! - `history`: advances the recovery window, and shortens it if a disk is nearly full
 //! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
 //! - `archiver`, `archive_audit`: the continuous backup and its gaps; `backup_health`: the ages of backups
+//! - `forks`: keeps the backups of a copied or rolled-back data directory apart
 //! - `schedule`: the backup schedule and history, which the backup tasks share; `backup_view`: their confirmed state
 //! - `rules`: raises an alarm for rules that lack their index
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: measures round-trip times
@@ -36,6 +37,7 @@ mod copies;
 pub mod digests;
 mod elections;
 mod failure_detector;
+mod forks;
 mod full_leader;
 mod health_check;
 mod history;
@@ -75,6 +77,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, rules::UnenforcedRules::default());
     runner::spawn(cx, consensus, copies::Copies::default());
     runner::spawn(cx, consensus, archiver::Archiver::default());
+    runner::spawn(cx, consensus, forks::ForkMonitor::default());
     runner::spawn(cx, consensus, backup_health::BackupHealth::default());
     runner::spawn(cx, consensus, elections::Elections::default());
     runner::spawn(cx, consensus, digests::Comparison::default());

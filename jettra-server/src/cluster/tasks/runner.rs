@@ -24,6 +24,11 @@ pub(super) trait PeriodicTask: Send + 'static {
 
     /// Discards state that is valid only on the leader.
     fn reset(&mut self) {}
+
+    /// Runs once after the last run, when the node stops.
+    fn finish(&mut self, _cx: &TaskContext, _consensus: &Arc<Consensus>) -> impl Future<Output = ()> + Send {
+        async {}
+    }
 }
 
 /// When a task is due.
@@ -57,7 +62,7 @@ async fn repeat<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensus: A
         };
         tokio::select! {
             () = due => {}
-            _ = stopped.wait_for(|stop| *stop != Stop::Running) => return,
+            _ = stopped.wait_for(|stop| *stop != Stop::Running) => break,
         }
         began = Some(Instant::now());
         if T::LEADER_ONLY && consensus.picture().state != ServerState::Leader {
@@ -66,4 +71,5 @@ async fn repeat<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensus: A
             task.run(&cx, &consensus).await;
         }
     }
+    task.finish(&cx, &consensus).await;
 }

@@ -7,8 +7,9 @@ use serde_json::Value;
 
 use super::context::TaskContext;
 use crate::backup::bucket::Bucket;
-use crate::backup::names::{SCHEDULED, cluster_tag};
+use crate::backup::names::{SCHEDULED, cluster_tag, tag_in};
 use crate::backup::repository::Repository;
+use crate::backup::timeline::Timeline;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::extra_backups::{interruptions, interrupts_archive, pause_ms, starts_archive};
 use crate::cluster::status::schedule_changes::reductions;
@@ -26,7 +27,17 @@ pub(super) const RETRY: Duration = Duration::from_secs(600);
 
 /// What the names of this cluster's begin with: others may write into the same folder.
 pub(super) fn what(consensus: &Consensus) -> String {
-    format!("{SCHEDULED}{}", cluster_tag(consensus.cluster()))
+    format!("{SCHEDULED}{}", tag(consensus))
+}
+
+/// The timeline that this cluster writes.
+pub(super) fn timeline(consensus: &Consensus) -> Timeline {
+    Timeline(consensus.state().chain().timeline)
+}
+
+/// The tag in the names of this cluster's new files.
+pub(super) fn tag(consensus: &Consensus) -> String {
+    timeline(consensus).tag(&cluster_tag(consensus.cluster()))
 }
 
 /// The repository that the settings name. It stays open, so that its connections and credentials are reused.
@@ -119,6 +130,10 @@ pub struct Logged {
 }
 
 impl Logged {
+    pub(super) fn timeline(&self) -> Timeline {
+        tag_in(&self.backup.file).map_or_else(Timeline::default, |tag| Timeline::split(tag).1)
+    }
+
     /// Whether a file of this size, or `None` for no file, can be this backup.
     pub fn has_size(&self, size: Option<u64>) -> bool {
         size.is_some_and(|size| self.bytes.is_none_or(|bytes| bytes == size))

@@ -2,19 +2,23 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use comfy_table::Table;
 
 use super::source::Source;
+use super::start::{Recovery, Target};
 use super::switch::NAMES;
+use super::verify::{self, VerifyArgs};
 use super::{NewCluster, begin_in};
 use crate::backup::file::{Backup, Manifest, moment};
-use crate::backup::recovery::Inventory;
+use crate::backup::recovery::Progress;
+use crate::backup::timeline::Timeline;
 use crate::cluster::identity::Identity;
 use crate::raft::Position;
 use crate::service::restore::parse_point_in_time;
-use crate::state::{Importer, State, When};
+use crate::state::{Importer, Replay, State, When};
 use crate::storage::{Options, Store};
 use crate::sys::plural::count_of;
 
@@ -33,11 +37,7 @@ const CACHE_BYTES: usize = 64 << 20;
 #[derive(Debug, Clone, Subcommand)]
 pub enum BackupTask {
     /// Read a complete backup and verify its checksums
-    Verify {
-        /// A backup file, or a directory or s3://bucket/folder with scheduled backups
-        #[arg(value_name = "FILE")]
-        file: PathBuf,
-    },
+    Verify(VerifyArgs),
     /// Create a key pair that encrypts the users in backups; set backupUsers to the public key
     Key {
         /// The new private key file; the public key is written to FILE.pub
@@ -52,6 +52,9 @@ pub enum BackupTask {
         /// The cluster, as `backup inspect` lists it
         #[arg(long, value_name = "ID")]
         cluster: String,
+        /// The timeline to delete, if the cluster has forked
+        #[arg(long, value_name = "ID")]
+        timeline: Option<Timeline>,
     },
     /// List the collections in a backup, or the restorable times in a folder
     Inspect {
@@ -59,6 +62,14 @@ pub enum BackupTask {
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
+}
+
+/// How a command waits for a bucket.
+#[derive(Debug, Clone, Args)]
+pub struct RetryArgs {
+    /// Retry a request for this long while the bucket is unavailable
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = humantime::parse_duration)]
+    pub retry_for: Duration,
 }
 
 /// What to restore, and where.
@@ -73,6 +84,11 @@ pub struct RestoreArgs {
     /// The cluster to restore, if the folder contains several; see `jettra-server backup inspect`
     #[arg(long, value_name = "ID")]
     pub cluster: Option<String>,
+    /// The timeline to restore, if the cluster has forked; see `jettra-server backup inspect`
+    #[arg(long, value_name = "ID")]
+    pub timeline: Option<Timeline>,
+    #[command(flatten)]
+    pub retry: RetryArgs,
     /// The new node's data directory; it must be empty or not exist
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
@@ -90,10 +106,12 @@ pub struct RestoreArgs {
 /// Verifies or shows a backup; returns the program's exit code.
 pub fn run(task: &BackupTask) -> u8 {
     done(match task {
-        BackupTask::Verify { file } => verify(file),
+        BackupTask::Verify(args) => verify::run(args),
         BackupTask::Key { file } => make_key(file),
         BackupTask::Inspect { file } => inspect(file),
-        BackupTask::Remove { folder, cluster } => Source::open(folder).and_then(|source| source.remove(cluster)),
+        BackupTask::Remove { folder, cluster, timeline } => {
+            Source::open(folder, Duration::ZERO).and_then(|source| source.remove(cluster, *timeline))
+        }
     })
 }
 
@@ -112,17 +130,8 @@ fn done(result: Result<(), String>) -> u8 {
     }
 }
 
-fn verify(file: &Path) -> Result<(), String> {
-    let (source, scratch) = (Source::open(file)?, std::env::temp_dir());
-    let Some(mut backup) = source.single_backup(&scratch)? else { return source.verify(&scratch) };
-    backup.verify()?;
-    let Manifest { documents, rev, .. } = backup.manifest;
-    crate::sys::stdio::say!("{} is intact: {} at revision {rev}", file.display(), count_of(documents, "document"));
-    Ok(())
-}
-
 fn inspect(file: &Path) -> Result<(), String> {
-    let source = Source::open(file)?;
+    let source = Source::open(file, Duration::ZERO)?;
     let Some(backup) = source.single_backup(&std::env::temp_dir())? else { return source.inspect() };
     show(&backup.manifest);
     Ok(())
@@ -188,15 +197,15 @@ pub fn move_in(workshop: &Path, dir: &Path) -> std::io::Result<()> {
 }
 
 /// The backup to load and, for a folder, the archive that follows it.
-fn starting_point(
-    source: &Source,
+fn starting_point<'a>(
+    source: &'a Source,
     args: &RestoreArgs,
     when: Option<When>,
-) -> Result<(Backup, Option<Inventory>), String> {
-    if !source.is_folder() && (when.is_some() || args.cluster.is_some()) {
+) -> Result<(Backup, Option<Recovery<'a>>), String> {
+    if !source.is_folder() && (when.is_some() || args.cluster.is_some() || args.timeline.is_some()) {
         let file = args.file.display();
         return Err(format!(
-            "--at and --cluster need the directory or bucket folder of the backups, but {file} is not one"
+            "--timeline, --at and --cluster need the directory or bucket folder of the backups, but {file} is not one"
         ));
     }
     // A download goes to the disk of the new directory, since the one for temporary files may be small.
@@ -204,8 +213,14 @@ fn starting_point(
     if let Some(backup) = source.single_backup(scratch)? {
         return Ok((backup, None));
     }
-    let inventory = source.inventory(&source.select_cluster(args.cluster.as_deref())?)?;
-    Ok((source.base(&inventory, when, scratch)?, Some(inventory)))
+
+    let cluster = source.select_cluster(args.cluster.as_deref())?;
+    let timeline = cluster.select(source, args.timeline)?;
+    let inventory = source.inventory(&timeline.tag(&cluster.tag), when)?;
+    let target = Target { cluster: &cluster, timeline, skips_foreign: args.timeline.is_some(), when };
+    let (backup, recovery) = Recovery::start(source, inventory, &target, scratch)?;
+    recovery.check_skipped()?;
+    Ok((backup, Some(recovery)))
 }
 
 /// Fails unless `dir` is empty, apart from the remains of an interrupted restore.
@@ -232,12 +247,32 @@ pub fn create_workshop(dir: &Path) -> Result<PathBuf, String> {
     Ok(workshop)
 }
 
+/// Builds a state in the data directory `dir` from a full backup and the archive after it.
+pub(super) fn load(
+    dir: &Path,
+    backup: &mut Backup,
+    recovery: Option<&Recovery<'_>>,
+) -> Result<(State, Option<Progress>), String> {
+    let options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
+    let store = Arc::new(Store::open(&dir.join("state/1"), &options).map_err(|e| e.to_string())?);
+    let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;
+    backup.read_verified(|key, value| importer.put(key, value).map_err(|e| e.to_string()))?;
+    importer.finish().map_err(|e| e.to_string())?;
+    let state = State::open(store).map_err(|e| e.to_string())?;
+
+    let Some(recovery) = recovery else { return Ok((state, None)) };
+    let mut replay = Replay::new(&state);
+    let progress = recovery.roll_forward(|redo| replay.apply(redo).map_err(|e| e.to_string()))?;
+    replay.finish().map_err(|e| e.to_string())?;
+    Ok((state, Some(progress)))
+}
+
 fn restored(args: &RestoreArgs) -> Result<(), String> {
     let dir = &args.data_dir;
     check_is_empty(dir)?;
     let when = args.at.as_deref().map(parse_point_in_time).transpose().map_err(|e| format!("--{}", e.message()))?;
-    let source = Source::open(&args.file)?;
-    let (mut backup, inventory) = starting_point(&source, args, when)?;
+    let source = Source::open(&args.file, args.retry.retry_for)?;
+    let (mut backup, recovery) = starting_point(&source, args, when)?;
     if let Some(name) = &backup.manifest.database {
         return Err(format!(
             "{} contains only the database {name}: restore it into a running cluster: curl -X POST \
@@ -255,15 +290,7 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     };
     let workshop = create_workshop(dir)?;
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
-    let options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
-    let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
-    let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;
-    backup.read_verified(|key, value| importer.put(key, value).map_err(|e| e.to_string()))?;
-    importer.finish().map_err(|e| e.to_string())?;
-    let state = State::open(store).map_err(|e| e.to_string())?;
-    if let Some(inventory) = &inventory {
-        source.roll_forward(inventory, &backup, when, |redo| state.replay(redo).map_err(|e| e.to_string()))?;
-    }
+    let (state, _) = load(&workshop, &mut backup, recovery.as_ref())?;
     let documents: u64 = state.held(&state.pin(), None).iter().map(|held| held.stats.count).sum();
     let applied = state.applied();
     let known = users.map(|users| state.take_users(&users)).transpose().map_err(|e| e.to_string())?;

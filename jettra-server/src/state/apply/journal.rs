@@ -6,9 +6,10 @@ use serde_json::{Map, Value};
 
 use super::json;
 use crate::error::Error;
+use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Audit, AuditDoc, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NewEvent, Settings, audit,
-    event_id, system,
+    Answer, AnswerOrHalt, Audit, AuditDoc, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NEW_TIMELINE, NewEvent,
+    Settings, audit, event_id, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::Order;
@@ -35,6 +36,13 @@ pub(super) fn command(stage: &mut Stage<'_>, event: &NewEvent) -> Result<Answer,
         return Err(Error::bad_request(message).into());
     }
     write(stage, event.clone())?;
+
+    if stage.core.feature_level >= feature::ARCHIVE_CHAIN
+        && let Some(timeline) = event.details.get(NEW_TIMELINE).and_then(Value::as_u64)
+        && let Ok(timeline) = u32::try_from(timeline)
+    {
+        stage.meta.chain.timeline = timeline;
+    }
     Ok(Answer::Done { changed: true })
 }
 

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use super::chain::Chain;
 use super::window::Window;
 
 /// The names of the records under `META`.
@@ -27,6 +28,8 @@ pub struct Meta {
     pub changes: ChangeBytes,
     /// The recovery window, from the entry after the one that set [`crate::feature::HISTORY`].
     pub window: Option<Window>,
+    /// The position of the continuous backup.
+    pub chain: Chain,
     /// The encoded Raft log id of the last applied entry.
     pub position: Bytes,
     /// The last applied Raft membership, encoded.
@@ -41,8 +44,12 @@ impl Meta {
 
     /// `format u8 = 2 | has index u8 | index u64 | base u64 | time u64 | floor u64 | position length u32 | position |
     /// has membership u8 | membership length u32 | membership | bytes of changes`. Format 3 appends the recovery window.
+    /// Format 4 has the chain before that window.
     pub fn encode(&self) -> Bytes {
-        let mut out = vec![2 + u8::from(self.window.is_some()), u8::from(self.index.is_some())];
+        let has_chain = self.chain != Chain::default();
+        debug_assert!(!has_chain || self.window.is_some());
+
+        let mut out = vec![2 + u8::from(self.window.is_some()) + u8::from(has_chain), u8::from(self.index.is_some())];
         for number in [self.index.unwrap_or(0), self.base, self.time_ms, self.changes_floor] {
             out.extend_from_slice(&number.to_be_bytes());
         }
@@ -53,6 +60,9 @@ impl Meta {
         out.extend_from_slice(&(membership.len() as u32).to_be_bytes());
         out.extend_from_slice(membership);
         self.changes.encode(&mut out);
+        if has_chain {
+            self.chain.encode(&mut out);
+        }
         self.window.iter().for_each(|window| window.encode(&mut out));
         out.into()
     }
@@ -64,15 +74,17 @@ impl Meta {
         let behind = 38 + length(34)?;
         let (membership, changes) = match *bytes.first()? {
             1 => (behind + 1..bytes.len(), ChangeBytes::default()),
-            2 | 3 => {
+            2..=4 => {
                 let end = behind + 5 + length(behind + 1)?;
                 (behind + 5..end, ChangeBytes::decode(bytes.get(end..)?)?)
             }
             _ => return None,
         };
-        let window = match bytes[0] {
-            3 => Some(Window::decode(bytes.get(membership.end + 10 + 16 * changes.marks.len()..)?)?),
-            _ => None,
+        let rest = bytes.get(membership.end + 10 + 16 * changes.marks.len()..);
+        let (chain, window) = match bytes[0] {
+            3 => (Chain::default(), Some(Window::decode(rest?)?)),
+            4 => (Chain::decode(rest?)?, Some(Window::decode(rest?.get(Chain::BYTES..)?)?)),
+            _ => (Chain::default(), None),
         };
         let has_membership = *bytes.get(behind)? == 1;
         Some(Meta {
@@ -82,6 +94,7 @@ impl Meta {
             changes_floor: number(3)?,
             changes,
             window,
+            chain,
             position: bytes.slice(38..behind),
             membership: if has_membership {
                 Some(bytes.get(membership.clone()).map(|_| bytes.slice(membership))?)

@@ -9,6 +9,7 @@
 //! - `index`: indexes and their entries
 //! - [`options`]: the options of a collection, and the order of a capped one
 //! - `redo`: the effects of a revision, for the continuous backup; `staging`: the target of a restore
+//! - `chain`: the identity of a history, for the detection of forks
 //! - `rules`: the compiled validation rules
 //! - `stats`, `digest`: the count, size and digest of each collection
 //! - [`system`]: the system collections. Their documents are in `catalog`, `member`, `user`, `role`, `event`, `audit`,
@@ -17,6 +18,7 @@
 
 pub mod audit;
 mod catalog;
+mod chain;
 mod change;
 mod cluster;
 mod delta;
@@ -49,6 +51,7 @@ mod window;
 
 pub use audit::{Audit, AuditDoc};
 pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_at, options_of_doc, parse_id};
+pub use chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use change::{Change, Changed, Saves, position_of};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
 pub use digest::{CheckedCollection, DigestCheck};

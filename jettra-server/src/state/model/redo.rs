@@ -7,13 +7,15 @@
 //! record  u64 cluster time, effect*
 //! effect  u8 kind, u64 collection or index, u16 length, u32 length, document id, data
 //! ```
+//!
+//! From [`crate::feature::ARCHIVE_CHAIN`], the first effect is a link to the previous record.
 
 use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::{CLUSTER_DOC, Halt, Meta, Stats, Window, system};
-use crate::storage::keys::CollectionId;
+use super::{CLUSTER_DOC, Halt, Meta, Stats, Window, short_hash, system};
+use crate::storage::keys::{self, CollectionId};
 
 /// What an effect does. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub enum EffectKind {
     Check = 5,
     /// Sets the recovery window, which a purge or the release of a dropped collection may have shortened.
     SetWindow = 6,
+    /// Changes nothing; the [`Redo::hash`] of the previous record takes the place of the collection.
+    Link = 7,
 }
 
 /// One effect of a revision.
@@ -67,6 +71,21 @@ impl Redo {
         self.bytes.first_chunk().map_or(0, |time| u64::from_be_bytes(*time))
     }
 
+    /// Whether the record begins with a link.
+    pub fn is_chained(&self) -> bool {
+        self.bytes.get(8) == Some(&(EffectKind::Link as u8))
+    }
+
+    /// The [`Self::hash`] of the previous record; 0 at the start of a chain, and without one.
+    pub fn link(&self) -> u64 {
+        keys::number(&self.bytes, 9).filter(|_| self.is_chained()).unwrap_or(0)
+    }
+
+    /// Identifies this record and its predecessors; 0 if it is not chained.
+    pub fn hash(&self) -> u64 {
+        if self.is_chained() { short_hash(&self.bytes) } else { 0 }
+    }
+
     pub(in crate::state) fn effects(&self) -> Result<Vec<Effect>, Halt> {
         let invalid = || Halt::damage(format!("the redo record of revision {} is invalid", self.rev));
         let (mut rest, mut effects) = (self.bytes.clone(), Vec::new());
@@ -79,9 +98,9 @@ impl Redo {
 }
 
 fn take_effect(rest: &mut Bytes) -> Option<Effect> {
-    use EffectKind::{Check, Enter, Leave, Remove, Save, SetWindow};
+    use EffectKind::{Check, Enter, Leave, Link, Remove, Save, SetWindow};
     let number = rest.try_get_u8().ok()?;
-    let kind = [Save, Remove, Enter, Leave, Check, SetWindow].into_iter().find(|kind| *kind as u8 == number)?;
+    let kind = [Save, Remove, Enter, Leave, Check, SetWindow, Link].into_iter().find(|kind| *kind as u8 == number)?;
     let target = CollectionId(rest.try_get_u64().ok()?);
     let (id, data) = (usize::from(rest.try_get_u16().ok()?), rest.try_get_u32().ok()? as usize);
     if rest.len() < id + data {
@@ -102,10 +121,14 @@ pub struct RedoWriter {
 }
 
 impl RedoWriter {
-    pub fn start(&mut self) {
-        let mut bytes = Vec::with_capacity(256);
-        bytes.put_u64(0);
-        *self = RedoWriter { savepoint: bytes.len(), bytes, targets: BTreeSet::new() };
+    /// Starts a record, which is chained if it has a `link`.
+    pub fn start(&mut self, link: Option<u64>) {
+        *self = RedoWriter { bytes: Vec::with_capacity(256), ..RedoWriter::default() };
+        self.bytes.put_u64(0);
+        if let Some(link) = link {
+            self.push(EffectKind::Link, CollectionId(link), "", &[]);
+        }
+        self.set_savepoint();
     }
 
     pub fn is_started(&self) -> bool {

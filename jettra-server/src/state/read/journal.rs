@@ -38,6 +38,17 @@ impl State {
         bodies.skip(offset).take(limit).collect()
     }
 
+    /// The JSON of the last event up to revision `rev`, unless it has been evicted.
+    pub(in crate::state) fn last_event_at(&self, rev: u64) -> Result<Option<Bytes>, Halt> {
+        let from = Bound::Included(keys::current_prefix(system::EVENTS));
+        let to = Bound::Included(keys::current(system::EVENTS, &event_id(rev, u32::MAX)));
+        let last = Scan::new(self.store().clone(), from, to, Order::Descending).next().transpose()?;
+
+        // Events are evicted oldest first, so no live one precedes a tombstone.
+        let Some((_, value)) = last else { return Ok(None) };
+        Ok(Envelope::decode(&value)?.body().cloned())
+    }
+
     /// The newest `most` events, oldest first.
     pub fn newest_events(&self, most: usize) -> Result<Vec<ClusterEvent>, Halt> {
         let mut events = self.events(0, Order::Descending, 0, most)?;

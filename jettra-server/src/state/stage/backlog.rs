@@ -1,6 +1,8 @@
 //! Writes the redo record of an entry to the backlog of the continuous backup, in the same batch as the entry.
 
 use super::Stage;
+use crate::feature;
+use crate::state::model::Redo;
 use crate::storage::keys;
 
 /// A longer record is stored in several parts.
@@ -9,8 +11,10 @@ const PART_BYTES: usize = 1 << 20;
 impl Stage<'_> {
     /// Records the effects of the entry that has just begun, if continuous backup is on.
     pub fn start_redo(&mut self) {
+        // A revision without a record ends the chain.
+        let link = std::mem::take(&mut self.meta.chain.hash);
         if self.core.settings.is_backup_continuous() {
-            self.redo.start();
+            self.redo.start((self.core.feature_level >= feature::ARCHIVE_CHAIN).then_some(link));
         }
     }
 
@@ -22,5 +26,6 @@ impl Stage<'_> {
         for (part, n) in record.chunks(PART_BYTES).zip(0..) {
             self.run.create(keys::backlog(self.rev, n), record.slice_ref(part));
         }
+        self.meta.chain.hash = Redo { rev: self.rev, bytes: record }.hash();
     }
 }

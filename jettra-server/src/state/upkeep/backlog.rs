@@ -9,7 +9,8 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 
 use crate::state::machine::State;
-use crate::state::model::{Halt, Redo};
+use crate::state::model::{Chain, Fingerprint, Halt, Redo, short_hash};
+use crate::state::pins::Pin;
 use crate::storage::{Batch, Store, keys};
 
 /// Deletions per batch, during which `apply` waits.
@@ -38,7 +39,36 @@ fn parts(store: &Store, after: u64, through: u64) -> impl Iterator<Item = Result
     })
 }
 
+impl Pin {
+    /// The position of the continuous backup at the pinned revision.
+    pub(crate) fn chain(&self) -> Chain {
+        self.view().meta.chain
+    }
+}
+
 impl State {
+    /// The position of the continuous backup.
+    pub(crate) fn chain(&self) -> Chain {
+        self.view().meta.chain
+    }
+
+    /// The fingerprint of this state's history at `rev`; `None` if that revision has not been applied. Blocks.
+    pub(crate) fn fingerprint(&self, rev: u64) -> Result<Option<Fingerprint>, Halt> {
+        let view = self.view();
+        if rev > view.rev() {
+            return Ok(None);
+        }
+
+        let chain = if rev == view.rev() {
+            view.meta.chain.hash
+        } else {
+            let next = self.store().get(&keys::backlog(rev + 1, 0))?;
+            next.map_or(0, |bytes| Redo { rev: rev + 1, bytes }.link())
+        };
+        let event = self.last_event_at(rev)?.map_or(0, |event| short_hash(&event));
+        Ok(Some(Fingerprint { chain, event }))
+    }
+
     /// The first records in `(after, through]`: consecutive ones of about `max_bytes`. Blocks.
     pub(crate) fn read_backlog(&self, after: u64, through: u64, max_bytes: usize) -> Result<Vec<Redo>, Halt> {
         let (mut records, mut bytes) = (Vec::<(u64, Vec<u8>)>::new(), 0);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::state::apply;
 use crate::state::machine::State;
 use crate::state::model::{
-    AnswerOrHalt, BackupUser, CLUSTER_DOC, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system,
+    AnswerOrHalt, BackupUser, CLUSTER_DOC, Chain, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system,
 };
 
 impl State {
@@ -72,6 +72,7 @@ impl State {
             stage.begin(index, position)?;
             // A backup has no change records, and a recovery may have lost writes: no stream may resume across this entry.
             stage.meta.changes_floor = stage.rev;
+            stage.meta.chain = Chain::default();
             apply::only_members(stage, members)?;
             stage.meta.membership = Some(Bytes::copy_from_slice(membership));
             let doc = ClusterDoc {

@@ -20,4 +20,5 @@ mod verify;
 pub use backlog::Backlog;
 pub use digests::{Difference, compare};
 pub use history::HistorySweep;
+pub use replay::Replay;
 pub use scrub::{SCRUB_STEP, Scrubbed};

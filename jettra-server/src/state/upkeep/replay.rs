@@ -1,65 +1,167 @@
 //! Rolls a restored backup forward with redo records. No node may use the state meanwhile.
+//!
+//! Effects need only the settings, the retention policies and the caps of collections, which are updated with each
+//! record. Loading the whole catalog for each change of it would take quadratic time, so that is done at intervals.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::state::machine::State;
-use crate::state::model::{Effect, EffectKind, Halt, Note, Redo, Stats, Window, checksum, system};
+use crate::state::model::{
+    CatalogDoc, Effect, EffectKind, FEATURE_DOC, Halt, Note, Redo, SETTINGS_DOC, SettingsDoc, Stats, checksum,
+    options_of_doc, parse_id, system,
+};
 use crate::state::read::Saved;
 use crate::state::stage::Stage;
-use crate::state::view::View;
-use crate::storage::keys;
+use crate::state::view::{Core, View};
+use crate::storage::keys::{self, CollectionId};
 
-impl State {
-    /// Applies the record of the next revision, and verifies the digests that it states. Blocks.
-    pub(crate) fn replay(&self, redo: &Redo) -> Result<(), Halt> {
+/// A changed catalog is loaded after records of this many times its size, and of at least [`MIN_RELOAD_BYTES`].
+const RELOAD_FACTOR: u64 = 4;
+const MIN_RELOAD_BYTES: u64 = 1 << 20;
+
+/// A replay in progress. The state is usable only after [`Replay::finish`]. All methods block.
+pub struct Replay<'a> {
+    state: &'a State,
+    /// The collections that may have documents in the store.
+    collections: BTreeSet<CollectionId>,
+    /// The indexes that may have entries in the store.
+    indexes: BTreeSet<CollectionId>,
+    /// The size of the records since the catalog in memory became outdated, if it is.
+    outdated_bytes: Option<u64>,
+}
+
+impl<'a> Replay<'a> {
+    pub fn new(state: &'a State) -> Self {
+        let view = state.view();
+        let collections = view.core.stored_collections();
+        Replay { state, collections, indexes: view.core.catalog.entry_ids(), outdated_bytes: None }
+    }
+
+    /// Applies the record of the next revision, and verifies the digests that it states.
+    pub fn apply(&mut self, redo: &Redo) -> Result<(), Halt> {
         let effects = redo.effects()?;
-        self.staged(|stage| {
-            let position = stage.meta.position.clone();
-            stage.begin(redo.rev.saturating_sub(stage.meta.base), &position)?;
-            stage.meta.time_ms = redo.time_ms();
-            effects.iter().try_for_each(|effect| stage_effect(stage, effect))?;
-            stage.commit();
-            Ok(())
-        })?;
-        if effects.iter().any(|effect| system::is_system(effect.target)) {
-            self.reload_catalog(effects.iter().find_map(Effect::window))?;
+        self.state.staged(|stage| stage_record(stage, redo, &effects))?;
+        effects.iter().for_each(|effect| self.track(effect));
+        self.outdated_bytes = self.outdated_bytes.map(|bytes| bytes + redo.bytes.len() as u64);
+
+        let interval = MIN_RELOAD_BYTES.max(RELOAD_FACTOR * self.state.view().stats.get(system::CATALOG).bytes);
+        let raises_level = effects.iter().any(|effect| effect.target == system::SETTINGS && effect.id == FEATURE_DOC);
+        // A target that this revision has both written and released matches its digest only after the release.
+        if raises_level || self.outdated_bytes >= Some(interval) || self.check(redo.rev, &effects).is_err() {
+            self.reload_catalog()?;
+            self.check(redo.rev, &effects)?;
         }
-        let view = self.view();
-        let mut checks = effects.iter().filter(|effect| effect.kind == EffectKind::Check);
-        if let Some(Effect { target, .. }) =
-            checks.find(|check| check.data[..] != checksum(view.stats.get(check.target)))
-        {
-            return Err(Halt::damage(format!(
-                "collection {target} does not match its digest at revision {}",
-                redo.rev
-            )));
+
+        if self.state.owes() {
+            self.state.reclaim_owed()?;
         }
-        if self.owes() {
-            self.reclaim_owed()?;
+        if self.state.is_filling() {
+            self.state.durable_point()?;
         }
-        if self.is_filling() {
-            self.durable_point()?;
+        Ok(())
+    }
+
+    /// Brings the catalog in memory up to date.
+    pub fn finish(mut self) -> Result<(), Halt> {
+        self.reload_catalog()
+    }
+
+    fn track(&mut self, effect: &Effect) {
+        match effect.kind {
+            EffectKind::Save | EffectKind::Remove if system::is_system(effect.target) => {
+                self.outdated_bytes.get_or_insert(0);
+            }
+            EffectKind::Save => {
+                self.collections.insert(effect.target);
+            }
+            EffectKind::Enter => {
+                self.indexes.insert(effect.target);
+            }
+            _ => {}
+        }
+    }
+
+    fn check(&self, rev: u64, effects: &[Effect]) -> Result<(), Halt> {
+        let view = self.state.view();
+        for Effect { kind, target, data, .. } in effects {
+            if *kind == EffectKind::Check && data[..] != checksum(view.stats.get(*target)) {
+                return Err(Halt::damage(format!("collection {target} does not match its digest at revision {rev}")));
+            }
         }
         Ok(())
     }
 
     /// Reads the catalog and the settings again, and releases the collections and indexes that are gone.
-    fn reload_catalog(&self, window: Option<Window>) -> Result<(), Halt> {
-        let core = View::load(self.store())?.core;
-        self.staged(|stage| {
-            let collections = &stage.core.stored_collections() - &core.stored_collections();
-            let collections = collections.into_iter().map(|id| (id, Note::Collection { collection: id }));
-            let indexes = &stage.core.catalog.entry_ids() - &core.catalog.entry_ids();
-            let indexes = indexes.into_iter().map(|id| (id, Note::Index { index: id }));
+    fn reload_catalog(&mut self) -> Result<(), Halt> {
+        let core = View::load(self.state.store())?.core;
+        let collections = &self.collections - &core.stored_collections();
+        let collections = collections.into_iter().map(|id| (id, Note::Collection { collection: id }));
+        let indexes = &self.indexes - &core.catalog.entry_ids();
+        let indexes = indexes.into_iter().map(|id| (id, Note::Index { index: id }));
+
+        self.state.staged(|stage| {
             // The first batch of this revision numbered its notes from 0.
             for ((id, note), n) in collections.chain(indexes).zip(u32::MAX / 2..) {
                 stage.create(keys::garbage(stage.rev, n), note.encode());
                 stage.set_stats(id, Stats::default());
             }
             stage.core = core;
+
+            // This batch is not a revision, so it must not advance the recovery window.
+            let meta = stage.meta.clone();
             stage.commit();
-            stage.meta.window = window.or(stage.meta.window.take());
+            stage.meta = meta;
             Ok(())
-        })
+        })?;
+        *self = Replay::new(self.state);
+        Ok(())
     }
+}
+
+fn stage_record(stage: &mut Stage<'_>, redo: &Redo, effects: &[Effect]) -> Result<(), Halt> {
+    let position = stage.meta.position.clone();
+    stage.begin(redo.rev.saturating_sub(stage.meta.base), &position)?;
+    stage.meta.time_ms = redo.time_ms();
+
+    for effect in effects {
+        follow_definition(stage, effect)?;
+        stage_effect(stage, effect)?;
+    }
+    stage.commit();
+
+    if let Some(window) = effects.iter().find_map(Effect::window) {
+        stage.meta.window = Some(window);
+    }
+    Ok(())
+}
+
+/// Updates the definitions in memory on which later effects depend.
+fn follow_definition(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &Effect) -> Result<(), Halt> {
+    let number = || parse_id(id).ok_or_else(|| Halt::damage(format!("the archived catalog id {id:?} is invalid")));
+    match (*kind, *target) {
+        (EffectKind::Save, system::SETTINGS) if id == SETTINGS_DOC => {
+            stage.core.settings = Arc::new(system::parse::<SettingsDoc>(data, "the settings")?.settings);
+        }
+        (EffectKind::Save, system::RETENTION) => Arc::make_mut(&mut stage.core.policies).load(id, data)?,
+        (EffectKind::Remove, system::RETENTION) => {
+            Arc::make_mut(&mut stage.core.policies).remove(CollectionId(number()?));
+        }
+        (EffectKind::Save, system::CATALOG) => follow_cap(&mut stage.core, number()?, data)?,
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Adopts a catalog document if it caps a collection or lifts its cap.
+fn follow_cap(core: &mut Core, id: u64, body: &[u8]) -> Result<(), Halt> {
+    if let CatalogDoc::Options { collection, model, options } = system::parse(body, "a document of the catalog")? {
+        let (collection, stored) = options_of_doc(id, &collection, model, &options)?;
+        if stored.order() != core.catalog.options(collection).and_then(|known| known.order()) {
+            Arc::make_mut(&mut core.catalog).set_options(collection, stored);
+        }
+    }
+    Ok(())
 }
 
 fn stage_effect(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &Effect) -> Result<(), Halt> {
@@ -71,6 +173,6 @@ fn stage_effect(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &Effec
         EffectKind::Remove => stage.remove(*target, id).map(drop),
         EffectKind::Enter => stage.enter(*target, data, id),
         EffectKind::Leave => stage.leave(*target, data, id),
-        EffectKind::Check | EffectKind::SetWindow => Ok(()),
+        EffectKind::Check | EffectKind::SetWindow | EffectKind::Link => Ok(()),
     }
 }

@@ -1,0 +1,69 @@
+//! Version 0.3 and this one share the archive of a continuous backup.
+
+use serde_json::json;
+
+use super::released::V0_3;
+use crate::common::{LIMIT, Node, eventually};
+use crate::storage::archive_forks::{copy_of, reported_timeline};
+use crate::storage::archive_recovery::{Site, insert};
+use crate::storage::continuous::{URL, archived};
+
+/// A node of version 0.3 with two archived documents.
+async fn released_node(site: &Site) -> Node {
+    let mut node = site.node("alone");
+    node.run_program(Some(V0_3.server().await));
+    node.start().await;
+    node.put("/api/backup/schedule", json!({ "every": "1h", "to": URL, "continuous": true })).await.ok();
+    archived(&node, 1).await;
+    archived(&node, insert(&node, 2).await).await;
+    node
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
+async fn soak_released_archive_continues_through_a_rollback_and_an_upgrade() {
+    let site = Site::new().await;
+    let mut node = released_node(&site).await;
+    for program in [None, Some(V0_3.server().await), None] {
+        node.run_program(program);
+        node.restart().await;
+        archived(&node, insert(&node, 2).await).await;
+    }
+
+    let mut restore = tokio::process::Command::new(V0_3.server().await);
+    restore.args(["restore", URL, "--data-dir", "old"]).current_dir(node.dir()).envs(site.bucket.environment());
+    let output = restore.output().await.unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains(" 8 documents"), "{output:?}");
+
+    node.post("/api/cluster/upgrade", "").await.ok();
+    archived(&node, insert(&node, 2).await).await;
+    assert_eq!(site.bucket.names(".zip").len(), 1);
+    assert_eq!(site.restore(&[URL]).await, Ok(10));
+    assert!(site.run(&["backup", "verify", URL, "--replay"]).await.unwrap().contains("before feature level 10"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
+async fn soak_released_fork_below_level_10_is_reported_and_the_upgrade_starts_a_timeline() {
+    let site = Site::new().await;
+    let mut original = released_node(&site).await;
+    original.kill();
+    let mut copy = copy_of(&site, &original, "copy");
+    original.start().await;
+    archived(&original, insert(&original, 10).await).await;
+    original.kill();
+
+    copy.start().await;
+    eventually(LIMIT, "the doctor reports the fork", async || {
+        let findings = copy.try_get("/api/cluster/doctor").await?.body;
+        if findings.contains("has forked") { Ok(()) } else { Err(findings) }
+    })
+    .await;
+    let rev = insert(&copy, 20).await;
+    copy.post("/api/cluster/upgrade", "").await.ok();
+    let timeline = reported_timeline(&copy).await;
+    archived(&copy, rev).await;
+
+    assert_eq!(site.restore(&[URL, "--timeline", "initial"]).await, Ok(12));
+    assert_eq!(site.restore(&[URL, "--timeline", &timeline]).await, Ok(22));
+}
